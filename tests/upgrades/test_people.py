@@ -93,7 +93,7 @@ async def test_only_new_features_wait_for_an_earlier_user_service(settings, user
             await check_outcomes(gateway, OF_RELEASE_1_0, expected=True)
             importing = ("POST", "users/import?confirmed=true", None)
             await check_outcomes(gateway, [*NEW_FOR_USERS, *NEW_FOR_GATEWAY, importing], REFUSED)
-            await gateway.run("release_erasures", "receive_erasures")
+            await gateway.run("receive_erasures")
             await gateway.drain()
             (broadcast,) = (await call(gateway, "GET", "broadcasts"))["broadcasts"]
             assert (await call(gateway, "GET", f"broadcasts/{broadcast['id']}/recipients"))["recipients"]

@@ -205,7 +205,9 @@ async def test_waiting_erasure_draws_in_no_other_user(users, add_user):
         refused = await users.post(f"/users/{into['id']}/merge", json={"from": other["id"]})
         assert (refused.status_code, refused.json()["code"]) == (409, "erasure_pending")
 
+    assert (await users.get("/erasures")).json()["has_pending"]
     for pending in (await users.get("/erasures/pending")).json():
         (await users.post(f"/erasures/pending/{pending['id']}/completion")).raise_for_status()
+    assert not (await users.get("/erasures")).json()["has_pending"]
     everyone = [ada["id"], leaving_guest, staying_guest, bob["id"], by_post, by_send]
     assert [one for one in everyone if await is_erased(users, one)] == [ada["id"], leaving_guest]

@@ -264,6 +264,8 @@ class Erasures(Outgoing, frozen=True, kw_only=True):
     erasures: list[Erasure]
     last_merge: int = 0
     """The number of the newest merge, so that one poll serves both lists."""
+    has_pending: bool = False
+    """Whether any erasure waits for a last notification."""
 
 
 class Moves(Outgoing, frozen=True, kw_only=True):

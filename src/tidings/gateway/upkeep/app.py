@@ -33,11 +33,11 @@ async def build_upkeep(
     await retention.make_partitions()
     users = UsersClient(connections.services()["users"])
     history = HistoryEraser(database, notifications.states, ledger)
+    release = partial(release_erasures, database, connections.services()["users"])
     # Two jobs, so that other erasures are received while a long history is erased, and alternate with it.
     received = Wakeup()
-    receive = partial(receive_erasures, history, users, access.merged_users.feed, received)
+    receive = partial(receive_erasures, history, users, access.merged_users.feed, received, release)
     apply = partial(history.apply_next, unsettled_after=timedelta(seconds=settings.erasure_seconds))
-    release = partial(release_erasures, database, connections.services()["users"])
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)
     )
@@ -51,7 +51,6 @@ async def build_upkeep(
     )
     return Parts(
         jobs=[
-            erasing("release_erasures", release, every=settings.erasure_seconds),
             erasing("receive_erasures", receive, every=settings.erasure_seconds),
             erasing("apply_erasures", apply, due=NEXT_ERASURE, wakeup=received, polls=True),
             ageing("retention", retention.delete, wakeup=retention.wakeup),

@@ -20,7 +20,8 @@ After = Annotated[int, QueryParameter(ge=0, le=2**63 - 1, description="the numbe
 NO_ERASURES = "select pg_advisory_xact_lock_shared(hashtext(current_schema || '.erasures'))"
 ADD_ERASURE = "insert into erasures (user_id, erased_at) values ($1, now())"
 SELECT_ERASURES = """
-select * from (select coalesce(max(number), 0) as last_merge from merges) as newest left join (
+select *, exists (select from pending_erasures) as has_pending
+from (select coalesce(max(number), 0) as last_merge from merges) as newest left join (
     select number, user_id, erased_at from erasures where number > $1 order by number limit $2
 ) as page on true
 order by number
@@ -42,7 +43,8 @@ async def list_erasures(database: NamedDependency[Database], after: After = 0) -
     An empty page means that there are no more.
     """
     rows = await database.fetch(SELECT_ERASURES, after, PAGE)
-    last_merge = rows[0]["last_merge"]
     return Erasures(
-        erasures=[msgspec.convert(dict(row), Erasure) for row in rows if row["number"]], last_merge=last_merge
+        erasures=[msgspec.convert(dict(row), Erasure) for row in rows if row["number"]],
+        last_merge=rows[0]["last_merge"],
+        has_pending=rows[0]["has_pending"],
     )

@@ -18,7 +18,7 @@ async def send_goodbye(gateway, email, **fields):
 
 
 async def is_stored(gateway, email):
-    await gateway.run("release_erasures")
+    await gateway.run("receive_erasures")
     return bool((await gateway.get("/v1/users", params={"email": email})).json()["users"])
 
 

@@ -1,6 +1,6 @@
 """Polls the user service for erased users, cancels their waiting notifications, and redacts their history."""
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
@@ -281,12 +281,21 @@ update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_a
 
 
 async def receive_erasures(
-    store: HistoryEraser, users: UsersClient, merges: MergeFeed, received: Wakeup
+    store: HistoryEraser,
+    users: UsersClient,
+    merges: MergeFeed,
+    received: Wakeup,
+    release_pending: Callable[[], Awaitable[None]],
 ) -> bool:
-    """Store the next page of erasures of the user service, and new merges; returns whether to continue."""
+    """Store the next page of erasures of the user service, and new merges; returns whether to continue.
+
+    After the last page, this calls `release_pending` if an erasure waits for a last notification.
+    """
     page = await users.erasures(after=await store.last_received())
     if page.erasures:
         await store.add(page.erasures)
         received.wake()
     await merges.catch_up_to(page.last_merge)
+    if page.has_pending and not page.erasures:
+        await release_pending()
     return bool(page.erasures)

@@ -3,10 +3,9 @@
 That service stores the erasure and enforces its deadline, so the gateway keeps no state about it.
 """
 
-from http import HTTPStatus
 from uuid import UUID
 
-from tidings.client.http import RemoteProblem, ServiceHttp
+from tidings.client.http import ServiceHttp
 from tidings.contracts.users.erasures import PendingErasure
 from tidings.gateway.notifications.states import SETTLED
 from tidings.kit.postgres.database import Database
@@ -27,9 +26,4 @@ async def release_erasures(database: Database, users: ServiceHttp) -> None:
 
 
 async def _read_page(users: ServiceHttp, *, after: UUID) -> list[PendingErasure]:
-    try:
-        return await users.read(list[PendingErasure], "/erasures/pending", params={"after": str(after)})
-    except RemoteProblem as error:
-        if error.problem.status != HTTPStatus.NOT_FOUND:
-            raise
-        return []  # release 1.0 lacks the route
+    return await users.read(list[PendingErasure], "/erasures/pending", params={"after": str(after)})
