@@ -1,13 +1,16 @@
 """Merging two users: what happens to each kind of data, and the route."""
 
+import json
 from uuid import uuid4
 
 import pytest
 
 from support.servers import SERVICE_SECRET
+from tidings.contracts.followers import MAX_MUTES
 from tidings.contracts.users.destinations import MAX_DESTINATIONS
 from tidings.contracts.users.fields import MAX_ATTRIBUTES_BYTES
 from tidings.kit.ids import now
+from tidings.kit.postgres.urls import connected
 from tidings.kit.security.auth import ServiceTokens
 from users.conftest import MAX_DEVICES, fresh_phone
 from users.test_older_requests import send
@@ -348,3 +351,29 @@ async def test_requests_from_before_a_merge_do_not_undo_it(users, add_user):
     await send(users, into, (written_at, {"locale": "fr"}))
     user = await person(users, into)
     assert (user["email"], user["locale"]) == (address, "fr")
+
+
+async def test_mutes_beyond_the_limit_stay_and_can_be_replaced(users, add_user):
+    """Their number cannot grow."""
+    pair = [await add_user(), await add_user()]
+    for one in pair:
+        mutes = [{"topic": f"{one}/{number}"} for number in range(MAX_MUTES)]
+        await post(users, f"/users/{one}/mutes", {"add": mutes})
+    await merge(users, *pair)
+    path = f"/users/{pair[0]}/mutes"
+    await post(users, path, {"add": [{"topic": "a"}], "remove": mutes[:1]})
+    assert (await users.post(path, json={"add": [{"topic": "b"}]})).json()["code"] == "too_many_mutes"
+    assert len((await contact_of(users, pair[0]))["mutes"]) == 2 * MAX_MUTES
+
+
+async def test_user_with_the_choices_of_two_users_can_opt_out(users, users_settings, add_user):
+    """Each has as many choices as a request may name, for categories that were deleted since."""
+    pair = [await add_user(), await add_user()]
+    async with connected(users_settings.database_url) as connection:
+        for one in pair:
+            stored = json.dumps({"categories": {f"{one}-{number}": {"sms": False} for number in range(300)}})
+            await connection.execute("update users.users set preferences = $2 where id = $1", one, stored)
+    await merge(users, *pair)
+    await choose(users, pair[0], push=False, categories={"marketing": {"email": False}})
+    assert await opt_outs_of(users, pair[0]) == ["email", "push"]
+    assert len((await contact_of(users, pair[0]))["preferences"]["categories"]) == 601

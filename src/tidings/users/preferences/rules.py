@@ -16,7 +16,7 @@ from tidings.contracts.users import (
     is_sender_key,
     never_end,
 )
-from tidings.kit.errors import FieldFault, invalid_field
+from tidings.kit.errors import FieldFault
 from tidings.users.people.rules import merged
 
 NAMED_CATEGORIES = 20
@@ -36,16 +36,9 @@ def faults_of(
 
 
 def patched(held: Preferences, patch: PreferencesPatch) -> NewPreferences:
-    """Preferences after applying a merge patch.
-
-    Raises:
-        Unprocessable: there would be too many categories.
-    """
+    """Preferences after applying a merge patch. They can have more categories than a request may name."""
     changed = merged(msgspec.to_builtins(held), msgspec.to_builtins(patch))
-    try:
-        return msgspec.convert(changed, NewPreferences)
-    except msgspec.ValidationError as error:
-        raise invalid_field("$.categories", str(error)) from error
+    return msgspec.convert(changed, Preferences)
 
 
 def with_frequencies(held: Preferences, frequencies: Mapping[str, Frequency | None]) -> Preferences:

@@ -166,9 +166,11 @@ class MuteStore:
         async with by_key(self._database) as connection:
             user_id = (await lock_user(connection, user_id))["id"]
             pair = [user_id, *await paired_with(connection, user_id)]
+            # A merge can leave more than the limit. These mutes can still be replaced.
+            limit = max(MAX_MUTES, await connection.fetchval(_COUNT_MUTES, user_id))
             added = len(await connection.fetch(_ADD_MUTES, user_id, *_columns(changes.add)))
             removed = len(set(await connection.fetch(_REMOVE_MUTES, pair, *_columns(changes.remove))))
-            if added and await connection.fetchval(_COUNT_MUTES, user_id) > MAX_MUTES:
+            if added and await connection.fetchval(_COUNT_MUTES, user_id) > limit:
                 message = (
                     f"A user can have up to {MAX_MUTES:,} mutes, so nothing was changed. Remove some, or "
                     "replace them with a mute of their prefix"
