@@ -48,6 +48,8 @@ NEW_FOR_GATEWAY = [
     ("POST", "broadcasts/dry-run", BROADCAST | {"skip_one_off": True}),
     ("POST", "broadcasts", BROADCAST | {"request_id": "skipping", "skip_one_off": True}),
 ]
+WITH_NULL = [("PATCH", "users/ada", {"confirmed": None}), ("POST", "users", {"merge": None})]
+"""Both releases reject these, so a retry would not help."""
 OF_RELEASE_1_0 = [
     ("PUT", "users/external/ada", {"email": ADDRESS, "attributes": {"confirmed": True}}),
     *test_gate.NEW_FEATURES,
@@ -91,6 +93,7 @@ async def test_only_new_features_wait_for_an_earlier_user_service(settings, user
         async with service_process("users", users, process_of_then):
             await wait_for_gate(gateway, REFUSED)
             await check_outcomes(gateway, OF_RELEASE_1_0, expected=True)
+            await check_outcomes(gateway, WITH_NULL, (422, "invalid_request"))
             importing = ("POST", "users/import?confirmed=true", None)
             await check_outcomes(gateway, [*NEW_FOR_USERS, *NEW_FOR_GATEWAY, importing], REFUSED)
             await gateway.run("receive_erasures")
@@ -100,6 +103,7 @@ async def test_only_new_features_wait_for_an_earlier_user_service(settings, user
         async with service_process("users", users):
             await wait_for_gate(gateway, expected=True)
             await check_outcomes(gateway, [*NEW_FOR_USERS, *NEW_FOR_GATEWAY], expected=True)
+            await check_outcomes(gateway, WITH_NULL, (422, "invalid_request"))
 
 
 async def test_only_new_features_wait_for_an_earlier_gateway(settings, users, process_of_then):

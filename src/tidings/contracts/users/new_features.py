@@ -36,8 +36,9 @@ def find_new_feature(operation: str, parameters: Container[str], body: bytes | N
         return None  # the route rejects the body
     if _compares_one_off(fields.get("filter")):
         return "`one_off`"
-    names = ("confirmed", "merge") if _WITH_USER.fullmatch(operation) else ("category",)
-    return next((f"`{name}`" for name in names if name in fields), None)
+    if _WITH_USER.fullmatch(operation):
+        return next((f"`{name}`" for name in ("confirmed", "merge") if fields.get(name) is not None), None)
+    return "`category`" if "category" in fields else None  # null removes a category, which 1.0 cannot do
 
 
 def _compares_one_off(audience_filter: object) -> bool:
