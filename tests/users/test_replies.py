@@ -4,6 +4,7 @@ from datetime import timedelta
 from uuid import uuid4
 
 import msgspec
+import pytest
 
 from support.polling import eventually
 from tidings.kit.ids import now
@@ -58,3 +59,24 @@ async def test_late_announcement_does_not_hide_a_deletion(users):
     for applied, pending in (("deleted_replies", False), ("replies", True)):
         (await users.post("/changes/applied", json={applied: [reply["id"]]})).raise_for_status()
         assert (reply["id"] in (await users.get("/changes")).json()["deleted_replies"]) is pending
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+@pytest.mark.parametrize("confirmed", [False, True])
+async def test_unconfirmed_phone_gives_an_account_no_replies(users, add_user, confirmed, is_merged):
+    """They may be a stranger's, so they are neither exported nor erased with the account."""
+    phone = fresh_phone()
+    name = uuid4().hex
+    await receive(users, phone, "before")
+    user_id = await add_user(external_id=name, phone=phone, confirmed=confirmed)
+    await receive(users, phone, "after")
+    if is_merged:
+        name = uuid4().hex
+        await add_user(external_id=name, phone=fresh_phone(), confirmed=True)
+        (await users.post(f"/users/{name}/merge", json={"from": user_id})).raise_for_status()
+    export = (await users.get(f"/users/{name}/export")).json()
+    assert [one["text"] for one in export["replies"]] == (["before", "after"] if confirmed else [])
+    (await users.post("/users/erase", json={"external_id": name})).raise_for_status()
+    assert await texts_from(users, phone) == ([] if confirmed else ["after", "before"])
+    (await users.post("/users/erase", json={"addresses": [phone]})).raise_for_status()
+    assert await texts_from(users, phone) == []

@@ -20,6 +20,12 @@ _USES = f"""
     select id, address, external_id is null, true from users, unnest(former_addresses) as address
     where former_addresses && $1 and address = any($1)
 """
+_COMPARED = ", ".join(compared(kind, kind.name) for kind in SINGLE_KINDS)
+_OWN_ADDRESSES = f"""
+    select address from users, unnest(array[{_COMPARED}] || former_addresses) as address
+    where id = any($1) and address is not null and coalesce(confirmations ? address, true)
+    union select address from left_addresses where user_id = any($1)
+"""
 _REMOVE_FORMER = """
     update users set former_addresses = nullif(array(
         select former from unnest(former_addresses) as former
@@ -51,6 +57,11 @@ async def find_address_uses(connection: Connection, addresses: Sequence[str]) ->
     """The users who have or had these addresses."""
     rows = await connection.fetch(_USES, addresses) if addresses else []
     return [AddressUse(*row) for row in rows]
+
+
+async def find_own_addresses(connection: Connection, user_ids: Sequence[UUID]) -> list[str]:
+    """The present and former addresses of users, without unconfirmed ones, which may be a stranger's."""
+    return [row["address"] for row in await connection.fetch(_OWN_ADDRESSES, user_ids)]
 
 
 async def remove_former_addresses(

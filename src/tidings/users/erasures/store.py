@@ -8,7 +8,6 @@ from uuid import UUID
 
 from asyncpg import Record
 
-from tidings.contracts.channels import SINGLE_KINDS
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import uuid_of
@@ -20,6 +19,7 @@ from tidings.users.erasures.address_store import (
     AddressUse,
     delete_unowned_data,
     find_address_uses,
+    find_own_addresses,
     remove_former_addresses,
 )
 from tidings.users.erasures.filters import remove_from_filters
@@ -171,7 +171,8 @@ class Eraser:
         """Erase a person's users, and the copies of their addresses outside these users."""
         former_users = [use.user_id for use in person.other_uses if use.is_former]
         await remove_former_addresses(connection, person.addresses, former_users)
-        await delete_unowned_data(connection, [*person.addresses, *_list_addresses(person.rows)])
+        own_addresses = await find_own_addresses(connection, person.user_ids)
+        await delete_unowned_data(connection, [*person.addresses, *own_addresses])
         await pending_store.delete_pending(connection, [], person.addresses)
         await self._erase_rows(connection, person.rows, actor=actor)
 
@@ -240,9 +241,3 @@ async def _lock_present_users(
 
 async def _find_merged_ids(connection: Connection, user_ids: Sequence[UUID]) -> list[UUID]:
     return [row["id"] for row in await connection.fetch(_MERGED, user_ids)]
-
-
-def _list_addresses(rows: Sequence[Record]) -> list[str]:
-    """The present and former addresses of users."""
-    present = [kind.key(row[kind.name]) for row in rows for kind in SINGLE_KINDS if row[kind.name]]
-    return [*present, *chain.from_iterable(row["former_addresses"] or () for row in rows)]

@@ -7,12 +7,13 @@ from uuid import UUID
 
 from asyncpg import Record
 
+from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.users.destinations import MAX_DESTINATIONS
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.errors import Gone
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import address_columns
+from tidings.users.addresses import address_columns, is_unconfirmed
 from tidings.users.locks import IN_ORDER, lock_users
 from tidings.users.merges.rules import COMBINED_COLUMNS, Row, combine_users, discarded_details, own_addresses
 from tidings.users.older_calls.pairs import PAIRED
@@ -65,7 +66,7 @@ _MOVE_OPT_OUTS = f"""
 # Replies from before a user was stored belong to the user by the number alone, which may give way.
 _CLAIM_REPLIES = f"""
     update replies set user_id = into_id from {_PAIRS} join users on users.id = from_id
-    where replies.phone = users.phone and user_id is null
+    where replies.phone = users.phone and user_id is null and not {is_unconfirmed(PHONE_NUMBER, "users")}
 """
 _DROP_DESTINATIONS = f"""
     with owned as (

@@ -1,11 +1,12 @@
 -- Whether the remaining user was a guest, and got the merged user's external id. A repeated request then names one row twice.
 alter table merges add gave_external_id boolean not null default false;
 
--- Replies from a merged user's phone number stay.
+-- Replies from a merged user's phone number stay, and so do those from an unconfirmed one.
 create or replace function erase_replies() returns trigger language plpgsql set search_path from current as $$
 begin
     if new.merged_into is null then
-        update replies set deleted_at = now() where user_id = old.id or phone = old.phone;
+        update replies set deleted_at = now()
+        where user_id = old.id or phone = old.phone and coalesce(old.confirmations ? old.phone, true);
     end if;
     return null;
 end

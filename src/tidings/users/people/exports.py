@@ -58,7 +58,7 @@ async def read_export(users: UserStore, user_id: UUID, *, with_replies: bool = T
         former_addresses = await connection.fetchval(_FORMER_ADDRESSES, user_id)
         merged = await connection.fetch(_MERGED_EXTERNAL_IDS, user_id)
         related = await related_to(connection, user_id)
-        replies = await replies_of(connection, user_id, user.phone) if with_replies else []
+        replies = await replies_of(connection, user_id) if with_replies else []
     found = {
         "user": user,
         "former_addresses": former_addresses,

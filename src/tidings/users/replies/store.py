@@ -10,17 +10,20 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.replies import NewReply, Reply
+from tidings.contracts.sms import PHONE_NUMBER
 from tidings.kit.audit.store import record
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
+from tidings.users.addresses import confirmed_at, is_unconfirmed
 
 BATCH: Final = 2_000
 
 # The lock makes an erasure wait, so that it finds the reply.
-_ADD = """
+_ADD = f"""
     insert into replies (id, digest, phone, "to", text, provider, received_at, user_id)
     values ($1, $2, $3, $4, $5, $6, $7, (
-        select id from users where phone = $3 and erased_at is null order by id limit 1 for share
+        select id from users where phone = $3 and erased_at is null and not {is_unconfirmed(PHONE_NUMBER)}
+        order by {confirmed_at(PHONE_NUMBER)}, id limit 1 for share
     ))
     on conflict (digest) do nothing
 """
@@ -29,7 +32,12 @@ _PAGE = """
     where deleted_at is null and ($1::text is null or phone = $1) and ($2::uuid is null or id < $2)
     order by id desc limit $3
 """
-_OF_USER = "select * from replies where user_id = $1 or phone = $2 order by id"
+_OF_USER = f"""
+    select * from replies
+    where user_id = $1
+        or phone = (select phone from users where id = $1 and not {is_unconfirmed(PHONE_NUMBER)})
+    order by id
+"""
 _DELETE = "update replies set deleted_at = now() where id = $1 and deleted_at is null returning id"
 _EXPIRE = """
     update replies set deleted_at = now() where id = any(array(
@@ -79,9 +87,9 @@ class ReplyStore:
                         break
 
 
-async def replies_of(connection: Connection, user_id: UUID, phone: str | None) -> list[Reply]:
+async def replies_of(connection: Connection, user_id: UUID) -> list[Reply]:
     """All replies that an erasure of this user would delete."""
-    return _replies(await connection.fetch(_OF_USER, user_id, phone))
+    return _replies(await connection.fetch(_OF_USER, user_id))
 
 
 def _replies(rows: Sequence[asyncpg.Record]) -> list[Reply]:
