@@ -11,6 +11,7 @@ from support.world import fresh_address
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
+from users.test_recipients import ids_of
 
 GOODBYE = "01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a"
 
@@ -73,6 +74,39 @@ async def test_erasure_of_an_unconfirmed_account_leaves_the_guest(users, add_use
     bob = await identify(users, email=email)
     assert await erase(users, external_id=bob["external_id"]) == {"erased": [bob["id"]]}
     assert not await is_erased(users, guest)
+
+
+async def erase_and_list_remaining(users, **fields):
+    """Erase a person; returns the ids of the guests in the warnings."""
+    response = (await users.post("/users/erase", json=fields)).raise_for_status()
+    warnings = json.loads(response.headers.get("Tidings-Warning", "[]"))
+    return [one["message"].rpartition("/")[2] for one in warnings if one["code"] == "guest_not_erased"]
+
+
+@pytest.mark.parametrize(("confirmed", "is_named"), [(True, False), (True, True), (False, False)])
+async def test_erasure_names_an_unmerged_guest_at_a_confirmed_address(users, add_user, confirmed, is_named):
+    email = fresh_address()
+    guest = await add_user(email=email)
+    ada = await identify(users, email=email, confirmed=confirmed, merge=False)
+    addresses = [email] if is_named else []
+    remaining = await erase_and_list_remaining(users, external_id=ada["external_id"], addresses=addresses)
+    assert remaining == ([guest] if confirmed and not is_named else [])
+    assert await is_erased(users, guest) == is_named
+
+
+async def test_erasure_names_a_later_guest_at_a_former_address(users, connection):
+    ada = await identify(users, email=fresh_address(), confirmed=True)
+    await identify(users, external_id=ada["external_id"], email=fresh_address(), confirmed=True)
+    await connection.execute("update left_addresses set left_at = left_at - interval '31 days'")
+    guests = await ids_of(users, ada["email"])
+    assert await erase_and_list_remaining(users, external_id=ada["external_id"]) == guests
+
+
+async def test_erasure_names_a_guest_whose_address_gave_way(users, add_user):
+    email = fresh_address()
+    guest = await add_user()
+    (await users.post(f"/users/{guest}/merge", json={"from": await add_user(email=email)})).raise_for_status()
+    assert await erase_and_list_remaining(users, addresses=[email]) == [guest]
 
 
 async def test_erasure_warns_of_another_account(users):

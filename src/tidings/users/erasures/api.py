@@ -1,5 +1,6 @@
 """Erasures over HTTP."""
 
+from collections.abc import Iterator
 from uuid import UUID
 
 import msgspec
@@ -16,7 +17,7 @@ from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
-from tidings.users.erasures.store import Eraser
+from tidings.users.erasures.store import Eraser, ErasureOutcome
 from tidings.users.people.api import INVALID, UNKNOWN_USER, IncludePaired, Phones, UserInPath
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import address_forms, refuse, unstorable
@@ -48,8 +49,9 @@ async def erase_person(
 ) -> Response[ErasureResult]:
     """Erases an account, the guests at `addresses`, and all users who were merged into them.
 
-    Other accounts are never erased. If one has such an address, the header `Tidings-Warning` says so. The
-    call is safe to repeat: if Tidings does not know the person, `erased` is empty.
+    Other accounts are never erased. If one has such an address, the header `Tidings-Warning` says so. It
+    also names guests who remain at the person's other addresses. The call is safe to repeat: if Tidings does
+    not know the person, `erased` is empty.
 
     With `after`, the erasure waits for that notification for up to an hour, and nothing else is sent to the
     person.
@@ -60,14 +62,8 @@ async def erase_person(
     addresses = _normalise_addresses(data.addresses, phone_numbers)
     after = _read_last_notifications(request) if data.after else []
     outcome = await eraser.erase_person(data.external_id, addresses, after=after, actor=request.user.owner)
-    message = "Another account has or had this address, and is not erased. You can erase it by its own id"
-    warnings = [
-        RequestWarning(code="address_of_other_account", field=f"$.addresses[{index}]", message=message)
-        for index, address in enumerate(addresses)
-        if address in outcome.shared_addresses
-    ]
     result = ErasureResult(erased=outcome.user_ids, erase_by=outcome.erase_by)
-    return Response(result, headers=warning_headers(warnings))
+    return Response(result, headers=warning_headers(_build_warnings(outcome, addresses)))
 
 
 @routes.delete(
@@ -107,6 +103,22 @@ async def erase_external_user(
         external_id, only_external=True, include_paired=include_paired, actor=request.user.owner
     )
     return _link_to_users(remaining)
+
+
+def _build_warnings(outcome: ErasureOutcome, addresses: list[str]) -> Iterator[RequestWarning]:
+    """The warnings about users who remain, and may be the same person."""
+    for guest_id in outcome.remaining_guests:
+        message = (
+            "A guest has or had an address of this person, and is not erased. If it is the same person, use "
+            f"DELETE /v1/users/{guest_id}"
+        )
+        yield RequestWarning(code="guest_not_erased", field="$.addresses", message=message)
+    message = "Another account has or had this address, and is not erased. You can erase it by its own id"
+    for index, address in enumerate(addresses):
+        if address in outcome.shared_addresses:
+            yield RequestWarning(
+                code="address_of_other_account", field=f"$.addresses[{index}]", message=message
+            )
 
 
 def _link_to_users(user_ids: list[UUID]) -> Response[None]:

@@ -58,12 +58,14 @@ _CLEAR_EXTERNAL_IDS = "update users set external_id = null, updated_at = now() w
 class ErasureOutcome:
     """The users whom an erasure covers, and its deadline if it waits.
 
-    `shared_addresses` are those of its addresses that another account has or had.
+    `shared_addresses` are those of its addresses that another account has or had. `remaining_guests` may be
+    the same person.
     """
 
     user_ids: list[UUID]
     erase_by: datetime | None
     shared_addresses: set[str]
+    remaining_guests: list[UUID]
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,13 +103,14 @@ class Eraser:
             account_id = await connection.fetchval(_NAMED, external_id, None)
             person = await _lock_person(connection, [account_id] if account_id else [], addresses)
             merged_ids = await _find_merged_ids(connection, person.user_ids)
+            remaining_guests = await _find_remaining_guests(connection, person)
             erase_by = None
             if after:
                 erase_by = await self._postpone_erasure(connection, person, after, actor=actor)
             else:
                 await self._erase_locked_person(connection, person, actor=actor)
         shared = {use.address for use in person.other_uses if not use.is_guest}
-        return ErasureOutcome([*person.user_ids, *merged_ids], erase_by, shared)
+        return ErasureOutcome([*person.user_ids, *merged_ids], erase_by, shared, remaining_guests)
 
     async def erase_user(
         self, name: str, *, only_external: bool = False, include_paired: bool, actor: str
@@ -237,6 +240,14 @@ async def _lock_present_users(
             )
             raise Conflict(message, code="merged_user")
     return {row["id"]: row for row in present.values()}
+
+
+async def _find_remaining_guests(connection: Connection, person: _LockedPerson) -> list[UUID]:
+    """The guests who have left a named address, or have an address of the person that was not named."""
+    uses = await find_address_uses(connection, await find_own_addresses(connection, person.user_ids))
+    present = [use for use in uses if not use.is_former]
+    guest_ids = {use.user_id for use in (*person.other_uses, *present) if use.is_guest}
+    return sorted(guest_ids.difference(person.user_ids))
 
 
 async def _find_merged_ids(connection: Connection, user_ids: Sequence[UUID]) -> list[UUID]:
