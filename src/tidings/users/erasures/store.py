@@ -24,6 +24,7 @@ from tidings.users.erasures.address_store import (
 )
 from tidings.users.erasures.filters import remove_from_filters
 from tidings.users.locks import IN_ORDER, lock_users
+from tidings.users.merged_ids import NAMED_ROW
 from tidings.users.older_calls.pairs import paired_with, related_to
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.store import OptOuts
@@ -46,10 +47,6 @@ _COPY_MUTES = """
     where user_id = $1 and id = any($2) and erased_at is null on conflict do nothing
 """
 
-# Unlike other look-ups, this one must not lead from a merged user to the remaining one.
-_NAMED = (
-    "select coalesce((select id from users where id = $2), (select id from users where external_id = $1))"
-)
 _MERGED = "select id from users where merged_into = any($1) order by id"
 _CLEAR_EXTERNAL_IDS = "update users set external_id = null, updated_at = now() where id = any($1)"
 
@@ -100,7 +97,7 @@ class Eraser:
             Conflict: `merged_user`.
         """
         async with self.database.transaction() as connection:
-            account_id = await connection.fetchval(_NAMED, external_id, None)
+            account_id = await connection.fetchval(NAMED_ROW, external_id, None)
             person = await _lock_person(connection, [account_id] if account_id else [], addresses)
             merged_ids = await _find_merged_ids(connection, person.user_ids)
             remaining_guests = await _find_remaining_guests(connection, person)
@@ -123,7 +120,7 @@ class Eraser:
         """
         async with self.database.transaction() as connection:
             as_id = None if only_external else uuid_of(name)
-            found = None if "\0" in name else await connection.fetchval(_NAMED, name, as_id)
+            found = None if "\0" in name else await connection.fetchval(NAMED_ROW, name, as_id)
             user_id = USER.found(found, name)
             others = await paired_with(connection, user_id) if include_paired else []
             locked = await _lock_present_users(connection, [user_id], others)

@@ -17,7 +17,7 @@ from tidings.kit.ids import uuid_of
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.security.auth import AuthenticatedRequest, only_services, requires
 from tidings.users import examples
-from tidings.users.merged_ids import remaining_id
+from tidings.users.merged_ids import NAMED_ROW, remaining_id
 from tidings.users.merges.store import Merger
 from tidings.users.people.api import ERASED_USER, UNKNOWN_USER, UserInPath
 from tidings.users.people.erasures import PAGE, After
@@ -27,9 +27,6 @@ from tidings.users.people.store import SELECT_LISTS, USER, UserStore
 MERGE_SECONDS = 5.0
 """A user can follow thousands of topics, and each one is moved."""
 
-_NAMED_ROW = (
-    "select coalesce((select id from users where id = $2), (select id from users where external_id = $1))"
-)
 _GAVE_EXTERNAL_ID = """
     select user_id from users join merges on user_id = id
     where users.merged_into = $1 and merges.merged_into = $1 and gave_external_id
@@ -122,5 +119,5 @@ async def _find_pair(connection: Connection, into_name: str, from_name: str) -> 
 
 
 async def _find_row(connection: Connection, name: str) -> UUID:
-    found: UUID | None = None if "\0" in name else await connection.fetchval(_NAMED_ROW, name, uuid_of(name))
+    found: UUID | None = None if "\0" in name else await connection.fetchval(NAMED_ROW, name, uuid_of(name))
     return USER.found(found, name)
