@@ -1,10 +1,9 @@
-"""Services and PostgreSQL are killed during 1,000 merges, and nothing is lost or misdirected."""
+"""Services and PostgreSQL are killed during merges and an erasure, and nothing is lost or misdirected."""
 
 import asyncio
 import json
 import os
 import random
-import secrets
 import signal
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -194,7 +193,7 @@ async def test_kills_during_merges(own_stack: Stack, postgres_node: PostgresNode
             f"first-{one}",
             f"second-{one}",
             f"remaining-{one}",
-            secrets.choice([None, None, "before", "during"]),
+            random.choice([None, None, "before", "during"]),
         )
         for one in range(PEOPLE)
     ]
@@ -212,3 +211,31 @@ async def test_kills_during_merges(own_stack: Stack, postgres_node: PostgresNode
     await for_each(people, lambda person: check_person(own_stack, person))
     expected = [(one.first, [f"{one.remaining}@example.com"]) for one in people if not one.opts_out]
     assert sorted((one["subject"], one["to"]) for one in await own_stack.inbox()) == sorted(expected)
+
+
+async def test_kills_while_an_erasure_waits(own_stack: Stack, postgres_node: PostgresNode) -> None:
+    """The goodbye still arrives, no other email does, and the user is then erased."""
+    user = await call(
+        own_stack, "POST", "/users/identify", {"external_id": "ada", "email": "ada@example.com"}
+    )
+
+    async def is_erased() -> bool:
+        return (await call(own_stack, "GET", f"/users/{user['id']}"))["erased_at"] is not None
+
+    email_service = own_stack.service_pid("email")
+    os.kill(email_service, signal.SIGSTOP)
+    try:
+        await call(own_stack, "POST", "/notifications", notification(user["id"], "email"))
+        goodbye = await call(own_stack, "POST", "/notifications", notification("ada", "email"))
+        await call(own_stack, "POST", "/users/erase", {"external_id": "ada", "after": goodbye["id"]})
+        await asyncio.to_thread(postgres_node.kill)
+        await asyncio.to_thread(postgres_node.start)
+        for service in ("users", "gateway"):
+            await own_stack.restart(service)
+        assert not await is_erased()
+    finally:
+        os.kill(email_service, signal.SIGCONT)
+
+    await eventually(is_erased)
+    await eventually(lambda: are_all_finished(own_stack))
+    assert [one["subject"] for one in await own_stack.inbox()] == ["ada"]
