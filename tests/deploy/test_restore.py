@@ -174,6 +174,7 @@ async def test_second_restore_keeps_later_opt_outs(folder: Path, simulator: Simu
             (await before("POST", "users", json={"external_id": name, "email": f"{name}@example.com"}))["id"]
             for name in ("ada", "bob", "cy")
         ]
+        guest = (await before("POST", "users", json={"email": "ada@example.org"}))["id"]
         tomorrow = (datetime.now(UTC) + timedelta(days=1)).isoformat()
         extended = {"email": "extended@example.com", "reason": "manual"}
         await before("POST", "suppressions", json=extended | {"expires_at": tomorrow})
@@ -184,6 +185,7 @@ async def test_second_restore_keeps_later_opt_outs(folder: Path, simulator: Simu
         await old.run(f"{BACKUP}\ncp tidings.dump secrets.tar {new.folder}")
         backup_time = datetime.now(UTC).isoformat()
 
+        await before("POST", f"users/{ada}/merge", json={"from": guest})
         await before("PATCH", f"users/{ada}/preferences?by=recipient", json={"email": False})
         await before("PATCH", f"users/{cy}", json={"email": "cy@example.org"})
         await before("DELETE", f"broadcasts/{broadcast['id']}")
@@ -229,3 +231,6 @@ async def test_second_restore_keeps_later_opt_outs(folder: Path, simulator: Simu
         changes = await new.run(f"{source}\n{CHANGES}")
         for action in ("users.imported", "user.changed", "broadcast.stopped", "preferences.changed"):
             assert action in changes
+        assert f'"merged_id": "{guest}"' in changes
+        await after("POST", f"users/{ada}/merge", json={"from": guest})
+        assert (await after("GET", f"users/{guest}"))["opt_outs"]
