@@ -158,6 +158,25 @@ async def called(http: httpx.AsyncClient, method: str, path: str, **arguments: A
     return answer.json()
 
 
+async def restore_at_second_attempt(new: Installation, init: str) -> None:
+    """Let a restore fail halfway, and repeat it as the manual says."""
+    restore = RESTORE.replace("rm secrets/", "rm secrets/broker_url secrets/").replace(
+        init, f"{init} --broker"
+    )
+    obstacle = 'psql "$ADMIN" -c "create table templates.migrations ()"'
+    code, shown = await pasted(new, restore.replace("--broker", f"--broker; {obstacle}"))
+    assert (code, "already exists" in shown, "paused" in shown) == (1, True, False), shown
+    code, shown = await pasted(
+        new, "TIDINGS_GATEWAY_DATABASE_URL_FILE=secrets/gateway_database_url tidings after-restore"
+    )
+    assert (code, "has not been restored" in shown) == (1, True), shown
+    name = httpx.URL(new.admin_url).path.lstrip("/")
+    await new.run(
+        f"""psql "$ADMIN" -c '\\c postgres' -c 'drop database {name}' -c 'create database {name}'"""
+    )
+    assert "1 broadcast paused" in await new.run(restore.replace("--broker", "--broker --new-passwords"))
+
+
 async def test_second_restore_keeps_later_opt_outs(folder: Path, simulator: Simulator) -> None:
     """A failed restore stops and can be repeated. Later opt-outs are copied, and other changes are listed."""
     (folder / "old").mkdir()
@@ -202,21 +221,7 @@ async def test_second_restore_keeps_later_opt_outs(folder: Path, simulator: Simu
         await old.kill()
         await old.run("""psql "$ADMIN" -c "delete from users.suppressions where email like 'lost@%'" """)
 
-        restore = RESTORE.replace("rm secrets/", "rm secrets/broker_url secrets/").replace(
-            init, f"{init} --broker"
-        )
-        obstacle = 'psql "$ADMIN" -c "create table templates.migrations ()"'
-        code, shown = await pasted(new, restore.replace("--broker", f"--broker; {obstacle}"))
-        assert (code, "already exists" in shown, "paused" in shown) == (1, True, False), shown
-        code, shown = await pasted(
-            new, "TIDINGS_GATEWAY_DATABASE_URL_FILE=secrets/gateway_database_url tidings after-restore"
-        )
-        assert (code, "has not been restored" in shown) == (1, True), shown
-        name = httpx.URL(new.admin_url).path.lstrip("/")
-        await new.run(
-            f"""psql "$ADMIN" -c '\\c postgres' -c 'drop database {name}' -c 'create database {name}'"""
-        )
-        assert "1 broadcast paused" in await new.run(restore.replace("--broker", "--broker --new-passwords"))
+        await restore_at_second_attempt(new, init)
 
         code, shown = await pasted(new, f"OLD_ADMIN='{old.admin_url.replace('test_', 'gone_')}'\n{COPY}")
         assert code != 0, shown

@@ -4,6 +4,7 @@ import asyncio
 import json
 import os
 import random
+import secrets
 import signal
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -193,7 +194,7 @@ async def test_kills_during_merges(own_stack: Stack, postgres_node: PostgresNode
             f"first-{one}",
             f"second-{one}",
             f"remaining-{one}",
-            random.choice([None, None, "before", "during"]),
+            secrets.choice([None, None, "before", "during"]),
         )
         for one in range(PEOPLE)
     ]
