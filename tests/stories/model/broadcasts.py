@@ -78,7 +78,7 @@ class Mailing:
         for message in {message.user.number: message for message in self.messages(world)}.values():
             failed = message.state is State.FAILED and not message.bounced & message.places
             if failed and not self._waits(message.user):
-                self.remaining.append(message.user)
+                self.remaining.append(world.users[message.created_for])
                 message.has_dead_letter = False
 
     def allows_again(self, world: World, message: Message) -> bool:
@@ -87,7 +87,7 @@ class Mailing:
             return False
         own = [other for other in world.of(message.user) if other.name == self.name]
         gets_it = self._waits(message.user) or any(one.is_open or one.state is State.SENT for one in own)
-        return message.state is State.SENT or not (gets_it or self._has_got_it(world, message.user))
+        return message.state is State.SENT or not (gets_it or self._address_has_got_it(world, message.user))
 
     def proceed(self, world: World) -> None:
         """Create the messages that may be sent now."""
@@ -134,18 +134,28 @@ class Mailing:
             )
         )
         message.created_for = user.number
-        message.greets = user.person
+        is_retry = any(one.state is State.FAILED and one.user is message.user for one in self.messages(world))
+        message.greets = None if is_retry else user.person
 
     def _has_got_it(self, world: World, user: User) -> bool:
-        """Whether the message of another user counts for this user's address, or for a merged user."""
+        return self._is_second_id(world, user) or self._address_has_got_it(world, user.remaining)
+
+    def _is_second_id(self, world: World, user: User) -> bool:
+        """Whether the same person has a message under another id. A failed one prevents no retry."""
+        ended = (State.STOPPED, State.REPLACED)
+        own = [one for one in self.messages(world) if one.user is user.remaining and one.state not in ended]
+        is_retry = any(one.created_for == user.number for one in own)
         return any(
-            message.created_for != user.number
+            one.created_for != user.number and not (is_retry and one.state is State.FAILED) for one in own
+        )
+
+    def _address_has_got_it(self, world: World, user: User) -> bool:
+        """Whether the message of another user counts for this user's address."""
+        return self.once_per_address and any(
+            message.user is not user
             and message.state not in (State.STOPPED, State.REPLACED)
             and (message.reached or not message.user.erased)
-            and (
-                message.user is user.remaining
-                or (self.once_per_address and (message.reached or message.places) & user.remaining.places)
-            )
+            and (message.reached or message.places) & user.places
             for message in self.messages(world)
         )
 

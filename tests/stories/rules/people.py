@@ -1,7 +1,7 @@
 """Stories about the seven rules in docs/users.md."""
 
-from stories.rules.parts import ACCEPT, BOTH, DEFER, NAMED, NO, QUIET, YES, events, story
-from stories.steps.actions import Erase, Remove, See
+from stories.rules.parts import ACCEPT, BOTH, DEFER, NAMED, NO, QUIET, REJECT, YES, events, story
+from stories.steps.actions import Erase, Remove, Replay, See, Steer
 from stories.steps.facts import Cap, Every, Follow, Move, Mute, Store, Suppress, Trouble, Turn, Unsubscribe
 from stories.steps.people import Export, Forget, Identify, Leave, Merge, Subscribe
 from stories.steps.sending import Broadcast, Outbox, Schedule, Send
@@ -116,6 +116,14 @@ _MERGES = [
     story("a removal covers merged users", Send("m", BOTH, topic="a", at="night"), MERGE, Remove("ada", "a")),
     story("a chain of merges", Store("cy"), Send("m", ("cy",), at="night"), Merge("bo", "cy"), MERGE),
     story("an older outbox row undoes no merge", Outbox(Send("m", ("bo",), by=NAMED, at="afternoon")), MERGE),
+    story("a broadcast is replayed after a merge", REJECT, Broadcast("m"), Merge("bo", "ada"), Replay("bo")),
+    story(
+        "a broadcast is retried after a merge",
+        REJECT,
+        Broadcast("m"),
+        Merge("bo", "ada"),
+        Steer("m", "retry"),
+    ),
     story("a merged id cannot be deleted", MERGE, Erase("bo"), Forget("bo"), Send("m")),
 ]
 _OPT_OUTS = [
