@@ -111,5 +111,11 @@ CONSENT = [
             Send("p", category="receipts", copy="bo"),
         ],
     ),
+    story(
+        "an unsubscribe on the list spares required copies",
+        Suppress("reader", reason="unsubscribe"),
+        Send("m", category="receipts", copy="reader"),
+        Send("n", copy="reader"),
+    ),
     story("a copy is only sent with its email", NO, Send("m", copy="reader")),
 ]

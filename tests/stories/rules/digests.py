@@ -14,6 +14,7 @@ from stories.steps.facts import (
     Publish,
     QuietHours,
     Store,
+    Suppress,
 )
 from stories.steps.sending import Broadcast, Send
 from stories.steps.step import Until
@@ -99,6 +100,11 @@ DIGESTS = [
     story(
         "a new frequency counts from the change",
         *[Every("ada", "week"), *events("m", "n"), Until("tuesday"), Every("ada", "day")],
+    ),
+    story(
+        "an event for a suppressed number is held",
+        Suppress("ada", "sms"),
+        *events("m", channel="sms", fallback="inbox"),
     ),
     story("a digest that is sent needs no fallbacks", *events("m", "n", channel="push", fallback="email")),
     story(
