@@ -149,6 +149,19 @@ class Database:
         async with self.connection(limit=limit, by_key=by_key) as connection, connection.transaction():
             yield connection
 
+    @asynccontextmanager
+    async def dry_run(
+        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+    ) -> AsyncIterator[Connection]:
+        """A `connection` in a transaction that is always rolled back, so it never waits for a standby."""
+        async with self.connection(limit=limit, by_key=by_key) as connection:
+            transaction = connection.transaction()
+            await transaction.start()
+            try:
+                yield connection
+            finally:
+                await transaction.rollback()
+
     async def fetch(
         self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
     ) -> list[asyncpg.Record]:

@@ -71,17 +71,14 @@ async def merge_user(
     if caller.sandbox and not is_dry_run(request):
         message = "A test key cannot merge users, because that affects live notifications. Use a live key"
         raise Forbidden(message, code="live_key_required")
-    async with database.transaction(limit=MERGE_SECONDS, by_key=True) as connection:
+    begin = database.dry_run if is_dry_run(request) else database.transaction
+    async with begin(limit=MERGE_SECONDS, by_key=True) as connection:
         into_id, from_id = await _find_pair(connection, user_id, data.from_user)
-        if is_dry_run(request):
-            await connection.execute("savepoint dry_run")
         discarded = await merger.merge(connection, into_id, from_id, actor=caller.owner)
         user = await store.read_user(
             connection, await connection.fetchval(f"select {remaining_id('$1')}", into_id)
         )
         lists = [row["id"] for row in await connection.fetch(SELECT_LISTS, user.id)]
-        if is_dry_run(request):
-            await connection.execute("rollback to dry_run")
     merged_id = into_id if from_id == user.id else from_id  # a merge in the other direction was first
     if not caller.may(Scope.USERS_READ):
         return MergeResult(user=shown_to(caller, user, UserPatch()), merged_id=merged_id)

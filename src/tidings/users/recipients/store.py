@@ -126,17 +126,12 @@ class RecipientStore:
 
     async def dry_run(self, named: Sequence[NamedUser]) -> tuple[Found, dict[UUID, Contact], Refused]:
         """The result that `find` would have, with the contacts of users that it would store or update."""
-        async with self.database.connection(by_key=True) as connection:
-            transaction = connection.transaction()
-            await transaction.start()
-            try:
-                found, left = await _known(connection, named)
-                stored = await self._store(connection, left) if left else {}
-                found |= stored
-                changed, refused = await _add_destinations(connection, self.destinations, named, found)
-                contacts = await self.contacts.read(connection, changed.union(filter(None, stored.values())))
-            finally:
-                await transaction.rollback()
+        async with self.database.dry_run(by_key=True) as connection:
+            found, left = await _known(connection, named)
+            stored = await self._store(connection, left) if left else {}
+            found |= stored
+            changed, refused = await _add_destinations(connection, self.destinations, named, found)
+            contacts = await self.contacts.read(connection, changed.union(filter(None, stored.values())))
         return found, contacts, refused
 
     async def _store(self, connection: Connection, named: Sequence[NamedUser]) -> Found:
