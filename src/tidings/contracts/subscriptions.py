@@ -8,7 +8,7 @@ from tidings.contracts.recipients import To
 from tidings.contracts.users.consent import Obstacle
 
 
-class SubscriptionChange(Incoming, frozen=True, kw_only=True, omit_defaults=True):
+class SubscriptionRequest(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """A recipient who subscribes to a list, or unsubscribes from it."""
 
     to: To

@@ -28,7 +28,7 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.schedules import NewSchedule, RecurringNotification
 from tidings.contracts.senders import NewSender
 from tidings.contracts.subjects import SubjectSearch
-from tidings.contracts.subscriptions import SubscriptionChange
+from tidings.contracts.subscriptions import SubscriptionRequest
 from tidings.contracts.templates import NewTemplate, RenderRequest, TemplateContent
 from tidings.contracts.users import (
     NewCategory,
@@ -189,9 +189,9 @@ CALLS: dict[str, Call] = {
     "GET /v1/audiences/{}/members": lambda t: anext(t.audiences.members("pro")),
     "POST /v1/audiences/{}/members": lambda t: t.audiences.change_members("pro", add=[ID, "ada"]),
     "GET /v1/audiences/{}/members/{}": lambda t: t.audiences.check_member("pro", ID),
-    "POST /v1/audiences/{}/subscribe": lambda t: t.audiences.subscribe("pro", SubscriptionChange(to="17")),
+    "POST /v1/audiences/{}/subscribe": lambda t: t.audiences.subscribe("pro", SubscriptionRequest(to="17")),
     "POST /v1/audiences/{}/unsubscribe": lambda t: t.audiences.unsubscribe(
-        "pro", SubscriptionChange(to="17")
+        "pro", SubscriptionRequest(to="17")
     ),
     "POST /v1/audiences/preview": lambda t: t.audiences.preview({"all": []}),
     "GET /v1/topics/{}/followers": lambda t: anext(t.topics.followers("project:4/issue:17")),

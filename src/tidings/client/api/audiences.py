@@ -18,7 +18,7 @@ from tidings.contracts.audiences import (
     Membership,
     NewAudience,
 )
-from tidings.contracts.subscriptions import Subscription, SubscriptionChange
+from tidings.contracts.subscriptions import Subscription, SubscriptionRequest
 from tidings.contracts.users import User, Users
 
 PATH = "/v1/audiences"
@@ -58,12 +58,12 @@ class AudiencesClient(HttpClient):
         path = f"{_path(audience_id)}/members"
         return await self._http.repeatable(ChangedMembers, "POST", path, body=changes)
 
-    async def subscribe(self, audience_id: str, change: SubscriptionChange) -> Subscription:
+    async def subscribe(self, audience_id: str, change: SubscriptionRequest) -> Subscription:
         """Add a recipient to a list and turn its category on, as the recipient's own choice."""
         path = f"{_path(audience_id)}/subscribe"
         return await self._http.repeatable(Subscription, "POST", path, body=change)
 
-    async def unsubscribe(self, audience_id: str, change: SubscriptionChange) -> Subscription:
+    async def unsubscribe(self, audience_id: str, change: SubscriptionRequest) -> Subscription:
         """Remove a recipient from a list, and store an opt-out for its category."""
         path = f"{_path(audience_id)}/unsubscribe"
         return await self._http.repeatable(Subscription, "POST", path, body=change)

@@ -6,7 +6,7 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
 
 from tidings.contracts.codes import Channel
-from tidings.contracts.subscriptions import Subscription, SubscriptionChange
+from tidings.contracts.subscriptions import Subscription, SubscriptionRequest
 from tidings.contracts.warnings import warning_headers
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
@@ -17,7 +17,7 @@ from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.preferences.effects import usual_sender_of, warn_of_obstacle
 from tidings.users.subscriptions.store import SubscriptionStore
 
-CHANGE = SubscriptionChange(to="ada@example.com", category="marketing")
+CHANGE = SubscriptionRequest(to="ada@example.com", category="marketing")
 SUBSCRIBED = Subscription(
     user_id=examples.ADA.id, audience="weekly", category="marketing", channel=Channel.EMAIL, subscribed=True
 )
@@ -44,9 +44,9 @@ routes = Routes(
     summary="Subscribe a recipient to a list",
     operation_class=example_of(request=CHANGE, response_body=SUBSCRIBED),
 )
-async def subscribe(
+async def subscribe_user(
     audience_id: FromPath[str],
-    data: JSONBody[SubscriptionChange],
+    data: JSONBody[SubscriptionRequest],
     subscriptions: Store,
     request: AuthenticatedRequest,
 ) -> Response[Subscription]:
@@ -72,9 +72,9 @@ async def subscribe(
         request=CHANGE, response_body=msgspec.structs.replace(SUBSCRIBED, subscribed=False)
     ),
 )
-async def unsubscribe(
+async def unsubscribe_user(
     audience_id: FromPath[str],
-    data: JSONBody[SubscriptionChange],
+    data: JSONBody[SubscriptionRequest],
     subscriptions: Store,
     request: AuthenticatedRequest,
 ) -> Subscription:

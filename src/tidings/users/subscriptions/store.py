@@ -9,7 +9,7 @@ from asyncpg import Record
 from tidings.contracts.channels import CHANNELS, channels_with, kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.recipients import To, WantedRecipient
-from tidings.contracts.subscriptions import Subscription, SubscriptionChange
+from tidings.contracts.subscriptions import Subscription, SubscriptionRequest
 from tidings.contracts.users import Category, Preferences
 from tidings.contracts.users.consent import find_obstacle
 from tidings.kit.audit.store import record
@@ -48,7 +48,7 @@ class SubscriptionStore:
     phones: PhoneNumbers
 
     async def subscribe(
-        self, audience_id: str, change: SubscriptionChange, usual_sender: str, *, actor: str
+        self, audience_id: str, change: SubscriptionRequest, usual_sender: str, *, actor: str
     ) -> Subscription:
         """Store the recipient, add them to the list, and turn the category on."""
         known = await self.categories.all()
@@ -78,7 +78,7 @@ class SubscriptionStore:
             obstacle=find_obstacle(contact, category, channel, category.sender or usual_sender),
         )
 
-    async def unsubscribe(self, audience_id: str, change: SubscriptionChange, *, actor: str) -> Subscription:
+    async def unsubscribe(self, audience_id: str, change: SubscriptionRequest, *, actor: str) -> Subscription:
         """Remove the recipient from the list, and store the opt-out. An unknown address becomes no user."""
         category = await self._choose_category(audience_id, change, await self.categories.all())
         named = await self._read_recipient(change.to, actor)
@@ -105,7 +105,7 @@ class SubscriptionStore:
         )
 
     async def _choose_category(
-        self, audience_id: str, change: SubscriptionChange, known: Mapping[str, Category]
+        self, audience_id: str, change: SubscriptionRequest, known: Mapping[str, Category]
     ) -> Category:
         audience = await self.audiences.read(audience_id)
         if audience.filter is not None:
