@@ -119,6 +119,7 @@ async def test_categories_that_do_not_arrive_can_be_turned_off(page, tidings, ad
 
 
 async def test_erasure_page_explains_an_unconfirmed_address(page, tidings, ada):
+    """The erasure page says that the account has not confirmed its address."""
     account = await tidings.users.add(NewUser(external_id=uuid4().hex, email=ada.email, confirmed=False))
     await page.goto(f"/people/{account.id}/erase")
     await page.get_by_text("has not confirmed").wait_for()

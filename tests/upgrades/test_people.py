@@ -89,6 +89,7 @@ async def start_earlier_gateway(stack, settings, process_of_then):
 
 
 async def test_only_new_features_wait_for_an_earlier_user_service(settings, users, process_of_then):
+    """Beside an earlier user service, the calls of 1.0 work and the new ones are refused."""
     async with open_app(settings, background=False) as app, Gateway(app) as gateway:
         async with service_process("users", users, process_of_then):
             await wait_for_gate(gateway, REFUSED)
@@ -190,6 +191,7 @@ async def read_users(client, user_ids):
 
 
 async def test_stored_pairs_stay_until_a_confirmation(users_service, earlier_users_service):
+    """A pair that 1.0 stored behaves as before, until a confirmation merges it."""
     async with earlier_users_service() as earlier:
         pairs = {name: await store_pair(earlier, name) for name in ("before", "after", "ada", "bo")}
         effects = await use_pair(earlier, "before", *pairs["before"])

@@ -48,6 +48,7 @@ async def tables_with(connection, *texts):
 
 
 async def test_erasure_covers_the_account_and_all_guests_at_its_addresses(users, add_user, connection):
+    """One call erases the account and the guests at the named addresses, in any spelling."""
     email = fresh_address()
     phone = fresh_phone()
     guests = [
@@ -63,12 +64,14 @@ async def test_erasure_covers_the_account_and_all_guests_at_its_addresses(users,
 
 
 async def test_erasure_of_an_unknown_account_covers_its_address(users, add_user):
+    """The guest at a named address is erased even if the external id is unknown."""
     email = fresh_address()
     guest = await add_user(email=email)
     assert await erase(users, external_id="never-stored", addresses=[email]) == {"erased": [guest]}
 
 
 async def test_erasure_of_an_unconfirmed_account_leaves_the_guest(users, add_user):
+    """The guest at an unconfirmed address may be another person, and is not erased."""
     email = fresh_address()
     guest = await add_user(email=email)
     bob = await identify(users, email=email)
@@ -85,6 +88,7 @@ async def erase_and_list_remaining(users, **fields):
 
 @pytest.mark.parametrize(("confirmed", "is_named"), [(True, False), (True, True), (False, False)])
 async def test_erasure_names_an_unmerged_guest_at_a_confirmed_address(users, add_user, confirmed, is_named):
+    """The response names a guest who remains at a confirmed address of the account."""
     email = fresh_address()
     guest = await add_user(email=email)
     ada = await identify(users, email=email, confirmed=confirmed, merge=False)
@@ -95,6 +99,7 @@ async def test_erasure_names_an_unmerged_guest_at_a_confirmed_address(users, add
 
 
 async def test_erasure_names_a_later_guest_at_a_former_address(users, connection):
+    """The response names a guest who was stored at an address after the account left it."""
     ada = await identify(users, email=fresh_address(), confirmed=True)
     await identify(users, external_id=ada["external_id"], email=fresh_address(), confirmed=True)
     await connection.execute("update left_addresses set left_at = left_at - interval '31 days'")
@@ -103,6 +108,7 @@ async def test_erasure_names_a_later_guest_at_a_former_address(users, connection
 
 
 async def test_erasure_names_a_guest_whose_address_gave_way(users, add_user):
+    """The response names a guest who lost the requested address in a merge."""
     email = fresh_address()
     guest = await add_user()
     (await users.post(f"/users/{guest}/merge", json={"from": await add_user(email=email)})).raise_for_status()
@@ -110,6 +116,7 @@ async def test_erasure_names_a_guest_whose_address_gave_way(users, add_user):
 
 
 async def test_erasure_warns_of_another_account(users):
+    """An address of another account causes a warning, and that account is not erased."""
     bob = await identify(users, email=fresh_address(), confirmed=True)
     response = await users.post("/users/erase", json={"addresses": [fresh_address(), bob["email"]]})
     (warning,) = json.loads(response.headers["Tidings-Warning"])
@@ -119,6 +126,7 @@ async def test_erasure_warns_of_another_account(users):
 
 
 async def test_erasure_removes_an_address_that_a_stranger_had_mistyped(users, add_user, connection):
+    """The address is removed from the history of an account that had it by mistake."""
     email = fresh_address()
     bob = await add_user(external_id=f"id-{uuid4()}", email=email)
     await users.patch(f"/users/{bob}", json={"email": fresh_address()})
@@ -128,6 +136,7 @@ async def test_erasure_removes_an_address_that_a_stranger_had_mistyped(users, ad
 
 
 async def test_erasure_keeps_only_suppressions_that_still_protect(users, connection):
+    """An erasure keeps active suppressions and deletes expired ones."""
     ada = await identify(users, email=fresh_address(), confirmed=True)
     for reason in ("complaint", "hard_bounce"):
         await users.post("/suppressions", json={"email": ada["email"], "reason": reason})
@@ -139,6 +148,7 @@ async def test_erasure_keeps_only_suppressions_that_still_protect(users, connect
 
 @pytest.mark.parametrize("method", ["POST", "DELETE"])
 async def test_erasure_covers_merged_users_but_refuses_their_ids(users, connection, method):
+    """Erasing by a merged id returns 409. Erasing the remaining user erases both."""
     ada, twin = [await identify(users, email=fresh_address(), confirmed=True) for _ in range(2)]
     audience = {"name": "Twin", "filter": {"field": "external_id", "is": twin["external_id"]}}
     (await users.put("/audiences/twin", json=audience)).raise_for_status()
@@ -163,6 +173,7 @@ async def test_erasure_covers_merged_users_but_refuses_their_ids(users, connecti
 
 
 async def test_erasure_during_a_confirmation_never_erases_the_account(users, add_user):
+    """In a race, the guest is either merged or erased, and the account remains."""
     for _ in range(10):
         email = fresh_address()
         guest = await add_user(email=email)
@@ -184,11 +195,13 @@ async def test_erasure_during_a_confirmation_never_erases_the_account(users, add
     ],
 )
 async def test_invalid_erasure_is_rejected(users, body, field):
+    """An invalid request returns 422 and names the field."""
     response = await users.post("/users/erase", json=body)
     assert (response.status_code, response.json()["errors"][0]["field"]) == (422, field)
 
 
 async def test_user_with_the_external_id_erase_stays_reachable(users, add_user):
+    """The route for erasures does not hide a user whose external id is `erase`."""
     user_id = await add_user(external_id="erase")
     assert (await users.get("/users/erase")).json()["id"] == user_id
     assert (await users.get("/users/erase/preferences")).status_code == 200
@@ -213,6 +226,7 @@ async def test_another_process_completes_an_overdue_erasure(users, users_setting
 
 
 async def test_immediate_erasure_ends_the_wait(users, connection):
+    """A request without `after` erases at once a user whose erasure is waiting."""
     ada = await identify(users, email=fresh_address())
     request = {"external_id": ada["external_id"], "addresses": [ada["email"]]}
     assert "erase_by" in await erase(users, **request, after=GOODBYE)

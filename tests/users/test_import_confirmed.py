@@ -33,6 +33,7 @@ async def list_members(users: httpx.AsyncClient, audience: str) -> list[dict[str
 
 @pytest.mark.parametrize("order", list(permutations(["accounts", "newsletter", "send"])), ids="-".join)
 async def test_imports_and_the_first_send_give_the_same_result_in_any_order(users, order):
+    """The order of two imports and a send does not change users, lists or opt-outs."""
     run = uuid4().hex
     readers = await add_list(users)
     accounts = f"""external_id,email,confirmed,name,locale,attributes.tags,attributes.city,unsubscribed
@@ -97,6 +98,7 @@ async def test_imports_and_the_first_send_give_the_same_result_in_any_order(user
     ],
 )
 async def test_confirmed_column_in_usual_spellings(users, column, cells, expected):
+    """Common column names and values are understood, and only a confirmation merges the guest."""
     lines = {fresh_address(): cell for cell in cells.split("|")}
     guests = await ids_of(users, *lines)
     rows = [f"id-{address},{address},{cell}" for address, cell in lines.items()]
@@ -109,6 +111,7 @@ async def test_confirmed_column_in_usual_spellings(users, column, cells, expecte
 
 
 async def test_unclear_confirmation_rejects_the_line_but_keeps_its_opt_out(users):
+    """A line with an unreadable `confirmed` fails, but its address is still unsubscribed."""
     address = fresh_address()
     await ids_of(users, address)
     result = await imported(
@@ -120,6 +123,7 @@ async def test_unclear_confirmation_rejects_the_line_but_keeps_its_opt_out(users
 
 @pytest.mark.parametrize("option", [True, False])
 async def test_confirmed_option_covers_lines_that_do_not_say_it(users, option):
+    """The option `confirmed` is a default that a line can override."""
     names = [uuid4().hex for _ in range(3)]
     lines = [
         {"external_id": names[0], "email": fresh_address()},
@@ -133,6 +137,7 @@ async def test_confirmed_option_covers_lines_that_do_not_say_it(users, option):
 @pytest.mark.parametrize("kind", ["text/csv", NDJSON])
 @pytest.mark.parametrize(("others", "attributes"), [("attributes", {"confirmed": "yes"}), ("ignore", {})])
 async def test_confirmed_among_other_columns_confirms_nothing(users, kind, others, attributes):
+    """With `other_columns`, an unmapped column `confirmed` warns and confirms nothing."""
     line = {"external_id": uuid4().hex, "email": fresh_address(), "confirmed": "yes"}
     content = msgspec.json.encode(line) if kind == NDJSON else f"{','.join(line)}\n{','.join(line.values())}"
     (warning,) = (await imported(users, content, kind=kind, other_columns=others))["warnings"]
@@ -152,6 +157,7 @@ async def test_confirmed_among_other_columns_confirms_nothing(users, kind, other
     ],
 )
 async def test_caller_says_what_a_confirmed_column_means(users, column, query, confirmed, attributes):
+    """A column whose meaning the caller states is read that way, without a warning."""
     name = uuid4().hex
     result = await imported(users, f"external_id,email,{column}\n{name},{fresh_address()},yes", **query)
     account = await person(users, name)
@@ -172,6 +178,7 @@ async def test_caller_says_what_a_confirmed_column_means(users, column, query, c
     ],
 )
 async def test_doubtful_confirmations_reject_the_file(users, header, query, words):
+    """If it is unclear which addresses are confirmed, the import returns 422 and says why."""
     response = await users.post(
         "/users/import", content=header, headers={"Content-Type": "text/csv"}, params=query
     )
@@ -182,6 +189,7 @@ async def test_doubtful_confirmations_reject_the_file(users, header, query, word
 @pytest.mark.parametrize("kind", ["text/csv", NDJSON])
 @pytest.mark.parametrize("column", ["confirmed", "email_verified", "PhoneNumberConfirmed"])
 async def test_confirmed_option_does_not_override_an_unread_column(users, kind, column):
+    """An unread column about confirmations is an error with `confirmed`, and else a warning."""
     line = {"external_id": uuid4().hex, "email": fresh_address(), "phone": fresh_phone(), column: "false"}
     content = msgspec.json.encode(line) if kind == NDJSON else f"{','.join(line)}\n{','.join(line.values())}"
     query = {"confirmed": True, "other_columns": "ignore"}
@@ -196,6 +204,7 @@ async def test_confirmed_option_does_not_override_an_unread_column(users, kind, 
 
 @pytest.mark.parametrize(("cell", "created"), [("yes", 1), ("no", 2)])
 async def test_account_and_its_bare_address_in_one_file(users, cell, created):
+    """An account and a line with only its address are one user, unless the address is unconfirmed."""
     address = fresh_address()
     content = f"external_id,email,confirmed,name\n,{address},,Guest\n{address},{address},{cell},Ada"
     assert (await tried_and_imported(users, content))["created"] == created
@@ -204,6 +213,7 @@ async def test_account_and_its_bare_address_in_one_file(users, cell, created):
 
 @pytest.mark.parametrize("order", list(permutations(["accounts", "cleaned", "bounces"])), ids="-".join)
 async def test_accounts_and_bounces_give_one_user_in_any_order(users, order):
+    """Importing accounts and bounces in any order leaves one user with one permanent suppression."""
     name = uuid4().hex
     address = fresh_address()
     for step in order:
@@ -222,6 +232,7 @@ async def test_accounts_and_bounces_give_one_user_in_any_order(users, order):
 
 
 async def test_import_does_not_merge_a_bounced_guest_whom_identify_has_refused(users):
+    """A bounced guest whom `identify` left unmerged stays unmerged in a later import."""
     name = uuid4().hex
     address = fresh_address()
     await imported(users, f"email,bounced\n{address},yes")
@@ -231,6 +242,7 @@ async def test_import_does_not_merge_a_bounced_guest_whom_identify_has_refused(u
 
 
 async def test_import_names_a_guest_that_is_not_merged(users):
+    """The result counts and names a guest whom a bounce keeps from being merged."""
     address = fresh_address()
     await ids_of(users, address)
     bounce = {"email": address, "reason": "hard_bounce", "source": "smtp: 550 5.1.1"}
@@ -243,6 +255,7 @@ async def test_import_names_a_guest_that_is_not_merged(users):
 
 @pytest.mark.parametrize("line", [",{old},", "{name},{old},yes", "{name},{old},no", ",{new},,\n,{old},"])
 async def test_former_address_finds_the_account_and_is_not_restored(users, line):
+    """A line with a former address applies to the account, which keeps its current address."""
     name = uuid4().hex
     old = fresh_address()
     new = fresh_address()
@@ -259,6 +272,7 @@ async def test_former_address_finds_the_account_and_is_not_restored(users, line)
 
 
 async def test_merged_external_id_only_fills_gaps_of_the_remaining_account(users):
+    """A line with a merged external id adds missing details and overwrites none."""
     remaining = await identify(users, uuid4().hex, email=fresh_address(), name="Ada")
     name = uuid4().hex
     content = f"external_id,email,name,locale\n{name},{fresh_address()},Augusta,"
@@ -273,6 +287,7 @@ async def test_merged_external_id_only_fills_gaps_of_the_remaining_account(users
 
 
 async def test_line_without_id_only_fills_gaps_of_an_account(users):
+    """A line that finds an account by its address adds missing details and overwrites none."""
     before = await identify(users, uuid4().hex, email=fresh_address(), phone=fresh_phone(), name="Ada")
     result = await tried_and_imported(
         users, f"email,phone,name,locale\n{before['email']},{fresh_phone()},Bo,fr"
@@ -283,6 +298,7 @@ async def test_line_without_id_only_fills_gaps_of_an_account(users):
 
 
 async def test_import_counts_addresses_of_erased_users(users):
+    """The result counts the new users at current or former addresses of erased users."""
     name = uuid4().hex
     old = fresh_address()
     new = fresh_address()
@@ -296,6 +312,7 @@ async def test_import_counts_addresses_of_erased_users(users):
 
 
 async def test_import_that_corrects_an_address_drops_the_details_that_put_kept(users):
+    """Correcting a mistyped address removes the name that the account took from the guest there."""
     name = uuid4().hex
     mistyped = fresh_address()
     await imported(users, f"email,name\n{mistyped},Ada")

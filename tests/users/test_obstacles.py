@@ -53,6 +53,7 @@ async def register(users, user_id, token):
 
 
 async def test_switch_without_effect_warns(users, ada, address):
+    """Turning on a channel or category warns if something else still stops its messages."""
     assert await choose(users, ada, email=False, categories=NEWS_ON) == []
     assert await choose(users, ada, by="caller", email=True, categories=NEWS_ON) == ["$.email", NEWS_FIELD]
     assert warned_fields(await users.put(f"/users/{ada}/preferences", json={})) == ["$.email"]
@@ -74,6 +75,7 @@ async def test_switch_without_effect_warns(users, ada, address):
     ],
 )
 async def test_recipient_ends_the_opt_out_from_a_sender(users, ada, address, patch, stopped):
+    """A recipient's later choice ends an opt-out from a sender for what it turns on."""
     await save(users, ada, address, channel_email=False)
     assert (await obstacles_of(users, ada))["marketing"] == "sender_switched_off"
     await choose(users, ada, **patch)
@@ -90,6 +92,7 @@ async def test_recipient_ends_the_opt_out_from_a_sender(users, ada, address, pat
     ],
 )
 async def test_page_subscribes_again(users, ada, address, *, stop, turned, arriving):
+    """After unsubscribing from all email, a recipient can turn categories on again on the page."""
     await (choose(users, ada, email=False) if stop == "channel" else suppress(users, address, "unsubscribe"))
     assert email_switches_on(await save(users, ada, address)) == set()
     page = await save(users, ada, address, **dict.fromkeys(turned, True))
@@ -99,6 +102,7 @@ async def test_page_subscribes_again(users, ada, address, *, stop, turned, arriv
 
 @pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
 async def test_page_of_a_blocked_address_stores_no_opt_outs(users, ada, address, reason):
+    """Saving the page of a blocked address leaves nothing turned off once the block is lifted."""
     entry = await suppress(users, address, reason)
     page = await save(users, ada, address)
     assert email_switches_on(page) == set()
@@ -119,6 +123,7 @@ async def test_push_switch_of_a_sender_without_categories(users, ada, address, i
 
 @pytest.mark.parametrize("off", [{"push": False}, {"categories": {"marketing": {"push": False}}}])
 async def test_borrowed_phone_leaves_no_preference(users, ada, add_user, off):
+    """The opt-outs of a borrowed device stop applying once its owner has it back."""
     hers = uuid4().hex
     bob = await add_user()
     await register(users, ada, hers)
@@ -154,6 +159,7 @@ async def test_unconfirmed_account_shares_no_opt_outs(users, ada, address, then)
 
 
 async def test_link_acts_for_an_unconfirmed_address(users, ada, address):
+    """A link unsubscribes and resubscribes its address, even if the account has not confirmed it."""
     bob = await identify(users, uuid4().hex, email=address)
     link = unsubscribe_path(SERVICE_SECRET, UUID(bob), "marketing", address=address)
     await users.post(link, data=ONE_CLICK)
@@ -164,6 +170,7 @@ async def test_link_acts_for_an_unconfirmed_address(users, ada, address):
 
 
 async def test_confirmation_shares_the_opt_outs(users, add_user, address):
+    """Once an account confirms an address, its opt-outs apply to other users at that address."""
     name = uuid4().hex
     await choose(users, await identify(users, name, email=address), categories=NEWS_OFF)
     await identify(users, name, email=address, confirmed=True)
@@ -171,6 +178,7 @@ async def test_confirmation_shares_the_opt_outs(users, add_user, address):
 
 
 async def test_moving_to_an_address_with_an_opt_out_warns_once(users, ada, address, add_user):
+    """Only the write that moves a user to an address with an opt-out warns of it."""
     await choose(users, ada, email=False)
     path = f"/users/{await add_user()}"
     responses = [await users.patch(path, json={"email": one}) for one in (new_address(), address, address)]
@@ -178,6 +186,7 @@ async def test_moving_to_an_address_with_an_opt_out_warns_once(users, ada, addre
 
 
 async def test_link_for_an_address_alone_leaves_the_account(users, ada, address, add_user):
+    """An address-only link unsubscribes the address and gives no access to the account."""
     bob = await add_user()
     link = unsubscribe_path(SERVICE_SECRET, UUID(bob), "marketing", address=address, address_only=True)
     page = page_of(await users.post(link, data=ONE_CLICK))
@@ -186,6 +195,7 @@ async def test_link_for_an_address_alone_leaves_the_account(users, ada, address,
 
 
 async def test_links_of_a_merged_user_lead_to_the_remaining_one(users, ada, address, add_user):
+    """The unsubscribe link and preference page of a merged user act on the remaining user."""
     remaining = await add_user()
     (await users.post(f"/users/{remaining}/merge", json={"from": ada})).raise_for_status()
     await users.post(

@@ -77,6 +77,7 @@ async def test_other_categories_stay_off(users, add_user, stop):
 
 
 async def test_other_categories_stay_off_at_a_former_address(users, add_user):
+    """Subscribing to one category leaves the others off at the user's former address."""
     old = new_address()
     ada = await add_user(email=old)
     await choose(users, ada, email=False)
@@ -125,6 +126,7 @@ async def test_later_category_stays_off(users, add_user, add_later_category, off
 
 
 async def test_category_that_is_stored_again_keeps_its_subscribers(users, add_user, add_later_category):
+    """Replacing a category, or deleting and adding it, does not turn it off for a subscriber."""
     ada = await add_user(email=new_address())
     await choose(users, ada, email=False)
     await change(users, "subscribe", ada)
@@ -137,6 +139,7 @@ async def test_category_that_is_stored_again_keeps_its_subscribers(users, add_us
 
 
 async def test_complaint_remains_an_obstacle(users):
+    """Subscribing does not lift a complaint, and reports it as an obstacle and a warning."""
     address = new_address()
     await suppress(users, address, "complaint")
     response = await users.post("/audiences/weekly/subscribe", json={"to": address})
@@ -145,12 +148,14 @@ async def test_complaint_remains_an_obstacle(users):
 
 
 async def test_phone_number_subscribes_to_text_messages(users):
+    """The default channel for a phone number is SMS."""
     phone = fresh_phone()
     assert (await change(users, "subscribe", phone))["channel"] == "sms"
     assert (await change(users, "subscribe", phone, channel="email"))["obstacle"]["reason"] == "no_address"
 
 
 async def test_unknown_address_only_leaves_its_opt_out(users, add_user):
+    """Unsubscribing an unknown address stores an opt-out and an audit entry, but no user."""
     address = new_address()
     assert (await change(users, "unsubscribe", address))["user_id"] is None
     log = await users.get("/audit-log", params={"action": "address.unsubscribed"})
@@ -160,6 +165,7 @@ async def test_unknown_address_only_leaves_its_opt_out(users, add_user):
 
 
 async def test_former_address_unsubscribes_the_account_and_subscribes_a_guest(users):
+    """A former address can unsubscribe its account, but cannot subscribe it again."""
     name = uuid4().hex
     old = new_address()
     ada = await identify(users, name, email=old, confirmed=True)
@@ -174,6 +180,7 @@ async def test_former_address_unsubscribes_the_account_and_subscribes_a_guest(us
 
 
 async def test_unconfirmed_account_subscribes_only_itself(users):
+    """An account changes neither the guest nor the suppression at its unconfirmed address."""
     name = uuid4().hex
     address = new_address()
     guest = (await change(users, "subscribe", address))["user_id"]
@@ -199,6 +206,7 @@ async def test_unconfirmed_account_subscribes_only_itself(users):
     ],
 )
 async def test_rejected_change_stores_no_user(users, action, audience, fields, code):
+    """A rejected request to subscribe or unsubscribe creates no user."""
     address = new_address()
     response = await users.post(f"/audiences/{audience}/{action}", json={"to": address, **fields})
     assert response.json()["code"] == code
@@ -207,6 +215,7 @@ async def test_rejected_change_stores_no_user(users, action, audience, fields, c
 
 @pytest.mark.parametrize("action", ["subscribe", "unsubscribe"])
 async def test_subscriptions_need_a_live_key(users, action):
+    """A test key can neither subscribe nor unsubscribe anyone."""
     token = ServiceTokens("gateway", SERVICE_SECRET).sign(
         "users", ["users:write"], on_behalf_of="key", sandbox=True
     )

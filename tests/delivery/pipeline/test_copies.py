@@ -446,6 +446,7 @@ async def test_international_cc_needs_smtp(*, ways, simulator, reports, newslett
 async def test_required_copy_ignores_only_an_unsubscription(
     *, world, handler, newsletter, new_message, message, copy, arrived, reason, copies
 ):
+    """A copy of a required email reaches an unsubscribed address, unless it is blocked too."""
     for one in (reason, "unsubscribe"):
         entry = {"email": copy.upper(), "reason": one}
         (await world.users.http.post("/suppressions", json=entry)).raise_for_status()

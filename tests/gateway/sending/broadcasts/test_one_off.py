@@ -33,6 +33,7 @@ def warnings_in(body: dict[str, Any], code: str) -> list[str]:
 
 @pytest.mark.parametrize("skip", [False, True])
 async def test_broadcast_warns_of_one_off_recipients_or_skips_them(caster, domain, skip):
+    """A broadcast and its dry run warn of one-off recipients, unless `skip_one_off` is set."""
     await send(caster, {"external_id": domain.id, "email": f"member@{domain.id}"})
     await send(caster, [f"invitee@{domain.id}", {"email": f"buyer@{domain.id}", "attributes": {"order": 7}}])
     recipients = 1 if skip else 3
@@ -49,6 +50,7 @@ async def test_broadcast_warns_of_one_off_recipients_or_skips_them(caster, domai
 
 @pytest.mark.parametrize("call", ["send", "import", "patch", "list", "confirm"])
 async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(caster, domain, call):
+    """A guest that a test key stored is in no live audience until a live call names it."""
     users = domain.world.users.http
     address = f"invented@{domain.id}"
     test_key = bearer((await new_key(caster, scopes=["notifications:write"], mode="test"))["key"])
@@ -84,6 +86,7 @@ async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(
 
 @pytest.mark.parametrize("call", ["send", "identify", "put"])
 async def test_account_from_a_test_send_gets_no_live_broadcast_until_a_live_call(caster, domain, call):
+    """An account that a test send stored is in no live audience until a live call names it."""
     account = {"external_id": domain.id, "email": f"invented@{domain.id}"}
     key = await new_key(caster, scopes=["notifications:write", "users:write"], mode="test")
     for to in (account, domain.id, [domain.id]):
@@ -102,6 +105,7 @@ async def test_account_from_a_test_send_gets_no_live_broadcast_until_a_live_call
 
 
 async def test_broadcast_warns_if_its_list_has_another_category(caster, world):
+    """A broadcast and its dry run warn if their category differs from that of the list."""
     readers = Audience(world, uuid4().hex)
     await world.users.http.put(f"/audiences/{readers.id}", json={"name": "Readers", "category": "marketing"})
     for category, count in {"marketing": 0, "general": 1}.items():

@@ -26,6 +26,7 @@ async def is_stored(gateway, email):
     "other", [{"also": ["push"]}, {"fallback": {"channel": "push", "unless": "delivered"}}]
 )
 async def test_erasure_waits_for_all_channels_of_the_request(gateway, second_gateway, admin, other):
+    """The user stays stored until the goodbye has been sent on every channel."""
     email = fresh_address()
     goodbye = await send_goodbye(gateway, email, **other)
     request = {"addresses": [email], "after": goodbye}
@@ -51,5 +52,6 @@ async def test_erasure_after_an_unknown_notification_changes_nothing(gateway, tr
 
 @pytest.mark.parametrize(("size", "status"), [(1, 400), (3 * 1024**2, 413)])
 async def test_unreadable_erasure_is_rejected(gateway, size, status):
+    """The gateway rejects a body that is malformed or too large."""
     headers = {"Content-Type": "application/json"}
     assert (await gateway.post("/v1/users/erase", content=b"{" * size, headers=headers)).status_code == status
