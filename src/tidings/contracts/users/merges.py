@@ -26,6 +26,7 @@ class MergeResult(Outgoing, frozen=True, kw_only=True):
     merged_id: UUID
     discarded: list[str] = []
     audiences: list[str] = []
+    stopped_audiences: list[str] = []
 
 
 class Merge(Outgoing, frozen=True, kw_only=True):
