@@ -16,6 +16,7 @@ from tidings.contracts.inbox import InlineInbox
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import (
     ChannelChoicePatch,
+    Identification,
     NewCategory,
     NewPushToken,
     NewSuppression,
@@ -149,6 +150,22 @@ async def test_two_users_are_merged_after_a_preview(page, tidings, ada, check):
     for tab in ("details", "erase"):
         await page.goto(f"/people/{ada.id}/{tab}")
         await page.get_by_text("also covers 1 merged user").wait_for()
+
+
+async def test_unconfirmed_account_links_its_separate_guest(page, tidings):
+    """The preview marks the unconfirmed address, and the details form can confirm a new one."""
+    guest = await tidings.users.add(NewUser(email=f"{uuid4().hex}@example.com"))
+    account = await tidings.users.identify(Identification(external_id=f"id-{uuid4()}", email=guest.email))
+    await page.goto(f"/people/{account.id}/erase")
+    await expect(page.get_by_role("link", name="A guest")).to_have_attribute("href", f"/people/{guest.id}")
+    await page.get_by_role("link", name="merge them").click()
+    await page.get_by_role("cell", name=f"{guest.email} (not confirmed)").first.wait_for()
+    await page.goto(f"/people/{account.id}/details")
+    await page.locator("input[name=email]").fill(f"new-{guest.email}")
+    await page.get_by_label("The new address is confirmed").check()
+    await page.get_by_role("button", name="Save").click()
+    await page.get_by_text("Saved.").wait_for()
+    assert (await tidings.users.read(account.id)).confirmed == {"email": True}
 
 
 async def test_changing_preferences(page, tidings, ada, check):

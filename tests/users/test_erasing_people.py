@@ -87,14 +87,14 @@ async def erase_and_list_remaining(users, **fields):
 
 
 @pytest.mark.parametrize(("confirmed", "is_named"), [(True, False), (True, True), (False, False)])
-async def test_erasure_names_an_unmerged_guest_at_a_confirmed_address(users, add_user, confirmed, is_named):
+async def test_erasure_names_an_unmerged_guest(users, add_user, confirmed, is_named):
     """The response names a guest who remains at a confirmed address of the account."""
     email = fresh_address()
     guest = await add_user(email=email)
     ada = await identify(users, email=email, confirmed=confirmed, merge=False)
     addresses = [email] if is_named else []
     remaining = await erase_and_list_remaining(users, external_id=ada["external_id"], addresses=addresses)
-    assert remaining == ([guest] if confirmed and not is_named else [])
+    assert remaining == ([] if is_named else [guest])
     assert await is_erased(users, guest) == is_named
 
 
@@ -121,6 +121,7 @@ async def test_erasure_warns_of_another_account(users):
     response = await users.post("/users/erase", json={"addresses": [fresh_address(), bob["email"]]})
     (warning,) = json.loads(response.headers["Tidings-Warning"])
     assert (warning["code"], warning["field"]) == ("address_of_other_account", "$.addresses[1]")
+    assert bob["id"] in warning["message"]
     assert response.json() == {"erased": []}
     assert not await is_erased(users, bob["id"])
 
@@ -259,3 +260,25 @@ async def test_waiting_erasure_draws_in_no_other_user(users, add_user):
     assert not (await users.get("/erasures")).json()["has_pending"]
     everyone = [ada["id"], leaving_guest, staying_guest, bob["id"], by_post, by_send]
     assert [one for one in everyone if await is_erased(users, one)] == [ada["id"], leaving_guest]
+
+
+async def test_erasure_names_a_guest_at_a_former_unstated_address(users, add_user):
+    """An imported account moves, and the notice to its old address creates a guest."""
+    email = fresh_address()
+    external_id = f"id-{uuid4()}"
+    await add_user(external_id=external_id, email=email)
+    await identify(users, external_id=external_id, email=fresh_address(), confirmed=True)
+    guests = await ids_of(users, email)
+    assert await erase_and_list_remaining(users, external_id=external_id) == guests
+
+
+async def test_erasure_names_the_mistake_of_an_id_or_address_as_external_id(users, add_user):
+    """The warning comes only if the user remains."""
+    email = fresh_address()
+    guest = await add_user(email=email)
+    for name in (guest, email.upper()):
+        response = await users.post("/users/erase", json={"external_id": name})
+        assert response.json() == {"erased": []}
+        assert "not_an_external_id" in response.headers["Tidings-Warning"]
+    response = await users.post("/users/erase", json={"external_id": email, "addresses": [email]})
+    assert "Tidings-Warning" not in response.raise_for_status().headers

@@ -162,7 +162,13 @@ async def _details(
     if form is not None:
         typed, were = ({name: form.text(name + end) for name in were} for end in ("", "_was"))
     return context.render_form(
-        "people/details.html", known=known, typed=typed, were=were, tab="details", **values
+        "people/details.html",
+        known=known,
+        typed=typed,
+        were=were,
+        confirmed=form is not None and bool(form.text("confirmed")),
+        tab="details",
+        **values,
     )
 
 
@@ -187,6 +193,8 @@ def change_in(form: Form) -> UserPatch:
     changes: dict[str, Any] = {
         name: text or None for name, text in typed.items() if text != form.text(f"{name}_was")
     }
+    if form.text("confirmed") and any(changes.get(name) for name in SINGLE_FIELDS):
+        changes["confirmed"] = True
     were, are = (_attributes(form.text(name)) for name in ("attributes_was", "attributes"))
     if were != are:
         changes["attributes"] = difference(were, are)

@@ -11,10 +11,10 @@ from tidings.console.layout.people import people_known_as
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.layout.words import indented
-from tidings.console.people.person import read_person
-from tidings.contracts.channels import SINGLE_KINDS
+from tidings.console.people.person import read_person, unconfirmed_addresses
+from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import User
+from tidings.contracts.users import OptOut, User, is_sender_key
 from tidings.kit.http.routes import Routes
 
 routes = Routes("/people/{user_id:uuid}/merge")
@@ -58,7 +58,7 @@ async def preview_merge(
         known=known,
         other=other,
         rows=_compare_details(known.user, other, result.user),
-        lists=result.audiences,
+        result=result,
         tab="details",
     )
 
@@ -89,16 +89,31 @@ def _compare_details(*users: User) -> list[tuple[str, list[str]]]:
 def _describe_user(user: User) -> dict[str, str]:
     details = {
         "Name": user.name,
-        **{kind.noun.capitalize(): user.addresses.get(kind) for kind in SINGLE_KINDS},
+        **{
+            kind.noun.capitalize(): _describe_address(user, user.addresses.get(kind)) for kind in SINGLE_KINDS
+        },
         "External ID": user.external_id,
         "Language": user.locale,
         "Time zone": user.time_zone,
         "Devices": len(user.tokens),
         "Destinations": len(user.destinations),
-        "Opt-outs": len(user.opt_outs),
+        "Opt-outs": ", ".join(_describe_opt_out(one) for one in user.opt_outs),
     }
     attributes = {
         f"Attribute “{name}”": value if isinstance(value, str) else indented(value)
         for name, value in user.attributes.items()
     }
     return {label: str(value or "") for label, value in details.items()} | attributes
+
+
+def _describe_address(user: User, address: str | None) -> str | None:
+    return f"{address} (not confirmed)" if address in unconfirmed_addresses(user) else address
+
+
+def _describe_opt_out(opt_out: OptOut) -> str:
+    messages = CHANNELS[opt_out.channel].plural
+    if opt_out.category is None:
+        return f"all {messages}"
+    if is_sender_key(opt_out.category):
+        return f"{messages} from “{opt_out.category.partition(':')[2]}”"
+    return f"{messages} in “{opt_out.category}”"

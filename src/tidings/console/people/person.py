@@ -9,6 +9,7 @@ from uuid import UUID
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.delays import delays_in
+from tidings.console.layout.people import people_known_as
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import or_none
 from tidings.console.layout.words import WITH_DESTINATIONS
@@ -33,7 +34,8 @@ class Delay:
 class KnownPerson:
     """A person, how they can be reached, and the categories and channels of the installation.
 
-    `delays` are the reasons why notifications are sent late at the moment.
+    `delays` are the reasons why notifications are sent late at the moment. `guests` have an address
+    that the person has not confirmed.
     """
 
     user: User
@@ -42,6 +44,7 @@ class KnownPerson:
     reach: Reach
     channels: list[Channel]
     delays: list[Delay]
+    guests: Sequence[User] = ()
 
     @property
     def title(self) -> str:
@@ -83,7 +86,20 @@ async def read_person(context: RequestContext, user_id: UUID, *, all_categories:
     channels = context.channels
     reach = reach_of(user, contact, known, channels)
     delays = _by_cause(delays_in(backlog, reach.gets)) if backlog else []
-    return KnownPerson(user, contact, known, reach, channels, delays)
+    return KnownPerson(user, contact, known, reach, channels, delays, await _find_guests(context, user))
+
+
+def unconfirmed_addresses(user: User) -> list[str]:
+    """The addresses of an account that may be a stranger's."""
+    return [getattr(user, name) for name, confirmed in (user.confirmed or {}).items() if not confirmed]
+
+
+async def _find_guests(context: RequestContext, user: User) -> list[User]:
+    guests = dict[UUID, User]()
+    for address in unconfirmed_addresses(user):
+        found = await people_known_as(context.tidings, address)
+        guests |= {one.id: one for one in found if one.external_id is None}
+    return [*guests.values()]
 
 
 def _by_cause(found: Iterable[ChannelBacklog]) -> list[Delay]:

@@ -26,6 +26,11 @@ _OWN_ADDRESSES = f"""
     where id = any($1) and address is not null and coalesce(confirmations ? address, true)
     union select address from left_addresses where user_id = any($1)
 """
+_ALL_ADDRESSES = f"""
+    select address from users, unnest(array[{_COMPARED}] || former_addresses) as address
+    where id = any($1) and address is not null
+    union select address from left_addresses where user_id = any($1)
+"""
 _REMOVE_FORMER = """
     update users set former_addresses = nullif(array(
         select former from unnest(former_addresses) as former
@@ -62,6 +67,11 @@ async def find_address_uses(connection: Connection, addresses: Sequence[str]) ->
 async def find_own_addresses(connection: Connection, user_ids: Sequence[UUID]) -> list[str]:
     """The present and former addresses of users, without unconfirmed ones, which may be a stranger's."""
     return [row["address"] for row in await connection.fetch(_OWN_ADDRESSES, user_ids)]
+
+
+async def find_all_addresses(connection: Connection, user_ids: Sequence[UUID]) -> list[str]:
+    """The present and former addresses of users, including unconfirmed ones."""
+    return [row["address"] for row in await connection.fetch(_ALL_ADDRESSES, user_ids)]
 
 
 async def remove_former_addresses(

@@ -9,13 +9,14 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
 
 from tidings.contracts.channels import SINGLE_KINDS, kind_of
+from tidings.contracts.scopes import Scope
 from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER, ErasureResult, NewErasure
 from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.kit.errors import FieldFault, invalid_field
 from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.routes import Routes
-from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users import examples
 from tidings.users.erasures.store import Eraser, ErasureOutcome
 from tidings.users.people.api import INVALID, UNKNOWN_USER, IncludePaired, Phones, UserInPath
@@ -63,7 +64,7 @@ async def erase_person(
     after = _read_last_notifications(request) if data.after else []
     outcome = await eraser.erase_person(data.external_id, addresses, after=after, actor=request.user.owner)
     result = ErasureResult(erased=outcome.user_ids, erase_by=outcome.erase_by)
-    return Response(result, headers=warning_headers(_build_warnings(outcome, addresses)))
+    return Response(result, headers=warning_headers(_build_warnings(outcome, addresses, request.user)))
 
 
 @routes.delete(
@@ -105,20 +106,31 @@ async def erase_external_user(
     return _link_to_users(remaining)
 
 
-def _build_warnings(outcome: ErasureOutcome, addresses: list[str]) -> Iterator[RequestWarning]:
+def _build_warnings(
+    outcome: ErasureOutcome, addresses: list[str], caller: Principal
+) -> Iterator[RequestWarning]:
     """The warnings about users who remain, and may be the same person."""
-    for guest_id in outcome.remaining_guests:
+    if outcome.is_misnamed:
         message = (
-            "A guest has or had an address of this person, and is not erased. If it is the same person, use "
-            f"DELETE /v1/users/{guest_id}"
+            "No account has this external id. It is the `id` or address of a user who is not erased. Put an "
+            "address into `addresses`, or use DELETE /v1/users/{id}"
         )
+        yield RequestWarning(code="not_an_external_id", field="$.external_id", message=message)
+    for guest_id in outcome.remaining_guests:
+        remedy = _describe_remedy(guest_id, caller)
+        message = f"A guest has or had an address that this person gave, and is not erased. {remedy}"
         yield RequestWarning(code="guest_not_erased", field="$.addresses", message=message)
-    message = "Another account has or had this address, and is not erased. You can erase it by its own id"
-    for index, address in enumerate(addresses):
-        if address in outcome.shared_addresses:
-            yield RequestWarning(
-                code="address_of_other_account", field=f"$.addresses[{index}]", message=message
-            )
+    for use in outcome.account_uses:
+        remedy = _describe_remedy(use.user_id, caller)
+        message = f"An account has or had this address, and is only erased by its id. {remedy}"
+        field = f"$.addresses[{addresses.index(use.address)}]"
+        yield RequestWarning(code="address_of_other_account", field=field, message=message)
+
+
+def _describe_remedy(user_id: UUID, caller: Principal) -> str:
+    if caller.may(Scope.USERS_READ):
+        return f"If it is the same person, use DELETE /v1/users/{user_id}"
+    return "If it is the same person, find and erase that user in the console"
 
 
 def _link_to_users(user_ids: list[UUID]) -> Response[None]:

@@ -19,12 +19,13 @@ from tidings.users.erasures.address_store import (
     AddressUse,
     delete_unowned_data,
     find_address_uses,
+    find_all_addresses,
     find_own_addresses,
     remove_former_addresses,
 )
 from tidings.users.erasures.filters import remove_from_filters
 from tidings.users.locks import IN_ORDER, lock_users
-from tidings.users.merged_ids import NAMED_ROW
+from tidings.users.merged_ids import NAMED_ROW, remaining_id
 from tidings.users.older_calls.pairs import paired_with, related_to
 from tidings.users.older_calls.placeholders import end_placeholders
 from tidings.users.opt_outs.store import OptOuts
@@ -47,6 +48,7 @@ _COPY_MUTES = """
     where user_id = $1 and id = any($2) and erased_at is null on conflict do nothing
 """
 
+_PRESENT = f"select id from users where id = {remaining_id('$1')} and erased_at is null"
 _MERGED = "select id from users where merged_into = any($1) order by id"
 _CLEAR_EXTERNAL_IDS = "update users set external_id = null, updated_at = now() where id = any($1)"
 
@@ -55,14 +57,15 @@ _CLEAR_EXTERNAL_IDS = "update users set external_id = null, updated_at = now() w
 class ErasureOutcome:
     """The users whom an erasure covers, and its deadline if it waits.
 
-    `shared_addresses` are those of its addresses that another account has or had. `remaining_guests` may be
-    the same person.
+    `account_uses` are the uses of its addresses by accounts that remain. `remaining_guests` may be the same
+    person. `is_misnamed` says that the external id is no account's, but a remaining user's id or address.
     """
 
     user_ids: list[UUID]
     erase_by: datetime | None
-    shared_addresses: set[str]
+    account_uses: list[AddressUse]
     remaining_guests: list[UUID]
+    is_misnamed: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,13 +104,21 @@ class Eraser:
             person = await _lock_person(connection, [account_id] if account_id else [], addresses)
             merged_ids = await _find_merged_ids(connection, person.user_ids)
             remaining_guests = await _find_remaining_guests(connection, person)
+            meant_ids = set[UUID]()
+            if external_id and not account_id:
+                meant_ids = await _find_by_id_or_address(connection, external_id)
             erase_by = None
             if after:
                 erase_by = await self._postpone_erasure(connection, person, after, actor=actor)
             else:
                 await self._erase_locked_person(connection, person, actor=actor)
-        shared = {use.address for use in person.other_uses if not use.is_guest}
-        return ErasureOutcome([*person.user_ids, *merged_ids], erase_by, shared, remaining_guests)
+        return ErasureOutcome(
+            user_ids=[*person.user_ids, *merged_ids],
+            erase_by=erase_by,
+            account_uses=[use for use in person.other_uses if not use.is_guest],
+            remaining_guests=remaining_guests,
+            is_misnamed=not meant_ids.issubset(person.user_ids),
+        )
 
     async def erase_user(
         self, name: str, *, only_external: bool = False, include_paired: bool, actor: str
@@ -241,10 +252,17 @@ async def _lock_present_users(
 
 async def _find_remaining_guests(connection: Connection, person: _LockedPerson) -> list[UUID]:
     """The guests who have left a named address, or have an address of the person that was not named."""
-    uses = await find_address_uses(connection, await find_own_addresses(connection, person.user_ids))
+    uses = await find_address_uses(connection, await find_all_addresses(connection, person.user_ids))
     present = [use for use in uses if not use.is_former]
     guest_ids = {use.user_id for use in (*person.other_uses, *present) if use.is_guest}
     return sorted(guest_ids.difference(person.user_ids))
+
+
+async def _find_by_id_or_address(connection: Connection, text: str) -> set[UUID]:
+    """The users who have this text as their `id` or as an address."""
+    if user_id := uuid_of(text):
+        return {row["id"] for row in await connection.fetch(_PRESENT, user_id)}
+    return {use.user_id for use in await find_address_uses(connection, [text.lower()]) if not use.is_former}
 
 
 async def _find_merged_ids(connection: Connection, user_ids: Sequence[UUID]) -> list[UUID]:

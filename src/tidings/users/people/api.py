@@ -12,6 +12,7 @@ from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
 
 from tidings.contracts.channels import SINGLE_FIELDS
+from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import (
     Identification,
@@ -34,6 +35,7 @@ from tidings.users.people.rules import shown_to
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
+from tidings.users.separate_guests import warn_of_separate_guests
 from tidings.users.validation import NO_NUL, checked_user, normal_field, normal_locale
 
 Store = NamedDependency[UserStore]
@@ -248,16 +250,18 @@ async def change_user(
 )
 async def export_user(
     user_id: UserInPath, store: Store, request: AuthenticatedRequest, *, include_paired: IncludePaired = False
-) -> UserExport:
+) -> Response[UserExport]:
     """Returns all data about a user: profile, removed devices, suppressions, topics and notifications.
 
     The notifications also need the scope `notifications:read`; without it, they are left out.
     """
     export_of = partial(read_export, store, with_replies=not request.user.sandbox)
     export = await export_of(await store.named(user_id))
-    if not include_paired:
-        return export
-    return msgspec.structs.replace(export, paired=[await export_of(one) for one in export.user.paired_with])
+    if include_paired:
+        paired = [await export_of(one) for one in export.user.paired_with]
+        export = msgspec.structs.replace(export, paired=paired)
+    warnings = await warn_of_separate_guests(store.database, request.user, export.user.id, Channel)
+    return Response(export, headers=warning_headers(warnings))
 
 
 def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | UserPatch) -> dict[str, str]:

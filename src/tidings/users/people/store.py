@@ -8,10 +8,11 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
+from tidings.contracts.channels import kind_of
 from tidings.contracts.decoding import convert
 from tidings.contracts.topics import StoredMute
 from tidings.contracts.users import User
-from tidings.kit.errors import Gone
+from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import uuid_of
 from tidings.kit.postgres.database import Connection, Database
@@ -26,7 +27,23 @@ from tidings.users.people.identities import find_users
 from tidings.users.people.topics import mutes_as_json
 from tidings.users.plans import by_key
 
-USER = Resource("user", code="unknown_user")
+
+class _UserResource(Resource):
+    """Users, whom callers often name by an address where an id is needed."""
+
+    def missing(self, its_id: object) -> NotFound:
+        """The error for an unknown id. For an address, it says how to find the id."""
+        kind = kind_of(str(its_id))
+        if kind is None:
+            return super().missing(its_id)
+        message = (
+            f"There is no user with the id {its_id}. This request needs an id, not an address. "
+            f"Find it with GET /v1/users?{kind.name}="
+        )
+        return NotFound(message, code=self.code)
+
+
+USER = _UserResource("user", code="unknown_user")
 
 Forget = Callable[[Connection, Collection[UUID]], Awaitable[None]]
 

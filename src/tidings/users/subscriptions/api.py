@@ -15,6 +15,7 @@ from tidings.users import examples
 from tidings.users.audiences.api import checked_audience_id
 from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.preferences.effects import usual_sender_of, warn_of_obstacle
+from tidings.users.separate_guests import warn_of_separate_guests
 from tidings.users.subscriptions.store import SubscriptionStore
 
 CHANGE = SubscriptionRequest(to="ada@example.com", category="marketing")
@@ -77,10 +78,16 @@ async def unsubscribe_user(
     data: JSONBody[SubscriptionRequest],
     subscriptions: Store,
     request: AuthenticatedRequest,
-) -> Subscription:
+) -> Response[Subscription]:
     """Removes the recipient from the list, and stores their opt-out from the category.
 
     For an unknown address, only the opt-out is stored. You can repeat the request. It needs a live key.
     """
     refuse_test_key(request.user)
-    return await subscriptions.unsubscribe(checked_audience_id(audience_id), data, actor=request.user.owner)
+    subscription = await subscriptions.unsubscribe(
+        checked_audience_id(audience_id), data, actor=request.user.owner
+    )
+    warnings = await warn_of_separate_guests(
+        subscriptions.database, request.user, subscription.user_id, [subscription.channel]
+    )
+    return Response(subscription, headers=warning_headers(warnings))

@@ -20,6 +20,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import Notification, NotificationFilter
 from tidings.contracts.secrets import hidden
 from tidings.contracts.users.people import ExportedContent, WaitingBroadcast
+from tidings.contracts.warnings import WARNING_HEADER
 from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -74,10 +75,13 @@ class UserExports:
             return response
         with requiring_service("users", to="find the data of merged users"):
             await self.merges.catch_up()
+        headers = {"Cache-Control": "no-store"}
+        if warnings := response.headers.get(WARNING_HEADER):
+            headers[WARNING_HEADER] = warnings
         return ASGIStreamingResponse(
             iterator=await self._build_export(export, planner, only_tests=request.user.sandbox),
             media_type="application/json",
-            headers={"Cache-Control": "no-store"},
+            headers=headers,
         )
 
     async def _build_export(

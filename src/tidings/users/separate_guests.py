@@ -1,0 +1,40 @@
+"""Warns of guests at an account's unconfirmed addresses. A request for the account does not cover them."""
+
+from collections.abc import Iterable
+from uuid import UUID
+
+from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
+from tidings.contracts.codes import Channel
+from tidings.contracts.scopes import Scope
+from tidings.contracts.warnings import RequestWarning
+from tidings.kit.postgres.database import Database
+from tidings.kit.security.auth import Principal
+from tidings.users.addresses import compared, is_unconfirmed
+
+_GUESTS = " union ".join(
+    f"""
+    select guest.id from users as account join users as guest
+        on {compared(kind, f"guest.{kind.name}")} = {compared(kind, f"account.{kind.name}")}
+    where account.id = $1 and '{kind.name}' = any($2::text[]) and {is_unconfirmed(kind, "account")}
+        and guest.{kind.name} is not null and guest.external_id is null and guest.erased_at is null
+    """  # noqa: S608 - constants of ours
+    for kind in SINGLE_KINDS
+)
+
+
+async def warn_of_separate_guests(
+    database: Database, caller: Principal, user_id: UUID | None, channels: Iterable[Channel]
+) -> list[RequestWarning]:
+    """A warning for each guest at the user's unconfirmed addresses on these channels."""
+    fields = [kind.name for channel in channels if (kind := CHANNELS[channel].single_kind)]
+    if not (user_id and fields and caller.may(Scope.USERS_READ)):
+        return []
+    async with database.connection(by_key=True) as connection:
+        rows = await connection.fetch(_GUESTS, user_id, fields)
+    message = (
+        "This request does not cover a guest at the account's unconfirmed address. If it is the same person, "
+        "repeat the request for the user"
+    )
+    return [
+        RequestWarning(code="guest_not_covered", field="$", message=f"{message} {row['id']}") for row in rows
+    ]
