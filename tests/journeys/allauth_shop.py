@@ -7,6 +7,7 @@ import re
 import sys
 import time
 from collections.abc import Callable
+from unittest import TestCase
 from uuid import uuid4
 
 import httpx
@@ -81,12 +82,15 @@ def play_life(shop: Shop) -> None:
     get_user_model().objects.create(pk=int(shop.audience[-12:], 16), username="owner")
 
     receipt = send_mail("Receipt", f"An order of {first}", None, [first])
-    tidings.subscribe(shop.audience, first)
+    tidings.subscribe(shop.audience, {"email": first, "name": "Ada"})
     shop.send_newsletter("News for a guest")
 
     shop.submit("/accounts/signup/", username="ada", email=stranger, password1=PASSWORD, password2=PASSWORD)
     user = get_user_model().objects.get(username="ada")
-    mistyped = tidings.export_user(user.pk)
+    shop.read_email(stranger, "Confirm")
+    with TestCase().assertLogs("tidings_client") as logs:
+        mistyped = tidings.export_user(user.pk)
+    assert "does not cover a guest" in logs.output[0]
     assert (mistyped["user"]["email"], mistyped["audiences"], mistyped["notifications"]) == (stranger, [], [])
 
     shop.change_address(first)
@@ -102,6 +106,7 @@ def play_life(shop: Shop) -> None:
 
     export = tidings.export_user(user.pk)
     assert (export["user"]["email"], export["audiences"]) == (second, [shop.audience])
+    assert export["user"]["name"] == "Ada"
     assert str(receipt.id) in [one["id"] for one in export["notifications"]]
     assert (
         sorted(one["recipient"]["address"] for one in export["notifications"]) == [first] * 5 + [second] * 3
