@@ -26,6 +26,8 @@ from tidings.gateway.notifications.callbacks.examples import NEW as CALLED_BACK
 NO_IDS = ("No such form", "%00", "%ff", "x" * 300)
 NO_CURSORS = ("", "No such form", "\0", "x" * 300)
 UNREADABLE = ("application/json", "{")
+ALSO_USERS = ("/users/identify", "/users/confirm", "/users/erase")
+"""With GET, these paths read the user who has that external id."""
 
 
 @pytest.fixture(
@@ -255,6 +257,8 @@ async def test_head_requests(api, subtests):
     every = operations_in(api.document)
     for path, operation in {one.path: one for one in every}.items():
         reading = next((one for one in every if one.path == path and one.method == "GET"), None)
+        if path.endswith(ALSO_USERS):
+            reading = replace(operation, method="GET", spec={})
         with subtests.test(path):
             head = await api.ask(replace(operation, method="HEAD", spec={}), EVERYTHING, ids=api.ids)
             assert head.text == ""
@@ -262,7 +266,7 @@ async def test_head_requests(api, subtests):
                 assert head.status_code == httpx.codes.METHOD_NOT_ALLOWED
             else:
                 answer = await api.ask(reading, EVERYTHING, ids=api.ids)
-                assert head.status_code == answer.status_code
+                assert head.status_code == answer.status_code != httpx.codes.METHOD_NOT_ALLOWED
                 assert head.headers["Content-Type"] == answer.headers["Content-Type"]
 
 

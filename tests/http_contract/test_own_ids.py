@@ -29,10 +29,12 @@ FORMS = {
     "like ours": lambda: str(new_id()),
     "long": lambda: f"org/{uuid4()}/Zoë ?#%2F+".ljust(200, "x"),
 }
-NAMES = {"user_id", "external_id", "actor", "to", "recipient", "add", "remove"}
+NAMES = {"user_id", "external_id", "actor", "to", "from", "recipient", "add", "remove"}
 CONTENT = {"content": {"email": {"subject": "Hello", "text": "Hello"}}}
+MERGING = ["POST /v1/users/{user_id}/merge/dry-run", "POST /v1/users/{user_id}/merge"]
 NOT_USERS = {
     "GET /v1/audit-log actor",  # an API key
+    "GET /v1/templates/{template_id}/diff from",  # a version
     "GET /v1/templates/{template_id}/diff to",  # a version
     "POST /v1/templates/{template_id}/test to",  # an address, which needs no user
     *(
@@ -96,6 +98,11 @@ async def add_user(http, own):
     return User(response.json()["id"], own)
 
 
+async def new_merge(http):
+    """A request to merge a new user. With a shared one, two merges would also unite their targets."""
+    return {"from": (await add_user(http, str(uuid4()))).id}
+
+
 async def ask(http, place, **request):
     """The successful response of the operation of a place."""
     method, path, _ = place.split()
@@ -128,7 +135,7 @@ async def test_paths_take_own_ids(http, form, subtests):
                 await http.request(
                     operation.method,
                     operation.path.format(**others | {"user_id": name}),
-                    json=body,
+                    json=await new_merge(http) if str(operation) in MERGING else body,
                     params=query,
                 )
                 for name in (one.in_path, twin.id, "nobody")
@@ -323,6 +330,31 @@ async def test_users_are_stored_with_numbers(http):
     assert (await http.post("/v1/audiences/preview", json=condition)).json()["count"] == 1
 
 
+SUBSCRIBING = [f"POST /v1/audiences/{{audience_id}}/{action}" for action in ("subscribe", "unsubscribe")]
+
+
+@pytest.mark.parametrize("form", FORMS)
+async def test_subscriptions_take_own_ids(http, form):
+    """An own id subscribes and unsubscribes its user, in each form of `to`."""
+    user = await add_user(http, FORMS[form]())
+    for to in (user.own, {"external_id": user.own}):
+        for operation in SUBSCRIBING:
+            place = f"{operation.format(audience_id='own-ids')} to"
+            assert (await ask(http, place, json={"to": to, "category": "marketing"}))["user_id"] == user.id
+
+
+@pytest.mark.parametrize("form", FORMS)
+async def test_identify_merge_and_erase_take_own_ids(http, form):
+    """Each call finds its users by their own ids, and responds with our ids."""
+    user, twin = [await add_user(http, FORMS[form]()) for _ in range(2)]
+    account = {"external_id": user.own}
+    assert (await ask(http, "POST /v1/users/identify external_id", json=account))["id"] == user.id
+    for operation in MERGING:
+        result = await ask(http, f"{operation.format(user_id=user.in_path)} from", json={"from": twin.own})
+        assert (result["user"]["id"], result["merged_id"]) == (user.id, twin.id)
+    assert await ask(http, "POST /v1/users/erase external_id", json=account) == {"erased": [user.id, twin.id]}
+
+
 def test_every_place_is_tested():
     """Each parameter and field of the description that takes a user is in a test above."""
     tested = {
@@ -333,5 +365,9 @@ def test_every_place_is_tested():
         *(f"{one} {name}" for one in LISTS for name in ("add", "remove")),
         *(f"{one} {name}" for one in TOKENS for name in ("recipient", "external_id", "user_id")),
         *(f"{one} external_id" for one in STORING),
+        *(f"{one} {name}" for one in SUBSCRIBING for name in ("to", "external_id")),
+        *(f"{one} from" for one in MERGING),
+        "POST /v1/users/identify external_id",
+        "POST /v1/users/erase external_id",
     }
     assert set(places()) - NOT_USERS <= tested
