@@ -88,7 +88,7 @@ async def erase_and_list_remaining(users, **fields):
 
 @pytest.mark.parametrize(("confirmed", "is_named"), [(True, False), (True, True), (False, False)])
 async def test_erasure_names_an_unmerged_guest(users, add_user, confirmed, is_named):
-    """The response names a guest who remains at a confirmed address of the account."""
+    """The response names a guest who remains at an address of the account, even an unconfirmed one."""
     email = fresh_address()
     guest = await add_user(email=email)
     ada = await identify(users, email=email, confirmed=confirmed, merge=False)
