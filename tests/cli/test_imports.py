@@ -63,7 +63,7 @@ async def test_confirmed_addresses(stack: Stack, tmp_path: Path) -> None:
 
     for options, words in {
         (): "replaces the name",
-        ("--confirmed",): "keeps its own name",
+        ("--confirmed",): "does not take this line's name",
         ("--unconfirmed",): "1 added",
     }.items():
         address = f"{uuid4().hex}@example.com"

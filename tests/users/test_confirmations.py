@@ -325,6 +325,41 @@ async def test_merged_external_id_leads_to_the_remaining_user(users, store, name
 
 
 @EVERY_CHANGE
+async def test_merged_external_id_only_fills_gaps(users, store, name, email):
+    """A login hook of the old account does not overwrite the remaining one."""
+    old = f"{name}-old"
+    await identify(users, name, email=email, confirmed=True, name="Ada", attributes={"a": 1})
+    await identify(users, old)
+    (await users.post(f"/users/{name}/merge", json={"from": old})).raise_for_status()
+    await store(
+        users, old, email=fresh(), confirmed=True, name="Old", locale="de", attributes={"a": 2, "b": 2}
+    )
+    assert warning_codes(await users.patch(f"/users/{old}", json={"name": None})) == ["merged_external_id"]
+    user = await person(users, name)
+    assert (user["email"], user["name"], user["locale"]) == (email, "Ada", "de")
+    assert (user["attributes"], user["confirmed"]) == ({"a": 1, "b": 2}, {"email": True})
+
+
+async def test_confirmed_address_wins_in_a_merge(users, name, email):
+    """The mistyped address does not lead to the account afterwards."""
+    mistyped = await identify(users, name, email=fresh())
+    other = await identify(users, f"{name}-old", email=email, confirmed=True)
+    (await users.post(f"/users/{name}/merge", json={"from": other["id"]})).raise_for_status()
+    user = await person(users, name)
+    assert (user["email"], user["confirmed"]) == (email, {"email": True})
+    assert await ids_of(users, mistyped["email"]) != [user["id"]]
+
+
+async def test_identify_with_missing_values(users, name, email):
+    """An empty address clears the stored one, and the text of a missing id is rejected."""
+    await identify(users, name, email=email, phone=fresh_phone())
+    user = await identify(users, name, email="", phone="")
+    assert (user["email"], user["phone"]) == (None, None)
+    for missing in ("None", "undefined"):
+        assert (await users.post("/users/identify", json={"external_id": missing})).status_code == 422
+
+
+@EVERY_CHANGE
 async def test_user_of_a_token_becomes_the_account(users, store, name, email, guest):
     """An inbox token from before the confirmation keeps its user."""
     wanted = {"to": {"external_id": name}, "actor": "test", "id_is_enough": True}

@@ -319,3 +319,31 @@ async def test_import_that_corrects_an_address_drops_the_details_that_put_kept(u
     assert (await users.put(f"/users/external/{name}", json={"email": mistyped})).json()["name"] == "Ada"
     await imported(users, f"external_id,email\n{name},{fresh_address()}")
     assert (await person(users, name))["name"] is None
+
+
+@pytest.mark.parametrize("order", [1, -1])
+async def test_confirmed_line_wins_over_an_unconfirmed_one(users, order):
+    """An export can have a line for each address of an account."""
+    name = uuid4().hex
+    email = fresh_address()
+    lines = [f"{name},{email},yes", f"{name},{fresh_address()},no"][::order]
+    result = await tried_and_imported(users, "\n".join(["external_id,email,confirmed", *lines]))
+    assert result["adjustments"] == {"conflicting_lines": 1}
+    user = await person(users, name)
+    assert (user["email"], user["confirmed"]) == (email, {"email": True})
+
+
+async def test_import_counts_takeovers(users):
+    """The dry run counts them too."""
+    email = fresh_address()
+    await ids_of(users, email)
+    result = await tried_and_imported(users, f"external_id,email\n{uuid4().hex},{email}")
+    assert result["adjustments"] == {"taken_over_guests": 1}
+
+
+async def test_unknown_columns_of_accounts_get_advice(users):
+    """As other columns, they would lose the ids and the confirmations."""
+    content = "user_id,email,email_verified\n1,ada@example.com,true"
+    response = await users.post("/users/import", content=content, headers={"Content-Type": "text/csv"})
+    assert "add column=user_id=external_id" in response.text
+    assert "add column=email_verified=confirmed" in response.text

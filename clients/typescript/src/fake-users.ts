@@ -21,17 +21,19 @@ export class FakeUsers {
 
   put(externalId: string, details: Json): User {
     const before = this.findOwn(externalId) ?? newUser(externalId);
+    if (this.#isMergedId(externalId, before)) return this.#change(before, details, externalId);
     const { id, external_id, merged_ids } = before;
     const user = { ...details, id, external_id, confirmed: confirmedAfter(before, details) };
     return this.#store({ ...user, ...(merged_ids && { merged_ids }) });
   }
 
   patch(name: string, changes: Json): User {
-    return this.#change(this.find(name) ?? newUser(name), changes);
+    return this.#change(this.find(name) ?? newUser(name), changes, name);
   }
 
   identify({ external_id, merge: _, ...changes }: Json): User {
-    return this.#change({ confirmed: {}, ...this.findOwn(external_id) ?? newUser(`${external_id}`) }, changes);
+    const user = this.findOwn(external_id) ?? newUser(`${external_id}`);
+    return this.#change({ confirmed: {}, ...user }, changes, external_id);
   }
 
   subscribe(audience: string, { to, category, channel }: Json, subscribed: boolean): Json {
@@ -54,10 +56,15 @@ export class FakeUsers {
     const other = this.find(from) ?? newUser(from);
     const lists = { discarded: [], audiences: [] };
     if (other === into) return { ...lists, user: into, merged_id: this.#mergedIds.get(from) ?? from };
-    const user = {
+    const user: User = {
       ...applyPatch(other, applyPatch({}, into)) as User,
       merged_ids: [...into.merged_ids ?? [], ...other.merged_ids ?? [], other.id],
     };
+    for (const kind of ["email", "phone"]) {
+      if (Object(into.confirmed)[kind] === false && Object(other.confirmed)[kind]) {
+        Object.assign(user, { [kind]: other[kind], confirmed: { ...Object(user.confirmed), [kind]: true } });
+      }
+    }
     if (!isDryRun) {
       this.#users.delete(other.id);
       this.#mergedIds.set(other.external_id, other.id);
@@ -85,7 +92,12 @@ export class FakeUsers {
     return this.#users.get(id) ?? [...this.#users.values()].find((one) => one.merged_ids?.includes(id));
   }
 
-  #change(user: User, changes: Json): User {
+  #isMergedId(name: unknown, user: User): boolean {
+    return this.#mergedIds.has(name) && name !== user.external_id;
+  }
+
+  #change(user: User, given: Json, name: unknown): User {
+    const changes = this.#isMergedId(name, user) ? changesFillingGaps(user, given) : given;
     const attributes = applyPatch(user.attributes, Object(changes.attributes));
     return this.#store({ ...user, ...changes, attributes, confirmed: confirmedAfter(user, changes) });
   }
@@ -94,6 +106,13 @@ export class FakeUsers {
     this.#users.set(user.id, user);
     return user;
   }
+}
+
+/** The changes that replace none of the user's details. */
+function changesFillingGaps(user: User, changes: Json): Json {
+  const gaps = Object.entries(changes).filter(([name, value]) => (user[name] ?? value) === value);
+  const attributes = { ...Object(changes.attributes), ...Object(user.attributes) };
+  return { ...Object.fromEntries(gaps), attributes, confirmed: changes.confirmed };
 }
 
 function newUser(external_id: string): User {

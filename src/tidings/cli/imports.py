@@ -33,7 +33,7 @@ _OPTIONS = {
     r"\?sheet=": "--sheet",
     r"Content-Type: text/csv; charset=": "--encoding ",
     r"text/csv; charset=": "--encoding ",
-    r"add column=(.+?=(?:confirmed|attribute))": r"add --column '\1'",
+    r"add column=(.+?=(?:confirmed|attribute|external_id))": r"add --column '\1'",
     r"date_order=": "--date-order ",
     r"decimal_mark=": "--decimal-mark ",
     r"phone_country=": "--phone-country ",

@@ -30,6 +30,7 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.FORMER_ADDRESSES: ("new user", "at a former address of an account"),
     Adjustment.ERASED_ADDRESSES: ("new user", "at the address of an erased user"),
     Adjustment.KEPT_DETAILS: ("line", "with details that the account does not take"),
+    Adjustment.TAKEN_OVER_GUESTS: ("guest", "taken over by an account without a confirmation"),
     Adjustment.UNMERGED_GUESTS: ("guest", "not merged into the account with their address"),
     Adjustment.SKIPPED_LINES: ("line", "above the header"),
     Adjustment.JOINED_LINES: ("line", "read as part of a quoted cell"),

@@ -8,9 +8,9 @@ import msgspec
 
 from tidings.contracts.audiences import MAX_CHANGES, MemberChanges
 from tidings.contracts.base import LONGEST_TAG, is_slug
-from tidings.contracts.channels import SINGLE_KINDS
+from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
-from tidings.contracts.users import NewUser, UserPatch
+from tidings.contracts.users import Identification, NewUser, UserPatch
 from tidings.kit.errors import FieldFault, invalid_field, invalid_fields
 from tidings.kit.formats.language_tags import known_tag
 from tidings.kit.formats.wall_clock import UNKNOWN_ZONE, zone_named
@@ -20,6 +20,7 @@ Person = TypeVar("Person", bound=NewUser | UserPatch)
 Fields = TypeVar("Fields", bound=msgspec.Struct)
 
 NO_NUL = "The character U+0000 cannot be stored"
+_MISSING_IDS = frozenset({"None", "null", "undefined", "NaN", "[object Object]"})
 _WITH_DOMAIN = next(kind for kind in SINGLE_KINDS if kind.matches("ada@example.com"))
 DOMAIN = f"split_part(users.{_WITH_DOMAIN.name}, '@', 2)"
 """The domain of a user's address in SQL, in the form of `normal_domain`."""
@@ -34,6 +35,19 @@ def checked_user(person: Person, phones: PhoneNumbers) -> Person:
     fitted, faults = fit_user(person, phones)
     refuse(faults)
     return fitted
+
+
+def checked_identification(patch: Identification, phones: PhoneNumbers) -> Identification:
+    """Like `checked_user`, for `identify`. An empty address, as from a blank form field, means null.
+
+    Raises:
+        Unprocessable: a field is invalid, or the id would make one account of all people without an id.
+    """
+    if patch.external_id in _MISSING_IDS:
+        message = f"{patch.external_id!r} is the text of a missing value. Send the id of the account"
+        raise invalid_field("$.external_id", message)
+    cleared = {name: None for name in SINGLE_FIELDS if getattr(patch, name) == ""}
+    return checked_user(msgspec.structs.replace(patch, **cleared), phones)
 
 
 def fit_user(person: Person, phones: PhoneNumbers) -> tuple[Person, list[FieldFault]]:

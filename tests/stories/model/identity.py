@@ -88,6 +88,10 @@ def merge(world: World, user: User, other: User) -> None:
 
 
 def _merge_places(user: User, other: User) -> None:
+    for place in list(user.unconfirmed):
+        if (other.places_on(place.channel) - {place}) & other.confirmed.keys():
+            user.places.discard(place)
+            user.unconfirmed.discard(place)
     gaps = [channel for channel in ("email", "sms") if not user.places_on(channel)]
     taken = other.places_on("push", "chat", *gaps)
     user.places |= taken

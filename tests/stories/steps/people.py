@@ -44,6 +44,9 @@ class Identify(Step):
     def apply(self, world):
         user = world.user(self.person) or world.store(self.person, set())
         for address in self._places():
+            is_merged_id = world.last_user(self.person).merged_into and user.person != self.person
+            if is_merged_id and user.places_on(self.channel) - {address}:
+                continue
             identity.change_places(world, user, self.channel, {address}, unconfirmed=not self.confirmed)
             if self.confirmed:
                 identity.confirm(world, user, address, merges=self.merge)
@@ -61,7 +64,8 @@ class Merge(Step):
 
     async def perform(self, app, world):
         body = {"from": app.user_id(self.other)}
-        await app.call("POST", f"{app.user_path(self.who)}/merge", body)
+        result = await app.call("POST", f"{app.user_path(self.who)}/merge", body)
+        app.user_ids.setdefault(self.other, result["merged_id"])  # its external id now only fills gaps
         other = world.user(self.other)
         for place in other.places_on("push", "chat"):
             app.created[world.user(self.who).person, place] = app.created.get((other.person, place))

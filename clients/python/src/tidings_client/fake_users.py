@@ -24,7 +24,8 @@ class FakeUsers:
     def put(self, external_id: str, details: Json) -> Json:
         cleared = dict.fromkeys(("name", "email", "phone", "locale", "time_zone", "attributes"))
         user = self.identify(cleared | details | {"external_id": external_id})
-        user["attributes"] = details.get("attributes") or {}
+        if user["external_id"] == external_id:
+            user["attributes"] = details.get("attributes") or {}
         return user
 
     def identify(self, request: Json) -> Json:
@@ -33,6 +34,11 @@ class FakeUsers:
         is_confirmed = changes.pop("confirmed", None)
         changes.pop("merge", None)
         user = self._by_external_id.setdefault(external_id, _new_user(external_id))
+        changes |= {kind: None for kind in ("email", "phone") if changes.get(kind) == ""}
+        if user["external_id"] != external_id:  # a merged id only fills gaps
+            attributes = (changes.get("attributes") or {}) | user["attributes"]
+            changes = {name: value for name, value in changes.items() if user.get(name) in (None, value)}
+            changes["attributes"] = attributes
         confirmed = {}
         for kind in changes.keys() & {"email", "phone"}:
             stays_confirmed = changes[kind] == user.get(kind) and user["confirmed"].get(kind)
@@ -65,6 +71,10 @@ class FakeUsers:
         if other is user:
             return {"user": user, "merged_id": user["merged_ids"][-1]}
         merged = other | user | {field: other[field] | user[field] for field in ("attributes", "confirmed")}
+        for kind, is_confirmed in user["confirmed"].items():
+            if not is_confirmed and other["confirmed"].get(kind):
+                merged[kind] = other[kind]
+                merged["confirmed"][kind] = True
         merged["merged_ids"] = [*user["merged_ids"], *other["merged_ids"], other["id"]]
         if not dry_run:
             names = self._list_external_ids(user) | self._list_external_ids(other)

@@ -43,6 +43,7 @@ _ADVICE: Final = {
     r"([Rr])ename it to attributes\.\S+": r"\1ead it as an attribute",
     r"([Rr])ename it to": r"\1ead it as",
     r"The file has no header.*": "No column has a known name. Choose what they contain under “Read as”",
+    r"add column=[^=]+=external_id": "read it as the external id",
     r"add column=.+?=confirmed": "read it as “Address is confirmed”",
     r"add column=.+?=attribute": "read it as an attribute",
     r"Remove one of them": "Choose “Do not import” for one of them",

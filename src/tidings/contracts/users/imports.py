@@ -26,6 +26,7 @@ class Adjustment(StrEnum):
     FORMER_ADDRESSES = "former_addresses"
     ERASED_ADDRESSES = "erased_addresses"
     KEPT_DETAILS = "kept_details"
+    TAKEN_OVER_GUESTS = "taken_over_guests"
     UNMERGED_GUESTS = "unmerged_guests"
     SKIPPED_LINES = "skipped_lines"
     JOINED_LINES = "joined_lines"

@@ -10,6 +10,7 @@ from functools import cached_property
 
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME
 from tidings.users.imports.cells import split
+from tidings.users.imports.confirmations import CONFIRMED, may_state_confirmation
 from tidings.users.imports.lines import MAX_LINE, Line, UnreadableImport, chained
 from tidings.users.imports.names import (
     ATTRIBUTE,
@@ -304,11 +305,23 @@ def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, 
     if unknown and others is OtherColumns.REFUSE:
         kept = ", ".join(map(attribute_named, unknown[:MAX_NAMED]))
         message = (
-            f"Unknown column: {', '.join(map(repr, unknown[:MAX_NAMED]))}. To store such columns "
+            f"Unknown column: {', '.join(map(repr, unknown[:MAX_NAMED]))}. "
+            f"{''.join(map(_suggest_meaning, unknown[:MAX_NAMED]))}To store such columns "
             f"as attributes ({kept}), add ?other_columns=attributes to the URL. To leave them "
             f"out, add ?other_columns=ignore. {_known()}"
         )
         raise UnreadableImport(line, message)
+
+
+def _suggest_meaning(column: str) -> str:
+    """A sentence for an unknown column that may identify or confirm accounts; empty for other columns."""
+    if may_state_confirmation(column):
+        return (
+            f"If {column!r} says whether a line's addresses are confirmed, add column={column}={CONFIRMED}. "
+        )
+    if re.fullmatch(r"(user|account|customer|member|u)?[ _-]?id", column, re.IGNORECASE):
+        return f"If {column!r} has the ids of your accounts, add column={column}=external_id. "
+    return ""
 
 
 def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) -> None:

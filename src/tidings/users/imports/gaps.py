@@ -15,7 +15,7 @@ from tidings.contracts.users.imports import Adjustment
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import FIELD_COLUMNS, FORMER_ADDRESS_DAYS
 from tidings.users.imports.batches import note
-from tidings.users.merges.rules import combine_details, discarded_details
+from tidings.users.merges.rules import combine_details, discarded_details, is_merged_id
 
 StoredUser = Mapping[str, Any]
 """The details in a row of `users`, with the `left_addresses` that still lead to the user."""
@@ -41,9 +41,9 @@ def only_fills_gaps(person: NewUser, stored: StoredUser) -> bool:
 
     If no caller has said whether the account's addresses are confirmed, a line with one replaces details.
     """
-    if stored["external_id"] in {None, person.external_id}:
-        return False
-    return bool(person.external_id or stored["has_stated_address"] or former_addresses_in(person, stored))
+    if person.external_id or stored["external_id"] is None:
+        return is_merged_id(person.external_id, stored)
+    return bool(stored["has_stated_address"] or former_addresses_in(person, stored))
 
 
 def former_addresses_in(person: NewUser, stored: StoredUser) -> dict[str, str]:
@@ -73,7 +73,9 @@ def warn_of_kept_details(
         names = list(former_addresses_in(person, stored))
         advice = "The line has a former address. To go back to it, call identify"
     if names:
-        message = f"The account {stored['external_id']!r} keeps its own {', '.join(names)}. {advice}"
+        message = (
+            f"The account {stored['external_id']!r} does not take this line's {', '.join(names)}. {advice}"
+        )
         yield note(Adjustment.KEPT_DETAILS, line, message, f"$.{names[0]}")
 
 

@@ -58,6 +58,10 @@ _UNMERGED = (
     "The guest {} has an address of this account, but is not merged ({}). If it is the same person, merge "
     "the guest into the account"
 )
+_TAKEOVER = (
+    "This account takes over the guest at its address, with their lists and history, even if the address is "
+    "mistyped. To merge guests only at confirmed addresses, add a column confirmed"
+)
 _REPLACED = """
     select line, external_id, concat_ws(' and the ',
         case when users.name <> merged_name(given.name, given.attributes, users.name, users.attributes)
@@ -83,6 +87,24 @@ class Overlaps:
 
     def __init__(self) -> None:
         self._earlier: dict[int, _Earlier] = {}
+        self._confirmed: dict[int, int] = {}
+
+    def keep_confirmed_addresses(self, row: Row) -> Row:
+        """The next row, less unconfirmed addresses that would replace confirmed ones of an earlier line."""
+        person = row.person
+        if person is None or person.external_id is None or row.faults:
+            return row
+        consent = row.consent
+        for kind, one in person.addresses.items():
+            field = hash((person.external_id, kind.name))
+            address = hash(kind.key(one))
+            if person.confirmed:
+                self._confirmed[field] = address
+            elif person.confirmed is False and self._confirmed.get(field, address) != address:
+                person = replace(person, **{kind.name: None})
+                if person.email is None:  # a bounce is not about the address that stays
+                    consent = dataclasses.replace(consent, suppressed=None)
+        return row if person is row.person else dataclasses.replace(row, person=person, consent=consent)
 
     def notes(self, line: int, person: NewUser, stored: Mapping[str, Any] | None) -> Iterator[ImportFault]:
         """The warnings for the next line. `stored` has the addresses of the user that it finds."""
@@ -105,6 +127,8 @@ class Overlaps:
             return
         if stored is None or only_fills_gaps(person, stored):
             return
+        if person.external_id and stored["external_id"] is None:
+            yield note(Adjustment.TAKEN_OVER_GUESTS, line, _TAKEOVER, "$.external_id")
         for kind, new in without_former_addresses(person, stored).addresses.items():
             if stored[kind.name] and kind.key(stored[kind.name]) != kind.key(new):
                 message = f"{new} replaces the stored {kind.noun} of this user. Their opt-outs apply to both"
@@ -115,7 +139,8 @@ def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
     if path == "$.external_id" and earlier.address and earlier.address != this.address:
         message = (
             f"Line {earlier.line} has the same external_id with another address. Both lines become one user, "
-            "with the later address and the opt-outs of both. If they are two people, give each their own id"
+            "with the opt-outs of both. The later address wins, unless it is unconfirmed and the earlier "
+            "one is confirmed. If they are two people, give each their own id"
         )
         return note(Adjustment.CONFLICTING_LINES, this.line, message, path)
     message = (
@@ -141,13 +166,13 @@ async def compare_with_stored(
     notes += await replaced_details(connection, people, replacing)
     new = {line: person for line, person in people.items() if line not in stored}
     notes += await _warn_of_erased_addresses(connection, new, keys)
-    fitted = {row.line: row for row in rows}
+    fitted = {row.line: overlaps.keep_confirmed_addresses(row) for row in rows}
     for line, user in stored.items():
         notes += warn_of_kept_details(line, people[line], fitted[line].readings, user)
         if line not in replacing:
             continue
         if outgrows_limit(user["attributes"], changed := user["attributes"] | people[line].attributes):
-            person = replace(people[line], attributes={})
+            person = replace(fitted[line].person or people[line], attributes={})
             fitted[line] = dataclasses.replace(fitted[line], person=person, readings={})
             message = f"The line is accepted without its attributes. {TOO_MANY_ATTRIBUTES.message}"
             notes.append(note(Adjustment.DROPPED_CELLS, line, message, TOO_MANY_ATTRIBUTES.field))

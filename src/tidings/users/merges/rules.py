@@ -9,8 +9,8 @@ import msgspec
 
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users.fields import MAX_ATTRIBUTES_BYTES
-from tidings.kit.ids import now
-from tidings.users.addresses import TEXT_FIELDS
+from tidings.contracts.users.people import NewUser
+from tidings.users.addresses import FIELDS, TEXT_FIELDS, confirmed_in
 from tidings.users.origins import Origin
 
 Row = Mapping[str, Any]
@@ -29,15 +29,13 @@ COMBINED_COLUMNS: Final = (
     "matched_address_sha256",
     "kept_by_put",
 )
-_MERGED_AT: Final = "merged_at"
-"""The key in `set_at` for the time when another account was last merged into the user."""
 _ORIGINS: Final = (Origin.TEST_SEND, Origin.SEND, None, Origin.STORED)
 _EMPTY: Final[tuple[object, ...]] = (None, "", [], {})
 
 
 def combine_users(remaining: Row, merged: Row) -> dict[str, Any]:
     """The row of the remaining user after the merge."""
-    combined = combine_details(remaining, merged)
+    combined = combine_details(remaining, merged) | _better_addresses(remaining, merged)
     combined["preferences"] = _combine_preferences(remaining["preferences"], merged["preferences"])
     combined["former_addresses"] = _former_addresses(combined, merged) or None
     combined["confirmations"] = _combine_confirmations(combined, remaining, merged)
@@ -52,8 +50,6 @@ def combine_users(remaining: Row, merged: Row) -> dict[str, Any]:
     combined["set_at"] = (remaining["set_at"] or {"": remaining["updated_at"].isoformat()}) | kept_times
     if merged["external_id"] is None:
         combined |= _inherit_details(combined, gained)
-    else:
-        combined["set_at"][_MERGED_AT] = now().isoformat()
     return combined
 
 
@@ -79,18 +75,27 @@ def discarded_details(combined: Row, merged: Row) -> list[str]:
     return [name for name in details if name not in preserved]
 
 
-def predates_merge(stored: Row, external_id: str | None, written_at: datetime) -> bool:
-    """Whether a request names a merged account, and is older than the merge in which its details gave way."""
-    merged_at = (stored["set_at"] or {}).get(_MERGED_AT)
-    if merged_at is None or external_id == stored["external_id"]:
-        return False
-    return written_at < datetime.fromisoformat(merged_at)
+def is_merged_id(external_id: str | None, stored: Row) -> bool:
+    """Whether the external id that has led to a user is a merged account's. Its writes only fill gaps."""
+    return external_id is not None and stored["external_id"] not in {None, external_id}
+
+
+def changes_filling_gaps(stored: Row, person: NewUser) -> dict[str, Any]:
+    """The fields that a write with a merged id changes, with their new values."""
+    combined = combine_details(stored, msgspec.structs.asdict(person) | {"readings": {}})
+    return {name: combined[name] for name in FIELDS if combined[name] != stored[name]}
 
 
 def own_addresses(user: Row) -> dict[str, str | None]:
     """A user's addresses without unconfirmed ones, with the times of their confirmations."""
     stated = user["confirmations"]
     return dict.fromkeys(_addresses_of(user)) if stated is None else stated
+
+
+def _better_addresses(remaining: Row, merged: Row) -> dict[str, str]:
+    """The merged user's confirmed addresses where the remaining user's are unconfirmed, by their fields."""
+    unconfirmed = [name for name, is_confirmed in confirmed_in(remaining).items() if not is_confirmed]
+    return {name: merged[name] for name in unconfirmed if confirmed_in(merged).get(name)}
 
 
 def _combine_confirmations(combined: Row, *users: Row) -> dict[str, str | None] | None:

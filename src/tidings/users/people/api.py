@@ -36,7 +36,7 @@ from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.separate_guests import warn_of_separate_guests
-from tidings.users.validation import NO_NUL, checked_user, normal_field, normal_locale
+from tidings.users.validation import NO_NUL, checked_identification, checked_user, normal_field, normal_locale
 
 Store = NamedDependency[UserStore]
 Writer = NamedDependency[UserWriter]
@@ -90,9 +90,9 @@ async def identify_user(
     Without the scope `users:read`, the response only contains what you sent.
     """
     caller = request.user
-    patch = checked_user(data, phone_numbers)
+    patch = checked_identification(data, phone_numbers)
     written = await writer.identify(patch, actor=caller.owner, sandbox=caller.sandbox)
-    fields = msgspec.structs.asdict(shown_to(caller, written.user, patch))
+    fields = msgspec.structs.asdict(_shown_user(caller, written, patch))
     if written.unmerged_guests and caller.may(Scope.USERS_READ):
         fields["unmerged_guests"] = written.unmerged_guests
     return Response(IdentifiedUser(**fields), headers=_write_warnings(caller, written, patch))
@@ -117,7 +117,7 @@ async def add_user(
     )
     # Relative (RFC 9110, section 10.2.2), so that it is also right behind the gateway's /v1.
     headers = {"Location": f"users/{written.user.id}"} | _write_warnings(caller, written, data)
-    return Response(shown_to(caller, written.user, data), headers=headers)
+    return Response(_shown_user(caller, written, data), headers=headers)
 
 
 @routes.put(
@@ -150,7 +150,7 @@ async def put_user(
     written = await writer.put_user(new, actor=caller.owner, sandbox=caller.sandbox)
     headers = {"Location": f"../{written.user.id}"} | _write_warnings(caller, written, new)
     status = 201 if written.is_new else 200
-    return Response(shown_to(caller, written.user, new), status_code=status, headers=headers)
+    return Response(_shown_user(caller, written, new), status_code=status, headers=headers)
 
 
 @routes.get(
@@ -236,10 +236,10 @@ async def change_user(
     changes = checked_user(data, phone_numbers)
     caller = request.user
     written = await writer.change_user(
-        await store.named(user_id), changes, actor=caller.owner, sandbox=caller.sandbox
+        await store.named(user_id), changes, actor=caller.owner, sandbox=caller.sandbox, named_as=user_id
     )
     headers = _write_warnings(caller, written, data)
-    return Response(shown_to(caller, written.user, data), headers=headers)
+    return Response(_shown_user(caller, written, data), headers=headers)
 
 
 @routes.get(
@@ -264,9 +264,20 @@ async def export_user(
     return Response(export, headers=warning_headers(warnings))
 
 
+def _shown_user(caller: Principal, written: WrittenUser, sent: NewUser | UserPatch) -> User:
+    """The user in a response. With a merged id, the stored values may not be those that the caller sent."""
+    return shown_to(caller, written.user, UserPatch() if written.by_merged_id else sent)
+
+
 def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | UserPatch) -> dict[str, str]:
     """The header that says where a write had another effect than the caller may expect."""
     warnings = []
+    if written.by_merged_id:
+        message = (
+            "This `external_id` was merged into another account, so the request only filled gaps. "
+            "To replace details, use the id of the remaining account"
+        )
+        warnings.append(RequestWarning(code="merged_external_id", field="$.external_id", message=message))
     has_address = any(getattr(sent, name) for name in SINGLE_FIELDS)
     if sent.confirmed and not (has_address and written.user.external_id):
         message = "Nothing was confirmed. The user needs an `external_id`, and the request needs the address"

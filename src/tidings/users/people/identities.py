@@ -70,6 +70,7 @@ _FIND = _MEANT.format(f"""
     users.id, {", ".join(f"users.{name}" for name in FIELDS)},
     created_at, updated_at, set_at, confirmations, inherited_details, origin,
     named.user_id is not null as is_found_by_id,
+    case when users.external_id <> given.external_id then readings end as readings,
     (select true from placeholders where user_id = users.id) as is_placeholder
 """)  # noqa: S608 - the same
 _FIND_IDS = _MEANT.format("""

@@ -1,5 +1,6 @@
 """Creates and changes single users: `identify`, `POST`, `PUT` and `PATCH`."""
 
+import dataclasses
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ from tidings.kit.errors import Conflict, FieldFault, invalid_fields
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, TEXT_FIELDS, confirmed_in, field_values
+from tidings.users.merges.rules import changes_filling_gaps, is_merged_id
 from tidings.users.older_calls.inherited import (
     details_of,
     drop_mistaken_details,
@@ -64,12 +66,14 @@ class WrittenUser:
     """A user after a write. `is_new` says whether the user, or the external id, was unknown before.
 
     `gained_opt_outs`: a new or newly confirmed address turns off switches of a known user.
+    `by_merged_id`: the write has named a merged account, so it has only filled gaps.
     """
 
     user: User
     unmerged_guests: list[UnmergedGuest]
     is_new: bool
     gained_opt_outs: bool
+    by_merged_id: bool = False
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -100,8 +104,9 @@ class UserWriter:
             if not is_new:
                 if patch.confirmed is UNSET:
                     statements = [one for one in statements if not one.is_about(dict(row))]
-                given = _patched_fields(patch) | {"external_id": row["external_id"]}
-                await self._apply_patch(connection, row, given, statements, actor=actor)
+                if is_merged_id(new.external_id, dict(row)):
+                    return await self._fill_gaps(connection, row, new, statements, actor)
+                await self._apply_patch(connection, row, _patched_fields(patch), statements, actor=actor)
             return await self._merge_and_read(connection, row, statements, is_new=is_new)
 
     async def add_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
@@ -133,6 +138,8 @@ class UserWriter:
         statements = statements_of(new, actor=actor, sandbox=sandbox)
         async with self._storing(new) as (connection, taken_over):
             row, is_added = await self._lock_or_add(connection, new, statements, actor)
+            if is_merged_id(new.external_id, dict(row)):
+                return await self._fill_gaps(connection, row, new, statements, actor)
             if not is_added:
                 await self._replace_fields(connection, row, new, statements)
                 await record(
@@ -144,9 +151,15 @@ class UserWriter:
             return await self._merge_and_read(connection, row, statements, is_new=is_new)
 
     async def change_user(
-        self, user_id: UUID, patch: UserPatch, *, actor: str, sandbox: bool = False
+        self,
+        user_id: UUID,
+        patch: UserPatch,
+        *,
+        actor: str,
+        sandbox: bool = False,
+        named_as: str | None = None,
     ) -> WrittenUser:
-        """Change the fields of a user that the patch contains.
+        """Change the fields of a user that the patch contains. `named_as` is the id that the caller gave.
 
         Raises:
             NotFound: there is no such user.
@@ -159,6 +172,8 @@ class UserWriter:
         given = _patched_fields(patch)
         async with self._locking_guests(named, [user_id]) as connection:
             row = await lock_user(connection, user_id)
+            if named_as and await connection.fetchval(_MERGED_INTO, named_as) == row["id"]:
+                return await self._fill_gaps(connection, row, named, statements, actor)
             if patch.external_id and await connection.fetchval(KNOWN_AS, patch.external_id) == row["id"]:
                 del given["external_id"]  # it may be the id of a merged account
             await self._apply_patch(connection, row, given, statements, actor=actor)
@@ -213,6 +228,22 @@ class UserWriter:
             await self.confirmer.store_statements(connection, {row["id"]: statements})
             await record(connection, actor, "user.created", str(row["id"]), {"fields": fields_given(new)})
         return row
+
+    async def _fill_gaps(
+        self,
+        connection: Connection,
+        row: Record,
+        new: NewUser,
+        statements: Sequence[AddressStatement],
+        actor: str,
+    ) -> WrittenUser:
+        """Apply a write that names a merged account to the remaining user."""
+        given = changes_filling_gaps(dict(row), new)
+        attributes = given.get("attributes", {}).items()
+        given["attributes"] = {name: one for name, one in attributes if one != row["attributes"].get(name)}
+        await self._apply_patch(connection, row, given, statements, actor=actor)
+        written = await self._merge_and_read(connection, row, statements, is_new=False)
+        return dataclasses.replace(written, by_merged_id=True)
 
     async def _replace_fields(
         self, connection: Connection, row: Record, new: NewUser, statements: Sequence[AddressStatement]

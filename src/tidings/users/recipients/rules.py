@@ -18,7 +18,7 @@ from tidings.kit.ids import now
 from tidings.users.addresses import FIELDS, TEXT_FIELDS, confirmed_in
 from tidings.users.destinations.rules import CheckedDestination, checked_destination
 from tidings.users.devices.rules import Device, checked_device
-from tidings.users.merges.rules import predates_merge
+from tidings.users.merges.rules import changes_filling_gaps, is_merged_id
 from tidings.users.older_calls.inherited import details_of
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import AddressStatement, statements_of
@@ -164,16 +164,14 @@ def newer_times(stored: Mapping[str, Any], named: NamedUser) -> dict[str, dateti
     if not (named.times and _may_change(stored, named)):
         return {}
     protected = _protected_fields(stored, named)
-    times = {
-        name: moment
-        for name, moment in named.times.items()
-        if name not in protected and not predates_merge(stored, named.person.external_id, moment)
-    }
+    times = {name: moment for name, moment in named.times.items() if name not in protected}
     return {name: moment for name, moment in times.items() if moment >= (last_set(stored, name) or moment)}
 
 
 def changes(stored: Mapping[str, Any], named: NamedUser) -> dict[str, Any]:
     """The details of a stored user that a request changes."""
+    if is_merged_id(named.person.external_id, stored):
+        return changes_filling_gaps(stored, named.person)
     if not _may_change(stored, named):
         return {}
     person = named.person
@@ -217,7 +215,9 @@ def _given(person: NewUser) -> dict[str, Any]:
 
 
 def _may_change(stored: Mapping[str, Any], named: NamedUser) -> bool:
-    """Whether a request is about this user. Without the external id, it may mean another person."""
+    """Whether a request may replace details. Without the external id, it may mean another person."""
+    if is_merged_id(named.person.external_id, stored):
+        return False
     return named.person.external_id is not None or stored["external_id"] is None
 
 
