@@ -16,7 +16,7 @@ from support.ports import free_port
 from support.serving import serving
 from tidings.gateway.sending.batches.acceptance import MAX_IN_FLIGHT
 
-STATEMENTS = {"users.users": "select given.place, users.id, users.external_id"}
+STATEMENTS = {"users.users": "else given.external_id end as external_id"}
 """The first statement of an import. Background jobs wait for the same table."""
 
 
