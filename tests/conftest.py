@@ -57,6 +57,7 @@ LONGEST_FILES = (
     "tests/upgrades/test_rolling_upgrade.py",
     "tests/deploy/test_server.py",
     "tests/deploy/test_dist.py",
+    "tests/journeys/test_merge_kills.py",
 )
 """Their long tests come next, for the same reason. The first ones compute while those of `@real` wait."""
 CRITICAL_HOURS = (0, 8)

@@ -11,8 +11,17 @@ import pytest
 from standardwebhooks.webhooks import Webhook
 
 from docs.markdown import ROOT
-from tidings.contracts import batches, callbacks, cancels, followers, notifications, topics, users
-from tidings.contracts.users import erasures, merges, people, subscriptions
+from tidings.contracts import (
+    batches,
+    callbacks,
+    cancels,
+    followers,
+    notifications,
+    subscriptions,
+    topics,
+    users,
+)
+from tidings.contracts.users import erasures, merges, people
 from tidings_client import Refused, answers, verify_callback
 from tidings_client.configuration import Target, find_target
 from tidings_client.known_fields import KNOWN_FIELDS
