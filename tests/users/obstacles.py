@@ -5,7 +5,7 @@ import json
 
 async def obstacles_of(users, user_id, channel="email"):
     """The reason for each category that does not arrive on a channel."""
-    choices = (await users.get(f"/users/{user_id}/choices")).raise_for_status().json()
+    choices = (await users.get(f"/users/{user_id}/choices?include_obstacles=true")).raise_for_status().json()
     return {
         one["category"]: one["reason"] for one in choices.get("obstacles", []) if one["channel"] == channel
     }

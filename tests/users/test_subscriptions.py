@@ -225,3 +225,71 @@ async def test_subscriptions_need_a_live_key(users, action):
         headers={"Authorization": f"Bearer {token}"},
     )
     assert response.json()["code"] == "live_key_required"
+
+
+def warning_codes(response):
+    return [
+        one["code"] for one in json.loads(response.raise_for_status().headers.get("Tidings-Warning", "[]"))
+    ]
+
+
+@pytest.mark.parametrize(
+    ("then", "lists"),
+    [("repeat", ["weekly"]), ("merge", ["weekly"]), ("remove", []), ("subscribe", ["plain"])],
+)
+async def test_ending_the_opt_out_restores_the_membership(users, add_user, then, lists):
+    """A removal by the caller, or a subscription to another list, keeps the user off the list."""
+    ada = (await change(users, "subscribe", new_address()))["user_id"]
+    await change(users, "unsubscribe", ada)
+    if then == "repeat":
+        await change(users, "unsubscribe", ada)
+    elif then == "merge":
+        (await users.post(f"/users/{await add_user()}/merge", json={"from": ada})).raise_for_status()
+    elif then == "remove":
+        await users.post("/audiences/weekly/members", json={"remove": [ada]})
+    else:
+        await change(users, "subscribe", ada, "plain", category="marketing")
+    for wanted in (False, True):
+        await choose(users, ada, categories={"marketing": {"email": wanted}})
+    assert await lists_of(users, ada) == lists
+
+
+@pytest.mark.parametrize("wanted", [True, False])
+async def test_stopping_a_list_warns(users, wanted):
+    """A merge and a confirmation warn if the account's opt-out stops the guest's list."""
+    account = {"external_id": uuid4().hex, "email": new_address()}
+    ada = await identify(users, **account)
+    await choose(users, ada, categories={"marketing": {"email": wanted}})
+    guest = (await change(users, "subscribe", account["email"]))["user_id"]
+    preview = await users.post(f"/users/{ada}/merge/dry-run", json={"from": guest})
+    confirmed = await users.post("/users/identify", json=account | {"confirmed": True})
+    assert preview.json()["stopped_audiences"] == ([] if wanted else ["weekly"])
+    assert warning_codes(preview) == warning_codes(confirmed) == ([] if wanted else ["list_stopped"])
+
+
+async def test_shared_category_warns(users):
+    """Storing the second list warns, and so does leaving one list while on the other."""
+    stored = await users.put("/audiences/offers", json={"name": "Offers", "category": "marketing"})
+    assert warning_codes(stored) == ["shared_category"]
+    address = new_address()
+    for audience, codes in (("offers", []), ("weekly", ["shared_category"])):
+        await change(users, "subscribe", address, audience)
+        assert warning_codes(await users.post("/audiences/offers/unsubscribe", json={"to": address})) == codes
+
+
+async def test_subscribe_explains_addresses(users):
+    """An unconfirmed address with an opt-out gets a remedy, and an ignored address gets a warning."""
+    account = {"external_id": uuid4().hex, "email": new_address()}
+    await change(users, "unsubscribe", account["email"])
+    ada = await identify(users, **account)
+    assert "Confirm the address" in (await change(users, "subscribe", ada))["obstacle"]["message"]
+    await identify(users, **account, confirmed=True)
+    other = await users.post("/audiences/weekly/subscribe", json={"to": account | {"email": new_address()}})
+    assert warning_codes(other) == ["address_not_stored"]
+
+
+async def test_obstacles_only_on_request(users, add_user):
+    """Without `include_obstacles`, the choices have no such field."""
+    ada = await add_user()
+    assert await obstacles_of(users, ada, "push")
+    assert "obstacles" not in (await users.get(f"/users/{ada}/choices")).json()

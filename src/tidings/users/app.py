@@ -26,7 +26,7 @@ from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.slices import AudienceSlices
 from tidings.users.audiences.store import AudienceStore, empty_deleted_lists
-from tidings.users.categories.store import CategoryStore
+from tidings.users.categories.store import CategoryStore, categories_by_id
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactCache, ContactFinder
 from tidings.users.contacts.pause import confirm_after_pause
 from tidings.users.contacts.store import ContactStore
@@ -41,6 +41,7 @@ from tidings.users.older_calls.takeovers import CLOSING_SECONDS, Takeovers
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.confirmations import Confirmer
 from tidings.users.people.reserved_paths import route_reserved_ids
+from tidings.users.people.stopped_lists import ListChecker
 from tidings.users.people.store import UserStore
 from tidings.users.people.writes import UserWriter
 from tidings.users.phone_numbers import PhoneNumbers
@@ -130,7 +131,15 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     people,
                     merger,
                     confirmer,
-                    UserWriter(database, forget, opt_outs, people, confirmer, takeovers),
+                    UserWriter(
+                        database,
+                        forget,
+                        opt_outs,
+                        people,
+                        confirmer,
+                        takeovers,
+                        ListChecker(ContactStore(database, opt_outs).read, categories_by_id),
+                    ),
                     eraser,
                     mutes,
                     FollowerStore(database),

@@ -195,9 +195,12 @@ class PeopleClient(HttpClient):
         """A user's preferences."""
         return await self._http.read(Preferences, path_of(user_id, "preferences"))
 
-    async def choices(self, user_id: UserName, *, locale: str | None = None) -> Choices:
+    async def choices(
+        self, user_id: UserName, *, locale: str | None = None, include_obstacles: bool = False
+    ) -> Choices:
         """A user's preferences, with the names of the channels and categories in the user's language."""
-        return await self._http.read(Choices, path_of(user_id, "choices"), params=query(locale=locale))
+        params = query(locale=locale, include_obstacles=include_obstacles or None)
+        return await self._http.read(Choices, path_of(user_id, "choices"), params=params)
 
     async def set_preferences(self, user_id: UserName, preferences: NewPreferences) -> Preferences:
         """Replace a user's preferences. Fields that you leave out return to their defaults."""

@@ -123,7 +123,11 @@ async def _preferences_page(
     user_id: UUID, context: RequestContext, *, form: Form | None = None, **values: object
 ) -> Response[str]:
     known = await read_person(context, user_id, all_categories=True)
-    choices = await or_none(context.tidings.users.choices(user_id), only={"erased_user"})
+    # Release 1.0 knows no obstacles, and rejects the parameter.
+    choices = await or_none(
+        context.tidings.users.choices(user_id, include_obstacles=True),
+        only={"erased_user", "unknown_parameter"},
+    )
     held = msgspec.to_builtins(known.user.preferences.quiet_hours)
     hours = [*(held if form is None else preference_rows.hours_in(form)), preference_rows.NEW_HOURS]
     quiet = preference_rows.quiet_channels

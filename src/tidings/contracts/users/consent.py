@@ -18,6 +18,7 @@ class ObstacleReason(StrEnum):
     CATEGORY_SWITCHED_OFF = "category_switched_off"
     TOPIC_MUTED = "topic_muted"
     NO_ADDRESS = "no_address"
+    ERASURE_PENDING = "erasure_pending"
 
 
 class Obstacle(Outgoing, frozen=True, kw_only=True):

@@ -171,7 +171,12 @@ export class Inbox {
 
   /** The person's preferences, with the channels and categories, named in the language of `locale`. */
   choices(locale) {
-    return this.#ask(`/choices?${new URLSearchParams(locale && { locale })}`);
+    const ask = (query) => this.#ask(`/choices?${new URLSearchParams({ ...(locale && { locale }), ...query })}`);
+    return ask({ include_obstacles: true }).catch((error) => {
+      // Release 1.0 knows no obstacles, and rejects the parameter.
+      if (error.status === 422) return ask({});
+      throw error;
+    });
   }
 
   /** Change preferences with a merge patch, such as `{ categories: { comments: { every: "day" } } }`. */

@@ -81,7 +81,7 @@ export class Preferences {
     const switches = (category) => Object.entries(channels).map((channel) => this.#switch(topic, category, channel));
     const ofCategory = (category) => {
       const about = category.description ? [make("p", { part: "hint", dir: "auto" }, category.description)] : [];
-      if (category.required) return section(category.name, ...about, make("p", { part: "always" }, this.#texts.always));
+      if (category.required) return section(category.name, ...about, this.#describeRequired(category));
       const frequency = category.digest && !topic ? [this.#frequency(category)] : [];
       return section(category.name, ...about, make("div", { part: "switches" }, ...switches(category)), ...frequency);
     };
@@ -123,6 +123,13 @@ export class Preferences {
       input.checked = isOn && !isLocked && !(topic && this.#mutes.has(mute));
     });
     return make("label", { part: "switch" }, input, name);
+  }
+
+  /** A required category is always on, unless an address is blocked. */
+  #describeRequired(category) {
+    const blocked = Object.entries(this.#choices.channels).filter(([one]) => this.#obstacles.locks(category, one));
+    const names = blocked.map(([, name]) => name).join(" · ");
+    return make("p", { part: "always" }, names ? `${names}: ${this.#texts.blocked}` : this.#texts.always);
   }
 
   #frequency(category) {

@@ -20,6 +20,7 @@ from tidings.contracts.audiences import (
 )
 from tidings.contracts.base import is_slug
 from tidings.contracts.users import Users
+from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
@@ -103,7 +104,18 @@ async def put_audience(
     """
     refuse([*id_faults(audience_id, field="$.audience_id"), *unstorable(data)])
     audience, is_new = await audience_store.put(audience_id, data, actor=request.user.owner)
-    return Response(audience, status_code=201 if is_new else 200)
+    warnings = []
+    if (
+        data.category
+        and data.filter is None
+        and await audience_store.find_other_lists(audience_id, data.category)
+    ):
+        message = (
+            f"Another list has the category {data.category}, so unsubscribing from one stops both. "
+            "Give each list a category of its own"
+        )
+        warnings.append(RequestWarning(code="shared_category", field="$.category", message=message))
+    return Response(audience, status_code=201 if is_new else 200, headers=warning_headers(warnings))
 
 
 @routes.get(

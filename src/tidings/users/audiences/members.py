@@ -48,6 +48,7 @@ _REMOVE = f"""
     )
     returning user_id
 """  # noqa: S608 - the same
+_FORGET_LEFT = "delete from left_lists where audience = $1 and user_id = any($2)"
 _CHECK = """
     select {member} as member, array[{conditions}]::boolean[] as met, {details} as details
     from users where id = {user_id}
@@ -73,6 +74,8 @@ class AudienceMembers:
         async with by_key(self._database) as connection:
             number = await lock_list(connection, audience_id)
             found = await find_users(connection, [*changes.add, *changes.remove])
+            # A user whom a caller removes must not come back by ending an opt-out.
+            await connection.execute(_FORGET_LEFT, number, list(ids_of(found, changes.remove)))
             added, removed = await change_list(
                 connection, number, add=ids_of(found, changes.add), remove=ids_of(found, changes.remove)
             )

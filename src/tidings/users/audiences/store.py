@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Mapping
 from typing import Any, Final
+from uuid import UUID
 
 import asyncpg
 import msgspec
@@ -38,6 +39,14 @@ _PUT = """
         category = case when $5 then audiences.category else excluded.category end
     returning id, name, filter, category
 """
+_SHARING_CATEGORY = """
+    select id from audiences where category = $2 and id <> $1 and filter is null
+        and exists (select from categories where id = $2 and not required)
+        and ($3::uuid is null or exists (
+            select from audience_members where audience = number and user_id = $3
+        ))
+    order by id
+"""
 _CATEGORY_EXISTS = "select true from categories where id = $1"
 _REMOVE = "delete from audiences where id = $1 returning number, filter"
 _EMPTY_LATER = "insert into deleted_audiences (number) values ($1)"
@@ -71,6 +80,14 @@ class AudienceStore(SqlStore):
             NotFound: there is no such audience.
         """
         return _audience(AUDIENCE.found(await self._database.fetchrow(_READ, audience_id), audience_id))
+
+    async def find_other_lists(
+        self, audience_id: str, category: str, member: UUID | None = None
+    ) -> list[str]:
+        """The other lists that an opt-out from a category stops: all of them, or those of one `member`."""
+        return [
+            row["id"] for row in await self._database.fetch(_SHARING_CATEGORY, audience_id, category, member)
+        ]
 
     async def put(self, audience_id: str, new: NewAudience, *, actor: str) -> tuple[Audience, bool]:
         """Add or replace an audience; returns whether it is new.

@@ -122,6 +122,7 @@ _MOVE_OWNED_ROWS: Final = (
 )
 _MOVE_MEMBERSHIPS: Final = (
     _unite_sql("audience_members", "audience"),
+    _unite_sql("left_lists", "audience, channel, category"),
     _unite_sql("followers", "topic, since"),
     _unite_sql("mutes", "topic, category, channel"),
 )

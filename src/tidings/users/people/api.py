@@ -32,6 +32,7 @@ from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users import examples
 from tidings.users.people.exports import read_export
 from tidings.users.people.rules import shown_to
+from tidings.users.people.stopped_lists import warn_of_stopped_list
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
@@ -288,6 +289,8 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
                 f"The guest {guest.id} was not merged ({guest.reason}). Merge it if it is the same person"
             )
             warnings.append(RequestWarning(code="guest_not_merged", field="$.confirmed", message=message))
+    if caller.may(Scope.USERS_READ):
+        warnings += [warn_of_stopped_list("$.confirmed", one) for one in written.stopped_audiences]
     if written.gained_opt_outs and caller.may(Scope.USERS_READ):
         message = "The address has opt-outs, which stay with the user until the recipient subscribes again"
         warnings.append(RequestWarning(code="address_opted_out", field="$", message=message))

@@ -167,14 +167,19 @@ async def lock_with_guests(
 
     This does nothing unless one of them confirms an address.
     """
-    confirmed = [pair for one in people if one.confirmed for pair in one.addresses.items()]
-    if not confirmed:
+    if not any(one.confirmed and one.addresses for one in people):
         return
     await lock_names(connection, [address for one in people for address in one.addresses.values()])
+    await lock_users(connection, {*user_ids, *await find_with_guests(connection, people)})
+
+
+async def find_with_guests(connection: Connection, people: Sequence[NewUser]) -> set[UUID]:
+    """The users that `people` mean, and the guests at the addresses that they confirm."""
+    confirmed = [pair for one in people if one.confirmed for pair in one.addresses.items()]
     meant = [user_id for user_id, _ in (await find_ids(connection, people)).values()]
     kinds = [kind.name for kind, _ in confirmed]
     guests = await connection.fetch(_GUEST_IDS, kinds, [address for _, address in confirmed])
-    await lock_users(connection, {*user_ids, *meant, *(row["id"] for row in guests)})
+    return {*meant, *(row["id"] for row in guests)}
 
 
 async def match_guests(connection: Connection, statements: Statements) -> list[GuestMatch]:

@@ -3,12 +3,14 @@
 from uuid import UUID
 
 import msgspec
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
 
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import UserPatch
 from tidings.contracts.users.merges import Merge, MergeResult, Merges, NewMerge
+from tidings.contracts.warnings import warning_headers
 from tidings.kit.errors import Forbidden, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.examples import example_of
@@ -19,9 +21,10 @@ from tidings.kit.security.auth import AuthenticatedRequest, only_services, requi
 from tidings.users import examples
 from tidings.users.merged_ids import NAMED_ROW, remaining_id
 from tidings.users.merges.store import Merger
-from tidings.users.people.api import ERASED_USER, UNKNOWN_USER, UserInPath
+from tidings.users.people.api import ERASED_USER, UNKNOWN_USER, UserInPath, Writer
 from tidings.users.people.erasures import PAGE, After
 from tidings.users.people.rules import shown_to
+from tidings.users.people.stopped_lists import warn_of_stopped_list
 from tidings.users.people.store import SELECT_LISTS, USER, UserStore
 
 MERGE_SECONDS = 5.0
@@ -60,8 +63,9 @@ async def merge_user(
     database: NamedDependency[Database],
     merger: NamedDependency[Merger],
     store: NamedDependency[UserStore],
+    writer: Writer,
     request: AuthenticatedRequest,
-) -> MergeResult:
+) -> Response[MergeResult]:
     """Gives this user the lists, devices, inbox, history and opt-outs of the user in `from`.
 
     This user's details win, and the other's fill gaps. The ids of both then lead to this user. A merge is
@@ -74,15 +78,20 @@ async def merge_user(
     begin = database.dry_run if is_dry_run(request) else database.transaction
     async with begin(limit=MERGE_SECONDS, by_key=True) as connection:
         into_id, from_id = await _find_pair(connection, user_id, data.from_user)
+        received = await writer.list_checker.find_received(connection, [into_id, from_id])
         discarded = await merger.merge(connection, into_id, from_id, actor=caller.owner)
         user = await store.read_user(
             connection, await connection.fetchval(f"select {remaining_id('$1')}", into_id)
         )
+        stopped = await writer.list_checker.find_stopped(connection, received)
         lists = [row["id"] for row in await connection.fetch(SELECT_LISTS, user.id)]
     merged_id = into_id if from_id == user.id else from_id  # a merge in the other direction was first
     if not caller.may(Scope.USERS_READ):
-        return MergeResult(user=shown_to(caller, user, UserPatch()), merged_id=merged_id)
-    return MergeResult(user=user, merged_id=merged_id, discarded=discarded, audiences=lists)
+        return Response(MergeResult(user=shown_to(caller, user, UserPatch()), merged_id=merged_id))
+    result = MergeResult(
+        user=user, merged_id=merged_id, discarded=discarded, audiences=lists, stopped_audiences=stopped
+    )
+    return Response(result, headers=warning_headers(warn_of_stopped_list("$.from", one) for one in stopped))
 
 
 routes.add_dry_run(

@@ -35,12 +35,14 @@ from tidings.users.origins import Origin
 from tidings.users.people.confirmations import (
     AddressStatement,
     Confirmer,
+    find_with_guests,
     lock_with_guests,
     statements_of,
     unmerged_among,
 )
 from tidings.users.people.identities import attach_ids, find_ids, taken_ids
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, merged, outgrows_limit
+from tidings.users.people.stopped_lists import ListChecker, ReceivedList
 from tidings.users.people.store import KNOWN_AS, Forget, UserStore, lock_user
 from tidings.users.set_times import details_in, note_set_times
 
@@ -73,6 +75,7 @@ class WrittenUser:
     unmerged_guests: list[UnmergedGuest]
     is_new: bool
     gained_opt_outs: bool
+    stopped_audiences: list[str]
     by_merged_id: bool = False
 
 
@@ -90,6 +93,7 @@ class UserWriter:
     users: UserStore
     confirmer: Confirmer
     takeovers: Takeovers
+    list_checker: ListChecker
 
     async def identify(self, patch: Identification, *, actor: str, sandbox: bool = False) -> WrittenUser:
         """Create an account, or change the fields that the patch contains.
@@ -100,14 +104,15 @@ class UserWriter:
         new = replace(_as_new_user(patch), confirmed=bool(patch.confirmed))
         statements = statements_of(new, actor=actor, sandbox=sandbox)
         async with self._storing(new) as (connection, _):
+            received = await self._find_received(connection, new)
             row, is_new = await self._lock_or_add(connection, new, statements, actor)
             if not is_new:
                 if patch.confirmed is UNSET:
                     statements = [one for one in statements if not one.is_about(dict(row))]
                 if is_merged_id(new.external_id, dict(row)):
-                    return await self._fill_gaps(connection, row, new, statements, actor)
+                    return await self._fill_gaps(connection, row, new, statements, received, actor=actor)
                 await self._apply_patch(connection, row, _patched_fields(patch), statements, actor=actor)
-            return await self._merge_and_read(connection, row, statements, is_new=is_new)
+            return await self._merge_and_read(connection, row, statements, received, is_new=is_new)
 
     async def add_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
         """Store a new user. A user who is taken over keeps the other fields.
@@ -117,15 +122,16 @@ class UserWriter:
         """
         statements = statements_of(new, actor=actor, sandbox=sandbox)
         async with self._storing(new) as (connection, taken_over):
+            received = await self._find_received(connection, new)
             if taken_over is not None:
                 given = {name: getattr(new, name) for name in FIELDS if getattr(new, name) is not None}
                 guest = await lock_user(connection, taken_over)
                 await self._apply_patch(connection, guest, given, [], actor=actor, also=["external_id"])
-                return await self._merge_and_read(connection, guest, [], is_new=True)
+                return await self._merge_and_read(connection, guest, [], received, is_new=True)
             row = await self._insert_user(connection, new, statements, actor)
             if row is None:
                 raise _taken(new.external_id)
-            return await self._merge_and_read(connection, row, statements, is_new=True)
+            return await self._merge_and_read(connection, row, statements, received, is_new=True)
 
     async def put_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
         """Store a user, or replace the fields of the user with this external id.
@@ -137,9 +143,10 @@ class UserWriter:
         """
         statements = statements_of(new, actor=actor, sandbox=sandbox)
         async with self._storing(new) as (connection, taken_over):
+            received = await self._find_received(connection, new)
             row, is_added = await self._lock_or_add(connection, new, statements, actor)
             if is_merged_id(new.external_id, dict(row)):
-                return await self._fill_gaps(connection, row, new, statements, actor)
+                return await self._fill_gaps(connection, row, new, statements, received, actor=actor)
             if not is_added:
                 await self._replace_fields(connection, row, new, statements)
                 await record(
@@ -148,7 +155,7 @@ class UserWriter:
             if taken_over is not None:
                 await mark_kept_by_put(connection, taken_over)
             is_new = is_added or taken_over is not None
-            return await self._merge_and_read(connection, row, statements, is_new=is_new)
+            return await self._merge_and_read(connection, row, statements, received, is_new=is_new)
 
     async def change_user(
         self,
@@ -171,13 +178,14 @@ class UserWriter:
         statements = statements_of(named, actor=actor, sandbox=sandbox)
         given = _patched_fields(patch)
         async with self._locking_guests(named, [user_id]) as connection:
+            received = await self._find_received(connection, named, [user_id])
             row = await lock_user(connection, user_id)
             if named_as and await connection.fetchval(_MERGED_INTO, named_as) == row["id"]:
-                return await self._fill_gaps(connection, row, named, statements, actor)
+                return await self._fill_gaps(connection, row, named, statements, received, actor=actor)
             if patch.external_id and await connection.fetchval(KNOWN_AS, patch.external_id) == row["id"]:
                 del given["external_id"]  # it may be the id of a merged account
             await self._apply_patch(connection, row, given, statements, actor=actor)
-            return await self._merge_and_read(connection, row, statements, is_new=False)
+            return await self._merge_and_read(connection, row, statements, received, is_new=False)
 
     @asynccontextmanager
     async def _locking_guests(self, new: NewUser, user_ids: Sequence[UUID] = ()) -> AsyncIterator[Connection]:
@@ -207,6 +215,15 @@ class UserWriter:
             attached = await attach_ids(connection, [new], prepare=self.takeovers.prepare)
             yield connection, next(iter(attached), None)
 
+    async def _find_received(
+        self, connection: Connection, new: NewUser, user_ids: Sequence[UUID] = ()
+    ) -> list[ReceivedList]:
+        """The lists that a confirmation in `new` could stop."""
+        if not new.confirmed or not new.addresses:
+            return []
+        affected = {*user_ids, *await find_with_guests(connection, [new])}
+        return await self.list_checker.find_received(connection, affected)
+
     async def _lock_or_add(
         self, connection: Connection, new: NewUser, statements: Sequence[AddressStatement], actor: str
     ) -> tuple[Record, bool]:
@@ -235,6 +252,8 @@ class UserWriter:
         row: Record,
         new: NewUser,
         statements: Sequence[AddressStatement],
+        received: Sequence[ReceivedList],
+        *,
         actor: str,
     ) -> WrittenUser:
         """Apply a write that names a merged account to the remaining user."""
@@ -242,7 +261,7 @@ class UserWriter:
         attributes = given.get("attributes", {}).items()
         given["attributes"] = {name: one for name, one in attributes if one != row["attributes"].get(name)}
         await self._apply_patch(connection, row, given, statements, actor=actor)
-        written = await self._merge_and_read(connection, row, statements, is_new=False)
+        written = await self._merge_and_read(connection, row, statements, received, is_new=False)
         return dataclasses.replace(written, by_merged_id=True)
 
     async def _replace_fields(
@@ -292,12 +311,19 @@ class UserWriter:
         await self.forget(connection, [user_id])
 
     async def _merge_and_read(
-        self, connection: Connection, before: Record, statements: Sequence[AddressStatement], *, is_new: bool
+        self,
+        connection: Connection,
+        before: Record,
+        statements: Sequence[AddressStatement],
+        received: Sequence[ReceivedList],
+        *,
+        is_new: bool,
     ) -> WrittenUser:
         matches = await self.confirmer.merge_guests(connection, {before["id"]: statements})
         user = await self.users.read_user(connection, before["id"])
+        stopped = await self.list_checker.find_stopped(connection, received)
         return WrittenUser(
-            user, unmerged_among(matches), is_new, not is_new and _gains_opt_outs(before, user)
+            user, unmerged_among(matches), is_new, not is_new and _gains_opt_outs(before, user), stopped
         )
 
 

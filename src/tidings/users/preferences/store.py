@@ -21,6 +21,7 @@ from tidings.contracts.users import (
 from tidings.kit.audit.store import record
 from tidings.kit.http.entity_tags import require_tag, tag_of
 from tidings.kit.postgres.database import Connection, Database
+from tidings.users.audiences.left_lists import rejoin_lists
 from tidings.users.categories.store import categories_by_id
 from tidings.users.contacts.store import ContactStore
 from tidings.users.merged_ids import remaining_id
@@ -144,11 +145,13 @@ class PreferencesStore:
         """Turn switches as the recipient chose them; returns the new preferences.
 
         The switches in `patch` count as choices too. The recipient owns `address`, for example because it got
-        the message with the link. Raises the same errors as `change`.
+        the message with the link. The end of an opt-out restores the memberships that `unsubscribe` removed
+        with it. Raises the same errors as `change`.
         """
         async with self._database.transaction() as connection:
             row = await lock_user(connection, user_id)
-            return await self.choose_locked(
+            before = await self._opt_outs.read(connection, row["id"])
+            preferences = await self.choose_locked(
                 connection,
                 row,
                 choices_for,
@@ -158,6 +161,11 @@ class PreferencesStore:
                 address=address,
                 if_match=if_match,
             )
+            remaining = await self._opt_outs.read(connection, row["id"]) if before else []
+            for opt_out in before:
+                if opt_out.category and opt_out not in remaining:
+                    await rejoin_lists(connection, row["id"], opt_out, actor=actor)
+            return preferences
 
     async def choose_locked(
         self,
@@ -171,7 +179,7 @@ class PreferencesStore:
         address: str | None = None,
         if_match: str | None = None,
     ) -> Preferences:
-        """Do the same as `choose`, in a transaction that has locked the user's row."""
+        """Turn switches like `choose`, in a transaction that has locked the user's row. No list changes."""
         refused = await self._opt_outs.read(connection, row["id"])
         held = chosen(_preferences(row), refused)
         require_tag(if_match, tag_of(held))

@@ -7,7 +7,7 @@ from litestar.params import FromPath, JSONBody
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.subscriptions import Subscription, SubscriptionRequest
-from tidings.contracts.warnings import warning_headers
+from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, requires
@@ -58,10 +58,11 @@ async def subscribe_user(
     """
     caller = request.user
     refuse_test_key(caller)
-    subscription = await subscriptions.subscribe(
+    subscription, warnings = await subscriptions.subscribe(
         checked_audience_id(audience_id), data, usual_sender_of(caller), actor=caller.owner
     )
-    warnings = [warn_of_obstacle("$.to", subscription.obstacle)] if subscription.obstacle else []
+    if subscription.obstacle:
+        warnings.append(warn_of_obstacle("$.to", subscription.obstacle))
     return Response(subscription, headers=warning_headers(warnings))
 
 
@@ -90,4 +91,18 @@ async def unsubscribe_user(
     warnings = await warn_of_separate_guests(
         subscriptions.database, request.user, subscription.user_id, [subscription.channel]
     )
+    warnings += await _check_other_lists(subscriptions, subscription)
     return Response(subscription, headers=warning_headers(warnings))
+
+
+async def _check_other_lists(store: SubscriptionStore, ended: Subscription) -> list[RequestWarning]:
+    """A warning if the opt-out also stops another list of the user."""
+    if not ended.user_id or not await store.audiences.find_other_lists(
+        ended.audience, ended.category, ended.user_id
+    ):
+        return []
+    message = (
+        f"This also stops the user's other lists with the category {ended.category}. "
+        "Give each list a category of its own"
+    )
+    return [RequestWarning(code="shared_category", field="$.category", message=message)]

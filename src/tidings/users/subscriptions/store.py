@@ -10,18 +10,21 @@ from tidings.contracts.channels import CHANNELS, channels_with, kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.recipients import To, WantedRecipient
 from tidings.contracts.subscriptions import Subscription, SubscriptionRequest
-from tidings.contracts.users import Category, Preferences
-from tidings.contracts.users.consent import find_obstacle
+from tidings.contracts.users import Category, Preferences, SuppressionReason
+from tidings.contracts.users.consent import Obstacle, ObstacleReason, find_obstacle
+from tidings.contracts.warnings import RequestWarning
 from tidings.kit.audit.store import record
 from tidings.kit.errors import FieldFault, invalid_field
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import confirmed_in
+from tidings.users.audiences.left_lists import forget_left_lists, note_left_list
 from tidings.users.audiences.members import change_list, lock_list, not_a_list
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.categories.store import CategoryStore
 from tidings.users.older_calls.pairs import paired_with
 from tidings.users.opt_outs.opt_ins import opt_in_to
 from tidings.users.opt_outs.rules import Choice
+from tidings.users.pending_erasures import is_being_erased
 from tidings.users.people.identities import find_ids, lock_names, release_former_addresses
 from tidings.users.people.store import USER, UserStore, lock_user
 from tidings.users.phone_numbers import PhoneNumbers
@@ -29,6 +32,11 @@ from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.rules import NamedUser, read_recipient
 from tidings.users.recipients.store import NotStored, RecipientStore
 from tidings.users.validation import refuse
+
+_IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"  # noqa: S608 - a constant of ours
+_ERASURE_PENDING = Obstacle(
+    reason=ObstacleReason.ERASURE_PENDING, message="The user is being erased. Subscribe again afterwards"
+)
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -49,7 +57,7 @@ class SubscriptionStore:
 
     async def subscribe(
         self, audience_id: str, change: SubscriptionRequest, usual_sender: str, *, actor: str
-    ) -> Subscription:
+    ) -> tuple[Subscription, list[RequestWarning]]:
         """Store the recipient, add them to the list, and turn the category on."""
         known = await self.categories.all()
         category = await self._choose_category(audience_id, change, known)
@@ -67,16 +75,20 @@ class SubscriptionStore:
                 await self.preferences.choose_locked(
                     connection, row, choices_for, actor=actor, address=address
                 )
+            await forget_left_lists(connection, row["id"], Choice(channel=channel, category=category.id))
             await _change_members(connection, audience_id, actor, add=[row["id"]])
+            is_erasure_pending = await connection.fetchval(_IS_BEING_ERASED, row["id"])
         contact = await self.preferences.read_contact(row["id"])
-        return Subscription(
+        obstacle = find_obstacle(contact, category, channel, category.sender or usual_sender)
+        subscription = Subscription(
             user_id=contact.user_id,
             audience=audience_id,
             category=category.id,
             channel=channel,
             subscribed=True,
-            obstacle=find_obstacle(contact, category, channel, category.sender or usual_sender),
+            obstacle=_ERASURE_PENDING if is_erasure_pending else _add_remedy(obstacle, row, channel),
         )
+        return subscription, _check_addresses(named, row)
 
     async def unsubscribe(self, audience_id: str, change: SubscriptionRequest, *, actor: str) -> Subscription:
         """Remove the recipient from the list, and store the opt-out. An unknown address becomes no user."""
@@ -95,6 +107,8 @@ class SubscriptionStore:
                     connection, row, lambda _: refused, actor=actor, address=address
                 )
                 members = [row["id"], *await paired_with(connection, row["id"])]
+                for opt_out in refused:
+                    await note_left_list(connection, audience_id, members, opt_out)
                 await _change_members(connection, audience_id, actor, remove=members)
         elif address:
             await self.preferences.refuse_at(
@@ -179,6 +193,32 @@ def _own_address(row: Record, channel: Channel) -> str | None:
     """A user's address on a channel, unless it is unconfirmed."""
     kind = CHANNELS[channel].single_kind
     return row[kind.name] if kind and confirmed_in(dict(row)).get(kind.name, True) else None
+
+
+def _add_remedy(obstacle: Obstacle | None, row: Record, channel: Channel) -> Obstacle | None:
+    """The obstacle, with advice if it only remains because the address is unconfirmed."""
+    if obstacle is None or obstacle.reason == ObstacleReason.NO_ADDRESS:
+        return obstacle
+    is_opt_out = not obstacle.is_suppression or obstacle.reason == SuppressionReason.UNSUBSCRIBE
+    if not is_opt_out or not CHANNELS[channel].single_kind or _own_address(row, channel):
+        return obstacle
+    message = (
+        f"{obstacle.message}. The account's address is unconfirmed, so its opt-out stays. "
+        "Confirm the address and subscribe again, or subscribe the address itself"
+    )
+    return Obstacle(reason=obstacle.reason, message=message)
+
+
+def _check_addresses(named: NamedUser | UUID, row: Record) -> list[RequestWarning]:
+    """A warning for each address in a request that the subscribed user does not have."""
+    if isinstance(named, UUID):
+        return []
+    message = "The list's messages do not go to this address. Change the user's address with `identify`"
+    return [
+        RequestWarning(code="address_not_stored", field=f"$.to.{kind.name}", message=message)
+        for kind, address in named.person.addresses.items()
+        if kind.key(row[kind.name] or "") != kind.key(address)
+    ]
 
 
 def _refuse_recipient(faults: Sequence[FieldFault]) -> None:

@@ -24,6 +24,7 @@ Language = Annotated[
     str,
     QueryParameter(max_length=LONGEST_TAG, description="Language of the names, instead of the user's own"),
 ]
+IncludeObstacles = Annotated[bool, QueryParameter(description="Also return `obstacles`")]
 
 routes = Routes(guards=[requires("users:read")], tags=["preferences"])
 
@@ -35,15 +36,23 @@ routes = Routes(guards=[requires("users:read")], tags=["preferences"])
     errors={404: "`unknown_user`", 410: "`erased_user`"},
 )
 async def read_choices(
+    *,
     user_id: UserInPath,
     request: AuthenticatedRequest,
     preference_centre: NamedDependency[PreferenceCentre],
     store: NamedDependency[UserStore],
     locale: Language = "",
+    include_obstacles: IncludeObstacles = False,
 ) -> Choices:
     """Returns the preferences, and the channels and categories with names in the user's language.
 
     If your API key is limited to some senders, the categories of other senders are left out.
     """
     accepted = request.headers.get("accept-language", "")
-    return await preference_centre.choices(await store.id_of(user_id), locale, accepted, request.user.senders)
+    return await preference_centre.choices(
+        await store.id_of(user_id),
+        locale,
+        accepted,
+        request.user.senders,
+        include_obstacles=include_obstacles,
+    )

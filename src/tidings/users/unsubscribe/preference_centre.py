@@ -162,7 +162,13 @@ class PreferenceCentre:
         )
 
     async def choices(
-        self, user_id: UUID, locale: str, accept_language: str, senders: Sequence[str]
+        self,
+        user_id: UUID,
+        locale: str,
+        accept_language: str,
+        senders: Sequence[str],
+        *,
+        include_obstacles: bool,
     ) -> Choices:
         """A user's preferences, with the categories of `senders`, or of all. Raises the errors of `open`."""
         user = await self.people.user(user_id)
@@ -174,7 +180,7 @@ class PreferenceCentre:
             preferences=user.preferences,
             channels={channel: language.channels[channel] for channel in self.channels},
             categories=[named(one, language, wanted) for one in known],
-            obstacles=list(self._list_obstacles(contact, known, senders)),
+            obstacles=list(self._list_obstacles(contact, known, senders)) if include_obstacles else [],
         )
 
     def _list_obstacles(

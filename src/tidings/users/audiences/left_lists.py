@@ -1,0 +1,48 @@
+"""SQL for the memberships that `unsubscribe` removed, which come back if the recipient ends its opt-out."""
+
+from collections.abc import Collection
+from uuid import UUID
+
+from tidings.kit.audit.store import record
+from tidings.kit.postgres.database import Connection
+from tidings.users.audiences.members import change_list, lock_list
+from tidings.users.older_calls.pairs import paired_with
+from tidings.users.opt_outs.rules import Choice
+from tidings.users.people.erasures import hold_erasures
+
+_NOTE = """
+    insert into left_lists (user_id, audience, channel, category)
+    select user_id, audience, $3, $4 from audience_members where audience = $1 and user_id = any($2)
+    on conflict do nothing
+"""
+_FORGET = "delete from left_lists where user_id = any($1) and channel = $2 and category = $3"
+_TAKE = f"""
+    with taken as ({_FORGET} returning user_id, audience)
+    select user_id, id, number from taken join audiences on number = audience
+    order by number, user_id for key share of audiences
+"""  # noqa: S608 - a constant of ours
+
+
+async def note_left_list(
+    connection: Connection, audience_id: str, user_ids: Collection[UUID], opt_out: Choice
+) -> None:
+    """Remember which of these users are on a list. Call this before they are removed."""
+    number = await lock_list(connection, audience_id)
+    await connection.execute(_NOTE, number, list(user_ids), *opt_out.switch)
+
+
+async def forget_left_lists(connection: Connection, user_id: UUID, opt_out: Choice) -> None:
+    """Keep a user off the lists that they left with this opt-out, even when it ends."""
+    await hold_erasures(connection)
+    await connection.execute(_FORGET, [user_id, *await paired_with(connection, user_id)], *opt_out.switch)
+
+
+async def rejoin_lists(connection: Connection, user_id: UUID, opt_out: Choice, *, actor: str) -> None:
+    """Add a user again to the lists that they left with this opt-out."""
+    await hold_erasures(connection)
+    user_ids = [user_id, *await paired_with(connection, user_id)]
+    for row in await connection.fetch(_TAKE, user_ids, *opt_out.switch):
+        added, _ = await change_list(connection, row["number"], add=[row["user_id"]], remove=[])
+        if added:
+            detail = {"added": added, "removed": 0}
+            await record(connection, actor, "audience_members.changed", row["id"], detail)
