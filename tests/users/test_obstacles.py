@@ -107,6 +107,7 @@ async def test_page_of_a_blocked_address_stores_no_opt_outs(users, ada, address,
     page = await save(users, ada, address)
     assert email_switches_on(page) == set()
     assert "Messages to your address are blocked" in page.words
+    assert "Always on" not in page.words
     await users.delete(f"/suppressions/{entry}")
     assert await obstacles_of(users, ada) == {}
 

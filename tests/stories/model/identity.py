@@ -115,12 +115,14 @@ def _merge_choices(user: User, other: User) -> None:
     user.quiet = user.quiet or other.quiet
     user.cap = user.cap or other.cap
     user.is_subscriber |= other.is_subscriber
+    user.left_with |= other.left_with
     user.is_one_off &= other.is_one_off
 
 
 def subscribe(world: World, user: User, switch: Switch, other_categories: set[str]) -> None:
     """Turn one category on. If its whole channel was off, the other categories stay off."""
     user.is_subscriber = True
+    user.left_with.discard(switch)
     user.is_one_off = False
     whole_channel = Switch(switch.channel, None)
     others = [Switch(switch.channel, category) for category in sorted(other_categories)]

@@ -90,6 +90,8 @@ class User:
     former: set[Place] = field(default_factory=set)
     merged_into: "User | None" = None
     is_subscriber: bool = False
+    left_with: set[Switch] = field(default_factory=set)
+    """The opt-outs with which the user left the list. Ending one brings the user back."""
     is_one_off: bool = False
     goodbye: int | None = None
     """The number of the message for which the user's erasure waits."""

@@ -102,6 +102,10 @@ class Turn(Step):
             return
         user.switches[switch] = self.on
         if self.by_recipient:
+            is_refused = any(one.switch == switch and one.binds(user) for one in world.consent.refusals)
+            if is_refused and switch in user.left_with:
+                user.left_with.remove(switch)
+                user.is_subscriber = True
             world.consent.opt_in(user, switch, world.sharing_with(user))
 
 

@@ -110,7 +110,7 @@ class Subscribe(_Subscription):
         identity.subscribe(world, user, Switch(self.channel, self.category), others)
         sample = Message("sample", user, self.channel, self.category, world.version, world.now, world.now)
         arrives = open_places(sample, world.consent, world.now) and not is_turned_off(sample, world.consent)
-        world.response = [] if arrives else ["an obstacle"]
+        world.response = [] if arrives and user.goodbye is None else ["an obstacle"]
 
 
 class Leave(_Subscription):
@@ -123,6 +123,8 @@ class Leave(_Subscription):
         address = mailbox_of(self.to)
         switch = Switch(self.channel, self.category)
         if user := identity.find_by_address(world, address) if address else world.user(self.to):
+            if user.is_subscriber:
+                user.left_with.add(switch)
             user.is_subscriber = False
             world.consent.opt_out(user, switch, *filter(None, [address]))
         else:

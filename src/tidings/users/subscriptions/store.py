@@ -33,7 +33,7 @@ from tidings.users.recipients.rules import NamedUser, read_recipient
 from tidings.users.recipients.store import NotStored, RecipientStore
 from tidings.users.validation import refuse
 
-_IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"  # noqa: S608 - a constant of ours
+_IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"
 _ERASURE_PENDING = Obstacle(
     reason=ObstacleReason.ERASURE_PENDING, message="The user is being erased. Subscribe again afterwards"
 )
