@@ -131,6 +131,7 @@ CREATE TABLE erasures (
     CONSTRAINT erasures_pkey PRIMARY KEY (number)
 );
 ALTER TABLE erasures ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
+CREATE TRIGGER forget_left_lists AFTER INSERT ON erasures FOR EACH ROW EXECUTE FUNCTION forget_left_lists();
 CREATE TRIGGER forget_member AFTER INSERT ON erasures FOR EACH ROW EXECUTE FUNCTION forget_member();
 CREATE TRIGGER forget_topics AFTER INSERT ON erasures FOR EACH ROW EXECUTE FUNCTION forget_topics();
 
@@ -156,6 +157,15 @@ CREATE TABLE left_addresses (
     CONSTRAINT left_addresses_pkey PRIMARY KEY (address)
 );
 CREATE INDEX left_addresses_by_user ON left_addresses (user_id);
+
+
+CREATE TABLE left_lists (
+    user_id uuid NOT NULL,
+    audience bigint NOT NULL,
+    channel text NOT NULL,
+    category text NOT NULL,
+    CONSTRAINT left_lists_pkey PRIMARY KEY (user_id, audience, channel, category)
+);
 
 
 CREATE TABLE merges (
@@ -201,9 +211,11 @@ CREATE TABLE opt_outs (
     category text DEFAULT '' NOT NULL,
     said_at timestamptz DEFAULT now() NOT NULL,
     said_by uuid,
+    narrowed_from text,
     CONSTRAINT opt_outs_pkey PRIMARY KEY (subject, channel, category)
 );
 CREATE INDEX opt_outs_by_author ON opt_outs (said_by) WHERE (said_by IS NOT NULL);
+CREATE INDEX opt_outs_narrowed ON opt_outs (narrowed_from) WHERE (narrowed_from IS NOT NULL);
 CREATE TRIGGER share_opt_out BEFORE INSERT ON opt_outs FOR EACH ROW EXECUTE FUNCTION share_opt_out();
 
 
@@ -601,7 +613,8 @@ CREATE FUNCTION erase_replies() RETURNS trigger
     AS $$
 begin
     if new.merged_into is null then
-        update replies set deleted_at = now() where user_id = old.id or phone = old.phone;
+        update replies set deleted_at = now()
+        where user_id = old.id or phone = old.phone and coalesce(old.confirmations ? old.phone, true);
     end if;
     return null;
 end
@@ -614,6 +627,17 @@ CREATE FUNCTION erase_said_by() RETURNS trigger
     AS $$
 begin
     update opt_outs set said_by = null where said_by = old.id;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION forget_left_lists() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    delete from left_lists where user_id = new.user_id;
     return null;
 end
 $$;
