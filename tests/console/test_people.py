@@ -10,10 +10,12 @@ from playwright.async_api import expect
 
 from support.polling import eventually
 from tidings.client.sdk import Tidings
+from tidings.contracts.audiences import NewAudience
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent
 from tidings.contracts.inbox import InlineInbox
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.subscriptions import SubscriptionRequest
 from tidings.contracts.users import (
     ChannelChoicePatch,
     Identification,
@@ -150,6 +152,20 @@ async def test_two_users_are_merged_after_a_preview(page, tidings, ada, check):
     for tab in ("details", "erase"):
         await page.goto(f"/people/{ada.id}/{tab}")
         await page.get_by_text("also covers 1 merged user").wait_for()
+
+
+async def test_merge_preview_names_opt_outs_and_stopped_lists(page, tidings, ada):
+    """The person's opt-out would stop a list that the other user gets."""
+    news = f"news-{uuid4().hex}"
+    await tidings.audiences.put(news, NewAudience(name="News", category="marketing"))
+    other = await tidings.audiences.subscribe(news, SubscriptionRequest(to=f"king-{ada.email}"))
+    refused = PreferencesPatch(sms=False, categories={"marketing": ChannelChoicePatch(email=False)})
+    await tidings.users.change_preferences(ada.id, refused, by_recipient=True)
+    await page.goto(f"/people/{ada.id}/merge/{other.user_id}")
+    after_merge = page.get_by_role("row", name="Opt-outs").get_by_role("cell").last
+    for opt_out in ("all text messages", "emails in “marketing”"):
+        await expect(after_merge).to_contain_text(opt_out)
+    await expect(page.get_by_text("The merge stops")).to_contain_text(news)
 
 
 async def test_unconfirmed_account_links_its_separate_guest(page, tidings):

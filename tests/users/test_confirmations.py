@@ -340,6 +340,15 @@ async def test_merged_external_id_only_fills_gaps(users, store, name, email):
     assert (user["attributes"], user["confirmed"]) == ({"a": 1, "b": 2}, {"email": True})
 
 
+async def test_merged_external_id_outlasts_the_remaining_one(users, name):
+    """`identify` still finds the remaining user after that user's own external id is cleared."""
+    ada = await identify(users, name)
+    old = await identify(users, f"{name}-old")
+    (await users.post(f"/users/{name}/merge", json={"from": old["id"]})).raise_for_status()
+    (await users.patch(f"/users/{name}", json={"external_id": None})).raise_for_status()
+    assert (await identify(users, old["external_id"], name="Ada"))["id"] == ada["id"]
+
+
 async def test_confirmed_address_wins_in_a_merge(users, name, email):
     """The mistyped address does not lead to the account afterwards."""
     mistyped = await identify(users, name, email=fresh())

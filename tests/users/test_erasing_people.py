@@ -282,3 +282,34 @@ async def test_erasure_names_the_mistake_of_an_id_or_address_as_external_id(user
         assert "not_an_external_id" in response.headers["Tidings-Warning"]
     response = await users.post("/users/erase", json={"external_id": email, "addresses": [email]})
     assert "Tidings-Warning" not in response.raise_for_status().headers
+
+
+async def test_erasure_warns_a_writer_without_ids(users, add_user, service_token):
+    """Without `users:read`, the caller learns that users remain, but not who they are."""
+    email = fresh_address()
+    guest = await add_user(email=email)
+    ada = await identify(users, email=email)
+    bob = await identify(users, email=fresh_address(), confirmed=True)
+    headers = {"Authorization": f"Bearer {service_token('users', 'users:write')}"}
+    for code, body in {
+        "guest_not_erased": {"external_id": ada["external_id"]},
+        "address_of_other_account": {"addresses": [bob["email"]]},
+        "not_an_external_id": {"external_id": email},
+    }.items():
+        response = await users.post("/users/erase", json=body, headers=headers, auth=None)
+        (warning,) = json.loads(response.raise_for_status().headers["Tidings-Warning"])
+        assert warning["code"] == code
+        for hidden in (guest, bob["id"], bob["external_id"]):
+            assert hidden not in f"{response.headers} {response.text}"
+
+
+async def test_erasure_forgets_the_lists_that_a_user_has_left(users, connection):
+    """`unsubscribe` remembers a membership, and the erasure deletes it."""
+    ada = await identify(users, email=fresh_address())
+    audience = f"/audiences/news-{uuid4().hex}"
+    await users.put(audience, json={"name": "News", "category": "marketing"})
+    for action in ("subscribe", "unsubscribe"):
+        await users.post(f"{audience}/{action}", json={"to": ada["id"]})
+    assert "left_lists" in await tables_with(connection, ada["id"])
+    await erase(users, external_id=ada["external_id"])
+    assert "left_lists" not in await tables_with(connection, ada["id"])

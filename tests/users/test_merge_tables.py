@@ -30,6 +30,9 @@ async def store_all_kinds_of_data(users, add_user):
     phone = fresh_phone()
     user_id = await add_user(external_id=uuid4().hex, name="Ada", phone=phone, attributes={"plan": "pro"})
     await merge(users, user_id, await add_user())
+    left_list = await add_audience(users)
+    for action in ("subscribe", "unsubscribe"):
+        await post(users, f"/audiences/{left_list}/{action}", {"to": user_id, "category": "marketing"})
     await choose(users, user_id, email=False)
     await receive(users, phone, "Hello")
     await post(users, f"/audiences/{await add_audience(users)}/members", {"add": [user_id]})

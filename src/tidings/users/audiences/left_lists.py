@@ -39,6 +39,7 @@ async def forget_left_lists(connection: Connection, user_id: UUID, opt_out: Choi
 
 async def rejoin_lists(connection: Connection, user_id: UUID, opt_out: Choice, *, actor: str) -> None:
     """Add a user again to the lists that they left with this opt-out."""
+    # The lists are locked out of order. Only a deletion can block that, and it never waits for erasures.
     await hold_erasures(connection)
     user_ids = [user_id, *await paired_with(connection, user_id)]
     for row in await connection.fetch(_TAKE, user_ids, *opt_out.switch):

@@ -90,7 +90,7 @@ class Overlaps:
         self._confirmed: dict[int, int] = {}
 
     def keep_confirmed_addresses(self, row: Row) -> Row:
-        """The next row, less unconfirmed addresses that would replace confirmed ones of an earlier line."""
+        """The next row, without unconfirmed addresses that would replace an earlier line's confirmed one."""
         person = row.person
         if person is None or person.external_id is None or row.faults:
             return row

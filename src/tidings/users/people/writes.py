@@ -111,7 +111,9 @@ class UserWriter:
                     statements = [one for one in statements if not one.is_about(dict(row))]
                 if is_merged_id(new.external_id, dict(row)):
                     return await self._fill_gaps(connection, row, new, statements, received, actor=actor)
-                await self._apply_patch(connection, row, _patched_fields(patch), statements, actor=actor)
+                # A merged id can lead to a user whose own external id was cleared.
+                given = _patched_fields(patch) | {"external_id": row["external_id"]}
+                await self._apply_patch(connection, row, given, statements, actor=actor)
             return await self._merge_and_read(connection, row, statements, received, is_new=is_new)
 
     async def add_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:

@@ -75,8 +75,8 @@ class SubscriptionStore:
                 await self.preferences.choose_locked(
                     connection, row, choices_for, actor=actor, address=address
                 )
-            await forget_left_lists(connection, row["id"], Choice(channel=channel, category=category.id))
             await _change_members(connection, audience_id, actor, add=[row["id"]])
+            await forget_left_lists(connection, row["id"], Choice(channel=channel, category=category.id))
             is_erasure_pending = await connection.fetchval(_IS_BEING_ERASED, row["id"])
         contact = await self.preferences.read_contact(row["id"])
         obstacle = find_obstacle(contact, category, channel, category.sender or usual_sender)
