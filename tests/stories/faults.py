@@ -15,6 +15,7 @@ from stories.steps.facts import (
     Unsubscribe,
 )
 from stories.steps.hiccups import Burst, Hiccup, JoinMovedGroup
+from stories.steps.people import Export, Identify, Leave, Merge, Subscribe
 from stories.steps.sending import Broadcast, BroadcastTest, Outbox, Send
 from stories.steps.step import Until
 from stories.story import Story
@@ -180,6 +181,41 @@ FAULTS = [
     Story(
         "a replaced message takes no place under a cap",
         [*CAPPED_AND_QUIET, Broadcast("m"), Steer("m", "pause"), Steer("m", "resume")],
+    ),
+    Story(
+        "a merged user's second id does not take over a failed broadcast",
+        [
+            *[Store("ada"), Store("bo"), Trouble("ada", "reject"), Trouble("bo", "reject")],
+            *[Broadcast("b", ("ada", "bo"), warm_up="day"), Merge("bo", "ada"), Trouble("bo", None)],
+            *[Until("thursday"), Steer("b", "retry")],
+        ],
+    ),
+    Story(
+        "a retry reaches a merged user whose second id still waits",
+        [
+            *[Store("ada"), Store("bo"), Trouble("ada", "reject"), Trouble("bo", "reject")],
+            *[Broadcast("b", ("ada", "bo"), warm_up="day"), Merge("ada", "bo"), Trouble("ada", None)],
+            Steer("b", "retry"),
+        ],
+    ),
+    Story(
+        "a merged id only fills gaps",
+        [
+            *[Store("ada"), Store("bo"), Outbox(Send("m", by="id and address", at="afternoon"))],
+            *[Merge("bo", "ada"), Identify("ada", "new", confirmed=True), Send("n")],
+            *[Move("ada", ()), Until("night"), Send("o")],
+        ],
+    ),
+    Story(
+        "a confirmed address wins a merge",
+        [Identify("ada", "typo"), Identify("bo", "bo", confirmed=True), Merge("ada", "bo"), Send("m")],
+    ),
+    Story(
+        "the end of an opt-out restores the list that a merged user left",
+        [
+            *[Store("ada"), Store("bo"), Subscribe("ada"), Leave("ada"), Leave("ada"), Merge("bo", "ada")],
+            *[Turn("bo", on=True, category="news"), Export("bo")],
+        ],
     ),
 ]
 

@@ -77,7 +77,7 @@ class Mailing:
         """Send to the failed recipients again, unless their present address has bounced."""
         for message in {message.user.number: message for message in self.messages(world)}.values():
             failed = message.state is State.FAILED and not message.bounced & message.places
-            if failed and not self._waits(message.user):
+            if failed and all(user.number != message.created_for for user in self.remaining):
                 self.remaining.append(world.users[message.created_for])
                 message.has_dead_letter = False
 
@@ -106,10 +106,10 @@ class Mailing:
             )
             user = world.doubts.choose(self.remaining) if order_matters else self.remaining[0]
             self.remaining.remove(user)
-            if self._has_got_it(world, user):
-                self.passed_over.append(user)
-            else:
+            if not self._has_got_it(world, user):
                 self._send(world, user)
+            elif self.once_per_address:
+                self.passed_over.append(user)
 
     def _read_audience(self, world: World) -> list[User]:
         users = [user for user in world.stored_users if not (self.skip_one_off and user.is_one_off)]
@@ -134,7 +134,8 @@ class Mailing:
             )
         )
         message.created_for = user.number
-        is_retry = any(one.state is State.FAILED and one.user is message.user for one in self.messages(world))
+        failed = (one for one in self.messages(world) if one.state is State.FAILED)
+        is_retry = any(one.created_for == user.number for one in failed)
         message.greets = None if is_retry else user.person
 
     def _has_got_it(self, world: World, user: User) -> bool:
@@ -145,6 +146,7 @@ class Mailing:
         ended = (State.STOPPED, State.REPLACED)
         own = [one for one in self.messages(world) if one.user is user.remaining and one.state not in ended]
         is_retry = any(one.created_for == user.number for one in own)
+        is_retry |= any(one.created_for == waiting.number for one in own for waiting in self.remaining)
         return any(
             one.created_for != user.number and not (is_retry and one.state is State.FAILED) for one in own
         )

@@ -237,7 +237,15 @@ class Row:
                     mailbox_of(person) or world.user(person)
                 ):
                     _store_again(world, person, places)
+                elif not mailbox_of(person) and world.user(person) and world.last_user(person).merged_into:
+                    _fill_gaps(world, world.user(person), places)
             self.send.accept(world, self.addresses)
+
+
+def _fill_gaps(world: World, user: User, places: set[Place]) -> None:
+    for place in places:
+        if not user.places_on(place.channel):
+            identity.change_places(world, user, place.channel, {place}, unconfirmed=user.states_addresses)
 
 
 def _store_again(world: World, person: str, places: set[Place]) -> None:

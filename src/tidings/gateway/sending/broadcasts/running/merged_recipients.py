@@ -15,19 +15,27 @@ async def skip_merged_duplicates(
 ) -> list[DueRecipient]:
     """Skip the due recipients who get the broadcast under another id, and return the others.
 
+    As at a shared address, no id takes over after a failure or a cancellation. But a failure under another id
+    prevents no retry.
+
     Call it after `deduplicate_addresses`, which could otherwise skip the one id that is left. The transaction
     of `connection` must have locked the broadcast.
     """
     others = await map_other_ids(connection, [str(one.user_id) for one in due])
     if not others:
         return list(due)
-    rows = await connection.fetch(_REACHED, broadcast_id, [one for ids in others.values() for one in ids])
+    rows = await connection.fetch(_HOLDERS, broadcast_id, [one for ids in others.values() for one in ids])
+    failed = {row["user_id"] for row in rows if row["has_failed"]}
+    retried = await connection.fetchval(_RETRIED, broadcast_id, list(others)) if failed else []
     notifications: dict[str, UUID | None] = {row["user_id"]: row["id"] for row in rows}
     skipped: dict[UUID, UUID | None] = {}
     for recipient in due:
         user_id = str(recipient.user_id)
-        if reached := [one for one in others.get(user_id, ()) if one in notifications]:
-            skipped[recipient.user_id] = notifications[reached[0]]
+        holders = [one for one in others.get(user_id, ()) if one in notifications]
+        if user_id in retried:
+            holders = [one for one in holders if one not in failed]
+        if holders:
+            skipped[recipient.user_id] = notifications[holders[0]]
         else:
             notifications[user_id] = None  # this batch creates it
     if skipped:
@@ -38,13 +46,19 @@ async def skip_merged_duplicates(
 
 
 # `is not distinct from` keeps PostgreSQL from searching all notifications or recipients of the broadcast.
-_REACHED = f"""
-select other.user_id, n.id from unnest($2::text[]) as other (user_id) cross join lateral (
+_HOLDERS = f"""
+select other.user_id, n.id, not (n.status = 'cancelled' or {MAY_REACH} or {WAS_REPEATED}) as has_failed
+from unnest($2::text[]) as other (user_id) cross join lateral (
     select id, status, reason from notifications
     where user_id = other.user_id and broadcast_id is not distinct from $1 order by id desc limit 1
 ) as n
-where {MAY_REACH} or {WAS_REPEATED}
+where n.status not in ('suppressed', 'expired') or {MAY_REACH} or {WAS_REPEATED}
 """  # noqa: S608 - constants of ours
+_RETRIED = """
+select array(
+    select user_id from notifications where user_id = any($2::text[]) and retried_in is not distinct from $1
+)
+"""
 # The `select` does not see the change, so it returns the addresses that were reserved.
 _SKIP = """
 with skipped as (
