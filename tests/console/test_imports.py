@@ -119,4 +119,6 @@ async def test_unconfirmed_account_takes_over_no_guest(page, stack):
     await expect(page.get_by_role("definition")).to_have_text(["1", "0", "0"])
     await page.get_by_label("Read confirmed as").select_option("")
     await page.get_by_text("read it as “Address is confirmed”").wait_for()
-    await expect(page.get_by_role("definition")).to_have_text(["0", "1", "0"])
+    await expect(page.get_by_role("definition")).to_have_text(
+        ["0", "1", "0", "1"]
+    )  # the last counts takeovers
