@@ -293,3 +293,58 @@ async def test_obstacles_only_on_request(users, add_user):
     ada = await add_user()
     assert await obstacles_of(users, ada, "push")
     assert "obstacles" not in (await users.get(f"/users/{ada}/choices")).json()
+
+
+async def test_address_unsubscribes_unconfirmed_members(users):
+    """The member stays off at a new address. An account that is not on the list gets no opt-out."""
+    address = new_address()
+    names = [uuid4().hex, uuid4().hex]
+    ada, bob = [await identify(users, name, email=address) for name in names]
+    await change(users, "subscribe", ada)
+    await change(users, "unsubscribe", address.upper())
+    for name in names:
+        await identify(users, name, email=new_address())
+    assert await lists_of(users, ada) == []
+    assert [await obstacles_of(users, one) for one in (ada, bob)] == [{"marketing": OFF}, {}]
+
+
+async def test_id_unsubscribes_on_the_subscribed_channel(users):
+    """A subscriber by SMS keeps their email, even if the request is repeated."""
+    name = uuid4().hex
+    phone = fresh_phone()
+    await change(users, "subscribe", phone)
+    ada = await identify(users, name, email=new_address(), phone=phone, confirmed=True)
+    for to in (name, {"external_id": name}):
+        assert (await change(users, "unsubscribe", to))["channel"] == "sms"
+    assert await obstacles_of(users, ada) == {}
+    assert (await users.get(f"/users/{ada}/preferences")).json()["categories"]["marketing"]["sms"] is False
+    assert await lists_of(users, ada) == []
+
+
+@pytest.mark.parametrize("channels", [["email"], ["email", "sms"], ["sms", "email"]])
+async def test_member_leaves_with_the_last_channel(users, add_user, channels):
+    """Neither a default, the inbox nor a channel without an address keeps the member."""
+    ada = await add_user(email=new_address(), phone=fresh_phone())
+    await choose(users, ada, categories={"marketing": {"inbox": True, "push": True}})
+    for channel in channels:
+        await change(users, "subscribe", ada, channel=channel)
+    for channel in channels:
+        assert await lists_of(users, ada) == ["weekly"]
+        await change(users, "unsubscribe", ada, channel=channel)
+    assert await lists_of(users, ada) == []
+
+
+async def test_national_number_gets_a_hint(users):
+    """An unknown id that looks like a phone number is answered with advice."""
+    response = await users.post("/audiences/weekly/subscribe", json={"to": "0170 123456"})
+    assert "country code" in response.json()["detail"]
+
+
+@pytest.mark.parametrize("path", ["/users", "/users/external"])
+async def test_deleting_an_account_warns_of_its_subscriber(users, path):
+    """The guest at the account's unconfirmed address remains, and the response says so."""
+    name = uuid4().hex
+    address = new_address()
+    await identify(users, name, email=address)
+    await change(users, "subscribe", address)
+    assert warning_codes(await users.delete(f"{path}/{name}")) == ["guest_not_erased"]

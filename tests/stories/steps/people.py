@@ -88,6 +88,11 @@ class _Subscription(Step):
             return user is None or user.goodbye is None
         return world.is_staying(self.to)
 
+    def _arrives(self, world: World, user: User, channel: str) -> bool:
+        sample = Message("sample", user, channel, self.category, world.version, world.now, world.now)
+        places = open_places(sample, world.consent, world.now)
+        return bool(places) and not is_turned_off(sample, world.consent)
+
     async def _post(self, app, operation: str) -> dict:
         to = app.address(address) if (address := mailbox_of(self.to)) else app.own(self.to)
         body = {"to": to, "category": app.category(self.category), "channel": self.channel}
@@ -108,8 +113,7 @@ class Subscribe(_Subscription):
         user = identity.find_recipient(world, self.to)
         others = set(CATEGORIES) - {self.category, *REQUIRED}
         identity.subscribe(world, user, Switch(self.channel, self.category), others)
-        sample = Message("sample", user, self.channel, self.category, world.version, world.now, world.now)
-        arrives = open_places(sample, world.consent, world.now) and not is_turned_off(sample, world.consent)
+        arrives = self._arrives(world, user, self.channel)
         world.response = [] if arrives and user.goodbye is None else ["an obstacle"]
 
 
@@ -123,12 +127,23 @@ class Leave(_Subscription):
         address = mailbox_of(self.to)
         switch = Switch(self.channel, self.category)
         if user := identity.find_by_address(world, address) if address else world.user(self.to):
-            if user.is_subscriber:
-                user.left_with.add(switch)
-            user.is_subscriber = False
-            world.consent.opt_out(user, switch, *filter(None, [address]))
+            self._leave(world, user, *filter(None, [address]))
         else:
             world.consent.opt_out_address(address, switch)
+        for member in world.users:
+            is_present = not member.erased and not member.merged_into
+            if is_present and member.is_subscriber and address in member.unconfirmed & member.places:
+                self._leave(world, member)
+
+    def _leave(self, world: World, user: User, *addresses: Place) -> None:
+        switch = Switch(self.channel, self.category)
+        if user.is_subscriber:
+            user.left_with.add(switch)
+            user.is_subscriber = any(
+                user.switches.get(Switch(channel, self.category)) and self._arrives(world, user, channel)
+                for channel in {place.channel for place in user.places} - {self.channel, "inbox"}
+            )
+        world.consent.opt_out(user, switch, *addresses)
 
 
 class Export(Step):

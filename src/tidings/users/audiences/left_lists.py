@@ -3,6 +3,7 @@
 from collections.abc import Collection
 from uuid import UUID
 
+from tidings.contracts.codes import Channel
 from tidings.kit.audit.store import record
 from tidings.kit.postgres.database import Connection
 from tidings.users.audiences.members import change_list, lock_list
@@ -14,6 +15,9 @@ _NOTE = """
     insert into left_lists (user_id, audience, channel, category)
     select user_id, audience, $3, $4 from audience_members where audience = $1 and user_id = any($2)
     on conflict do nothing
+"""
+_CHANNELS = """
+    select channel from left_lists join audiences on number = audience where id = $1 and user_id = $2
 """
 _FORGET = "delete from left_lists where user_id = any($1) and channel = $2 and category = $3"
 _TAKE = f"""
@@ -29,6 +33,11 @@ async def note_left_list(
     """Remember which of these users are on a list. Call this before they are removed."""
     number = await lock_list(connection, audience_id)
     await connection.execute(_NOTE, number, list(user_ids), *opt_out.switch)
+
+
+async def find_left_channels(connection: Connection, audience_id: str, user_id: UUID) -> set[Channel]:
+    """The channels on which a user has left a list."""
+    return {Channel(row["channel"]) for row in await connection.fetch(_CHANNELS, audience_id, user_id)}
 
 
 async def forget_left_lists(connection: Connection, user_id: UUID, opt_out: Choice) -> None:

@@ -82,8 +82,10 @@ async def erase_user(
     The id remains, so that past notifications can still be read. The `external_id` can be used again. The
     suppression list does not change. The header `Link` names up to 20 paired or related users who remain.
     """
-    remaining = await eraser.erase_user(user_id, include_paired=include_paired, actor=request.user.owner)
-    return _link_to_users(remaining)
+    related_ids, guest_ids = await eraser.erase_user(
+        user_id, include_paired=include_paired, actor=request.user.owner
+    )
+    return _report_remaining(related_ids, guest_ids, request.user)
 
 
 @routes.delete(
@@ -100,10 +102,10 @@ async def erase_external_user(
     include_paired: IncludePaired = False,
 ) -> Response[None]:
     """Erases the user with this `external_id`, like `DELETE /v1/users/{user_id}`. The id is then unknown."""
-    remaining = await eraser.erase_user(
+    related_ids, guest_ids = await eraser.erase_user(
         external_id, only_external=True, include_paired=include_paired, actor=request.user.owner
     )
-    return _link_to_users(remaining)
+    return _report_remaining(related_ids, guest_ids, request.user)
 
 
 def _build_warnings(
@@ -117,9 +119,7 @@ def _build_warnings(
         )
         yield RequestWarning(code="not_an_external_id", field="$.external_id", message=message)
     for guest_id in outcome.remaining_guests:
-        remedy = _describe_remedy(guest_id, caller)
-        message = f"A guest has or had an address that this person gave, and is not erased. {remedy}"
-        yield RequestWarning(code="guest_not_erased", field="$.addresses", message=message)
+        yield _warn_of_guest("$.addresses", guest_id, caller)
     for use in outcome.account_uses:
         remedy = _describe_remedy(use.user_id, caller)
         message = f"An account has or had this address, and is only erased by its id. {remedy}"
@@ -133,9 +133,16 @@ def _describe_remedy(user_id: UUID, caller: Principal) -> str:
     return "If it is the same person, find and erase that user in the console"
 
 
-def _link_to_users(user_ids: list[UUID]) -> Response[None]:
-    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in user_ids[:MAX_LINKS])
-    return Response(None, headers={"Link": links} if links else {})
+def _warn_of_guest(field: str, guest_id: UUID, caller: Principal) -> RequestWarning:
+    remedy = _describe_remedy(guest_id, caller)
+    message = f"A guest has or had an address that this person gave, and is not erased. {remedy}"
+    return RequestWarning(code="guest_not_erased", field=field, message=message)
+
+
+def _report_remaining(related_ids: list[UUID], guest_ids: list[UUID], caller: Principal) -> Response[None]:
+    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in related_ids[:MAX_LINKS])
+    headers = warning_headers(_warn_of_guest("$", one, caller) for one in guest_ids)
+    return Response(None, headers={**headers, "Link": links} if links else headers)
 
 
 def _normalise_addresses(addresses: list[str], phone_numbers: PhoneNumbers) -> list[str]:

@@ -122,8 +122,11 @@ class Eraser:
 
     async def erase_user(
         self, name: str, *, only_external: bool = False, include_paired: bool, actor: str
-    ) -> list[UUID]:
-        """Erase the user with this `id` or `external_id`; returns the paired and related users who remain.
+    ) -> tuple[list[UUID], list[UUID]]:
+        """Erase the user with this `id` or `external_id`.
+
+        Returns the paired and related users who remain, and the guests who remain at the addresses of an
+        account with stated addresses.
 
         Raises:
             NotFound: there is no such user.
@@ -139,8 +142,12 @@ class Eraser:
             paired = await paired_with(connection, user_id)
             related = await related_to(connection, user_id)
             erased = {one: row for one, row in locked.items() if one in {user_id, *paired}}
+            guest_ids = []
+            if any(row["confirmations"] is not None for row in erased.values()):
+                person = _LockedPerson(list(erased.values()), addresses=[], other_uses=[])
+                guest_ids = await _find_remaining_guests(connection, person)
             await self._erase_rows(connection, list(erased.values()), actor=actor)
-        return [one for one in (*paired, *related) if one not in erased]
+        return [one for one in (*paired, *related) if one not in erased], guest_ids
 
     async def complete_pending(self, erasure_id: UUID) -> None:
         """Carry out an erasure that has waited for its last notifications."""

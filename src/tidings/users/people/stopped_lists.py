@@ -63,7 +63,7 @@ def warn_of_stopped_list(field: str, audience_id: str) -> RequestWarning:
     """The warning that a request stops a list that the person was getting."""
     message = (
         f"The person was getting the list {audience_id}, and this change stops it. "
-        "If they still want it, call `subscribe`"
+        "They may have opted out since they subscribed. Only call `subscribe` if they ask for the list again"
     )
     return RequestWarning(code="list_stopped", field=field, message=message)
 

@@ -60,9 +60,10 @@ class PreferencesStore:
             Gone: the user is erased.
         """
         async with self._database.connection(by_key=True) as connection:
-            return await self._read_contact(connection, user_id)
+            return await self.read_contact_in(connection, user_id)
 
-    async def _read_contact(self, connection: Connection, user_id: UUID) -> Contact:
+    async def read_contact_in(self, connection: Connection, user_id: UUID) -> Contact:
+        """The contact like `read_contact`, with the changes of the caller's transaction."""
         contact = (await self._contacts.read(connection, [user_id])).get(user_id)
         if contact is None:
             raise erased_user(user_id)
@@ -186,7 +187,7 @@ class PreferencesStore:
         if address is None:
             choices = choices_for(held)
         else:
-            contact = await self._read_contact(connection, row["id"])
+            contact = await self.read_contact_in(connection, row["id"])
             choices = choices_for(preferences_at(contact, address, held))
             await self._end_unsubscription(connection, contact, address, choices, actor)
         if patch:

@@ -82,6 +82,7 @@ async def unsubscribe_user(
 ) -> Response[Subscription]:
     """Removes the recipient from the list, and stores their opt-out from the category.
 
+    A recipient who also subscribed on another channel stays on the list.
     For an unknown address, only the opt-out is stored. You can repeat the request. It needs a live key.
     """
     refuse_test_key(request.user)

@@ -1,26 +1,29 @@
 """Subscribes and unsubscribes. One transaction changes the list and stores the recipient's choice."""
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
 from asyncpg import Record
 
-from tidings.contracts.channels import CHANNELS, channels_with, kind_of
+from tidings.contracts.channels import CHANNELS, SINGLE_KINDS, channels_with, kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.recipients import To, WantedRecipient
+from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.subscriptions import Subscription, SubscriptionRequest
-from tidings.contracts.users import Category, Preferences, SuppressionReason
+from tidings.contracts.users import Category, Contact, Preferences, SuppressionReason
 from tidings.contracts.users.consent import Obstacle, ObstacleReason, find_obstacle
 from tidings.contracts.warnings import RequestWarning
 from tidings.kit.audit.store import record
-from tidings.kit.errors import FieldFault, invalid_field
+from tidings.kit.errors import FieldFault, NotFound, invalid_field
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import confirmed_in
-from tidings.users.audiences.left_lists import forget_left_lists, note_left_list
+from tidings.users.addresses import confirmed_in, is_address, is_unconfirmed
+from tidings.users.audiences.left_lists import find_left_channels, forget_left_lists, note_left_list
 from tidings.users.audiences.members import change_list, lock_list, not_a_list
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.categories.store import CategoryStore
+from tidings.users.locks import lock_users
 from tidings.users.older_calls.pairs import paired_with
 from tidings.users.opt_outs.opt_ins import opt_in_to
 from tidings.users.opt_outs.rules import Choice
@@ -34,9 +37,30 @@ from tidings.users.recipients.store import NotStored, RecipientStore
 from tidings.users.validation import refuse
 
 _IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"
+_UNCONFIRMED_MEMBERS = {
+    kind.name: f"""
+    select id from users
+    where {is_address(kind, "$2")} and erased_at is null and {is_unconfirmed(kind)} and exists (
+        select from audience_members join audiences on number = audience
+        where audiences.id = $1 and user_id = users.id
+    )
+    """
+    for kind in SINGLE_KINDS
+}
+_NATIONAL_NUMBER = re.compile(r"[\d ()/.-]{7,20}")
 _ERASURE_PENDING = Obstacle(
     reason=ObstacleReason.ERASURE_PENDING, message="The user is being erased. Subscribe again afterwards"
 )
+
+
+@dataclass(frozen=True, slots=True)
+class _Leaving:
+    """A request to leave a list. Without a `channel`, it covers those on which the user subscribed."""
+
+    audience_id: str
+    category: Category
+    channel: Channel | None
+    actor: str
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -95,28 +119,62 @@ class SubscriptionStore:
         category = await self._choose_category(audience_id, change, await self.categories.all())
         named = await self._read_recipient(change.to, actor)
         channel = change.channel or _default_channel(named)
-        refused = [] if category.required else [Choice(channel=channel, category=category.id)]
         user_id, address = (
             (named, None) if isinstance(named, UUID) else await self._find_recipient(named, channel)
         )
+        names_channel = change.channel or (not isinstance(named, UUID) and named.person.addresses)
+        leaving = _Leaving(audience_id, category, channel if names_channel else None, actor)
         if user_id:
             async with self.database.transaction(by_key=True) as connection:
                 row = await lock_user(connection, user_id)
                 user_id = row["id"]
-                await self.preferences.choose_locked(
-                    connection, row, lambda _: refused, actor=actor, address=address
-                )
-                members = [row["id"], *await paired_with(connection, row["id"])]
-                for opt_out in refused:
-                    await note_left_list(connection, audience_id, members, opt_out)
-                await _change_members(connection, audience_id, actor, remove=members)
+                channel, *_ = await self._leave_list(connection, row, leaving, address)
         elif address:
+            refused = _opt_outs_from(category, [channel])
             await self.preferences.refuse_at(
                 address, refused, action="address.unsubscribed", subject=audience_id, actor=actor
             )
+        if address:
+            await self._unsubscribe_unconfirmed(address, leaving)
         return Subscription(
             user_id=user_id, audience=audience_id, category=category.id, channel=channel, subscribed=False
         )
+
+    async def _unsubscribe_unconfirmed(self, address: str, leaving: _Leaving) -> None:
+        """Unsubscribe the members who have this address unconfirmed, so that they stay off if it changes."""
+        kind = kind_of(address)
+        if kind is None or kind.name not in _UNCONFIRMED_MEMBERS:
+            return
+        async with self.database.connection(by_key=True) as connection:
+            members = await connection.fetch(_UNCONFIRMED_MEMBERS[kind.name], leaving.audience_id, address)
+        for member in members:
+            async with self.database.transaction(by_key=True) as connection:
+                row = (await lock_users(connection, [member["id"]])).get(member["id"])
+                if row and row["erased_at"] is None:
+                    await self._leave_list(connection, row, leaving, None)
+
+    async def _leave_list(
+        self, connection: Connection, row: Record, leaving: _Leaving, address: str | None
+    ) -> list[Channel]:
+        """Unsubscribe a locked user; returns the channels. A subscriber on another channel stays a member."""
+        contact = await self.preferences.read_contact_in(connection, row["id"])
+        subscribed = _subscribed_channels(contact, leaving.category)
+        if leaving.channel:
+            channels = [leaving.channel]
+        else:
+            # Without these, a repeated request would fall back to email.
+            left = await find_left_channels(connection, leaving.audience_id, row["id"])
+            channels = [one for one in Channel if one in subscribed | left] or [Channel.EMAIL]
+        refused = _opt_outs_from(leaving.category, channels)
+        await self.preferences.choose_locked(
+            connection, row, lambda _: refused, actor=leaving.actor, address=address
+        )
+        members = [row["id"], *await paired_with(connection, row["id"])]
+        for opt_out in refused:
+            await note_left_list(connection, leaving.audience_id, members, opt_out)
+        if not any(_keeps_member(contact, leaving.category, one) for one in subscribed.difference(channels)):
+            await _change_members(connection, leaving.audience_id, leaving.actor, remove=members)
+        return channels
 
     async def _choose_category(
         self, audience_id: str, change: SubscriptionRequest, known: Mapping[str, Category]
@@ -135,10 +193,19 @@ class SubscriptionStore:
 
     async def _read_recipient(self, to: To, actor: str) -> NamedUser | UUID:
         if isinstance(to, str) and not kind_of(to):
-            return await self.people.id_of(to)
+            return await self._find_by_id(to)
         named, faults = read_recipient(WantedRecipient(to=to, actor=actor), self.phones)
         _refuse_recipient(faults)
         return named
+
+    async def _find_by_id(self, name: str) -> UUID:
+        try:
+            return await self.people.id_of(name)
+        except NotFound as error:
+            if not _NATIONAL_NUMBER.fullmatch(name):
+                raise
+            message = f"{error.detail}. If this is a phone number, start it with + and the country code"
+            raise NotFound(message, code=error.code) from error
 
     async def _store_recipient(self, named: NamedUser) -> UUID:
         if named.person.external_id is None:
@@ -181,6 +248,22 @@ async def _change_members(
         await record(
             connection, actor, "audience_members.changed", audience_id, {"added": added, "removed": removed}
         )
+
+
+def _opt_outs_from(category: Category, channels: Sequence[Channel]) -> list[Choice]:
+    return [] if category.required else [Choice(channel=one, category=category.id) for one in channels]
+
+
+def _subscribed_channels(contact: Contact, category: Category) -> set[Channel]:
+    """The channels on which the category was turned on. Its defaults do not count."""
+    switches = None if category.required else contact.preferences.categories.get(category.id)
+    return {channel for channel in Channel if getattr(switches, channel, None)}
+
+
+def _keeps_member(contact: Contact, category: Category, channel: Channel) -> bool:
+    """Whether the category arrives at an address on this channel. The inbox does not count."""
+    obstacle = find_obstacle(contact, category, channel, category.sender or DEFAULT_SENDER)
+    return CHANNELS[channel].address is not None and obstacle is None
 
 
 def _default_channel(named: NamedUser | UUID) -> Channel:
