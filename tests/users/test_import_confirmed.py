@@ -347,3 +347,17 @@ async def test_unknown_columns_of_accounts_get_advice(users):
     response = await users.post("/users/import", content=content, headers={"Content-Type": "text/csv"})
     assert "add column=user_id=external_id" in response.text
     assert "add column=email_verified=confirmed" in response.text
+
+
+async def test_dropped_unconfirmed_address_keeps_its_suppression(users):
+    """A bounce is stored for the address of its line, and not for the confirmed address that stays."""
+    name = uuid4().hex
+    kept = fresh_address()
+    dropped = fresh_address()
+    content = f"external_id,email,confirmed,status\n{name},{kept},yes,active\n{name},{dropped},no,bounced"
+    assert (await tried_and_imported(users, content))["suppressed"] == 1
+    assert (await person(users, name))["email"] == kept
+    await identify(users, f"other-{name}", email=dropped)
+    for owner, reasons in {name: [], f"other-{name}": ["hard_bounce"]}.items():
+        export = (await users.get(f"/users/{owner}/export")).json()
+        assert [one["reason"] for one in export["suppressions"]] == reasons

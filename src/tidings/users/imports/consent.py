@@ -82,10 +82,16 @@ class Consent:
 
     refused: frozenset[Choice] = frozenset()
     suppressed: SuppressionReason | None = None
+    other_suppressed: tuple[tuple[str, SuppressionReason], ...] = ()
+    """Suppressed email addresses that the user does not get, each with its reason."""
 
     def __or__(self, other: "Consent") -> "Consent":
         """Combine the choices of two lines."""
-        return Consent(self.refused | other.refused, other.suppressed or self.suppressed)
+        return Consent(
+            self.refused | other.refused,
+            other.suppressed or self.suppressed,
+            self.other_suppressed + other.other_suppressed,
+        )
 
 
 def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:

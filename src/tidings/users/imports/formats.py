@@ -79,7 +79,8 @@ class Row:
         """The fields of the summary that count this line."""
         facts = {
             "opted_out": self.consent.refused,
-            "suppressed": self.consent.suppressed and self.person and self.person.email,
+            "suppressed": self.consent.other_suppressed
+            or (self.consent.suppressed and self.person and self.person.email),
             "guessed_phones": self.guesses,
         }
         return [name for name, fact in facts.items() if fact]

@@ -102,8 +102,9 @@ class Overlaps:
                 self._confirmed[field] = address
             elif person.confirmed is False and self._confirmed.get(field, address) != address:
                 person = replace(person, **{kind.name: None})
-                if person.email is None:  # a bounce is not about the address that stays
-                    consent = dataclasses.replace(consent, suppressed=None)
+                if kind.name == "email" and consent.suppressed:  # it is not about the address that stays
+                    dropped = ((one, consent.suppressed),)
+                    consent = dataclasses.replace(consent, suppressed=None, other_suppressed=dropped)
         return row if person is row.person else dataclasses.replace(row, person=person, consent=consent)
 
     def notes(self, line: int, person: NewUser, stored: Mapping[str, Any] | None) -> Iterator[ImportFault]:

@@ -215,9 +215,10 @@ class ImportStore:
             await self._opt_outs.refuse(connection, refused)
         # These entries never expire: the other service may have stopped sending to the address years ago.
         suppressed = [
-            NewSuppression(email=one.person.email, reason=reason, source=IMPORT_SOURCE)
+            NewSuppression(email=email, reason=reason, source=IMPORT_SOURCE)
             for _, one in people
-            if (reason := one.consent.suppressed) and one.person.email
+            for email, reason in ((one.person.email, one.consent.suppressed), *one.consent.other_suppressed)
+            if email and reason
         ]
         if suppressed:
             await self._suppressions.add_all(connection, suppressed)
