@@ -104,11 +104,18 @@ async def test_account_from_a_test_send_gets_no_live_broadcast_until_a_live_call
     assert (await caster.post(domain, dry_run=True)).json()["recipients"] == 1
 
 
-async def test_broadcast_warns_if_its_list_has_another_category(caster, world):
-    """A broadcast and its dry run warn if their category differs from that of the list."""
+@pytest.mark.parametrize("dry_run", [True, False])
+async def test_broadcast_follows_the_category_of_its_list(caster, world, dry_run):
+    """The list's category is the default. Another one is rejected, or gets a warning if it is required."""
     readers = Audience(world, uuid4().hex)
     await world.users.http.put(f"/audiences/{readers.id}", json={"name": "Readers", "category": "marketing"})
-    for category, count in {"marketing": 0, "general": 1}.items():
-        for dry_run in (True, False):
-            response = await caster.post(readers, dry_run=dry_run, notification={"category": category})
-            assert len(warnings_in(response.json(), "other_category")) == count
+    for category, count in {None: 0, "marketing": 0, "transactional": 1}.items():
+        response = await caster.post(
+            readers, dry_run=dry_run, notification={"category": category}, confirm_required=True
+        )
+        assert response.is_success, response.text
+        assert not warnings_in(response.json(), "default_category")
+        assert len(warnings_in(response.json(), "other_category")) == count
+    rejected = await caster.post(readers, dry_run=dry_run, notification={"category": "general"})
+    assert rejected.status_code == 422
+    assert "Give the notification the category marketing" in rejected.text

@@ -11,7 +11,7 @@ import msgspec
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.audiences import AudienceSliceQuery
+from tidings.contracts.audiences import AudienceSliceQuery, AudienceSummary
 from tidings.contracts.base import given
 from tidings.contracts.broadcasts import (
     EVERYONE,
@@ -92,14 +92,16 @@ class BroadcastPlanner:
         starts_at = await _resolve_start_time(new)
         check_warm_up(new.warm_up)
         encode_storable(new)
-        _, message, category, warnings = await self._check_notification(new.notification, key, caller)
-        _check_category(new, category)
+        audience = await self._fetch_audience_summary(new, caller)
+        notification = _with_audience_category(new.notification, audience)
+        _, message, category, warnings = await self._check_notification(notification, key, caller)
+        _check_category(new, category, audience)
         wanted = AudienceSliceQuery(limit=1, channel=message.channel)
         await await_audience_response(self._users.audience_slice(new.audience, wanted))
-        warnings += await self._warn_about_audience(new, message, category)
+        warnings += audience_warnings(new, category, audience)
         requested = message.email.sender if message.email else None
         return PlannedBroadcast(
-            request=new,
+            request=msgspec.structs.replace(new, notification=notification),
             key=key,
             fingerprint=fingerprint_of(new),
             message=message,
@@ -140,11 +142,12 @@ class BroadcastPlanner:
         # Whoever edits it, the broadcast of a test key stays a test, and the senders of its key apply.
         senders = tuple(old.email.key_senders if old.email else ())
         creator = msgspec.structs.replace(caller, sandbox=old.sandbox, senders=senders)
+        audience = await self._fetch_audience_summary(new, creator)
         _, message, category, warnings = await self._check_notification(
-            new.notification, old.request_id, creator, version
+            _with_audience_category(new.notification, audience), old.request_id, creator, version
         )
-        _check_category(new, category)
-        warnings += await self._warn_about_audience(new, message, category)
+        _check_category(new, category, audience)
+        warnings += audience_warnings(new, category, audience)
         return message, warnings
 
     async def check_sender(self, message: DeliveryMessage, caller: Principal) -> None:
@@ -160,11 +163,11 @@ class BroadcastPlanner:
             category = template.category if template else None
         await self._resolver.senders.check_resend(message, category, caller.senders)
 
-    async def _warn_about_audience(
-        self, new: NewBroadcast, message: DeliveryMessage, category: Category
-    ) -> list[RequestWarning]:
-        response = self._users.audience_summary(new.audience, message.channel, live=not message.sandbox)
-        return list(audience_warnings(new, category, await await_audience_response(response)))
+    async def _fetch_audience_summary(self, new: NewBroadcast, creator: Principal) -> AudienceSummary:
+        response = self._users.audience_summary(
+            new.audience, new.notification.channel, live=not creator.sandbox
+        )
+        return await await_audience_response(response)
 
     async def _check_notification(
         self, notification: BroadcastNotification, key: str, caller: Principal, version: int | None = None
@@ -324,7 +327,25 @@ def _check_message(common: DeliveryMessage, template: CompiledTemplate | None) -
         )
 
 
-def _check_category(new: NewBroadcast, category: Category) -> None:
+def _with_audience_category(
+    notification: BroadcastNotification, audience: AudienceSummary
+) -> BroadcastNotification:
+    """Give a notification the category of its audience, unless it or its template has one."""
+    if notification.content is None or notification.category is not None:
+        return notification
+    return msgspec.structs.replace(notification, category=audience.category)
+
+
+def _check_category(new: NewBroadcast, category: Category, audience: AudienceSummary) -> None:
+    if not category.required and audience.category not in {None, category.id}:
+        has_template = new.notification.template_id is not None
+        message = (
+            f"The audience {new.audience} has the category {audience.category}. A broadcast in {category.id} "
+            "would reach users who have unsubscribed. Give the "
+            f"{'template' if has_template else 'notification'} the category {audience.category}"
+        )
+        field = "$.notification.template_id" if has_template else "$.notification.category"
+        raise invalid_field(field, message)
     if category.required and not new.confirm_required:
         raise Unprocessable(
             f"Recipients cannot turn off the category {category.id}. For news and offers, use another "
