@@ -103,6 +103,7 @@ async def test_categories_that_do_not_arrive_are_not_shown_as_on(page, tidings, 
     for cause in ("Email not sent (suppressed)", "not sent (channel is off)"):
         await expect(row).to_contain_text(cause)
     await expect(row.get_by_role("checkbox", checked=True)).to_have_count(len(Channel) - 2)
+    await expect(page.get_by_text("To prevent that, select “Keep off”.")).to_be_visible()
     await check()
     await page.get_by_role("button", name="Save preferences").click()
     await page.get_by_text("Saved.").wait_for()
@@ -303,3 +304,14 @@ async def test_a_person_is_exported_and_erased(page, tidings, ada, check):
     await page.get_by_role("heading", name="Erased user").wait_for()
     assert ada.email not in await page.content()
     assert (await tidings.users.read(ada.id)).erased_at is not None
+
+
+async def test_channels_name_a_category_that_the_address_opted_out_of(page, tidings):
+    """The opt-out is shown although it belongs to the address, and not to the account."""
+    name = uuid4().hex
+    email = f"{name}@example.com"
+    account = await tidings.users.identify(Identification(external_id=name, email=email))
+    await tidings.audiences.put(name, NewAudience(name="News", category="marketing"))
+    await tidings.audiences.unsubscribe(name, SubscriptionRequest(to=email))
+    await page.goto(f"/people/{account.id}")
+    await expect(page.get_by_role("region", name="Channels")).to_contain_text("Except")

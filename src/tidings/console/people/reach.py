@@ -54,7 +54,7 @@ def reach_of(
 ) -> Reach:
     """The result that a worker would get. Suppressed devices are missing in `contact`."""
     lacks = {channel: lack for channel in channels if (lack := _lack(user, contact, channel))}
-    off = [*_switched_off(user, categories, channels)]
+    off = [*_switched_off(user, contact, categories, channels)]
     return Reach(
         gets=[channel for channel in channels if channel not in lacks],
         lacks=lacks,
@@ -76,10 +76,11 @@ def _lack(user: User, contact: Contact | None, channel: Channel) -> UnreachableC
 
 
 def _switched_off(
-    user: User, categories: Iterable[Category], present: Sequence[Channel]
+    user: User, contact: Contact | None, categories: Iterable[Category], present: Sequence[Channel]
 ) -> Iterator[SwitchedOff]:
+    preferences = (contact or user).preferences  # a contact includes the opt-outs of its addresses
     for category in categories:
-        choice = user.preferences.categories.get(category.id)
+        choice = preferences.categories.get(category.id)
         if choice is None or category.required:
             continue
         if channels := tuple(channel for channel in present if getattr(choice, channel) is False):
