@@ -29,8 +29,8 @@ from tidings.users.set_times import note_set_times
 
 _GIVEN_NAMES = [f"given.{name}" for name in NAMING_TYPES]
 # The inner limit keeps look-ups fast if thousands of users share an address.
-_BY_ADDRESS = ", ".join(
-    f"""
+_BY_ADDRESS = {
+    kind: f"""
     case when given.{kind.name} is not null and not given.is_stated then (
         select id from (
             select id, created_at, {confirmed_at(kind)} as confirmed_at from users
@@ -45,37 +45,34 @@ _BY_ADDRESS = ", ".join(
     ) end
     """  # noqa: S608 - constants of ours
     for place, kind in enumerate(SINGLE_KINDS)
-)
+}
+_BY_DEVICE = f"""(
+    select owner.id from push_tokens join users owner on owner.id = push_tokens.user_id
+    where provider = given.provider and token_sha256 = given.token_sha256 and (
+        coalesce(given.external_id, {address_columns("given")}) is null
+        or coalesce(owner.external_id, {address_columns("owner")}) is null
+    )
+)"""  # noqa: S608 - the same
 # Each `limit` makes PostgreSQL read a user by its key. For a plain join, it may read the whole table.
 _MEANT = f"""
-    select given.place, {{}}
+    select given.place, {{columns}}
     from {given_rows(NAMING_TYPES | {"is_stated": "bool", "provider": "text", "token_sha256": "bytea"})}
     left join lateral (
         select coalesce(merged_into, id) as user_id from users where external_id = given.external_id limit 1
     ) as named on true
-    cross join lateral (select * from users where id = coalesce(
-        named.user_id,
-        {_BY_ADDRESS},
-        (
-            select owner.id from push_tokens join users owner on owner.id = push_tokens.user_id
-            where provider = given.provider and token_sha256 = given.token_sha256 and (
-                coalesce(given.external_id, {address_columns("given")}) is null
-                or coalesce(owner.external_id, {address_columns("owner")}) is null
-            )
-        )
-    ) limit 1) as users
+    cross join lateral (select * from users where id = coalesce({{lookups}}) limit 1) as users
 """  # noqa: S608 - the same
 # Every send with `to` reads these columns, so they are only those that decide whether the user changes.
-_FIND = _MEANT.format(f"""
+_ROW_COLUMNS = f"""
     users.id, {", ".join(f"users.{name}" for name in FIELDS)},
     created_at, updated_at, set_at, confirmations, inherited_details, origin,
     named.user_id is not null as is_found_by_id,
     case when users.external_id <> given.external_id then readings end as readings,
     (select true from placeholders where user_id = users.id) as is_placeholder
-""")  # noqa: S608 - the same
-_FIND_IDS = _MEANT.format("""
+"""  # noqa: S608 - the same
+_ID_COLUMNS = """
     users.id, case when named.user_id is null then users.external_id else given.external_id end as external_id
-""")
+"""
 LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
 
 # Users may share an address, so no unique index prevents two requests from storing the same user twice. These
@@ -135,7 +132,7 @@ async def find_rows(
        With a new external id, only a guest counts, and only if the request has no `confirmed`.
     3. The user with the device.
     """
-    rows = await connection.fetch(_FIND, *_identifiers(people, devices))
+    rows = await _fetch_meant(connection, _ROW_COLUMNS, people, devices)
     return {row["place"] - 1: dict(row) for row in rows}
 
 
@@ -143,7 +140,7 @@ async def find_ids(
     connection: Connection, people: Sequence[NewUser], devices: Devices = ()
 ) -> dict[int, tuple[UUID, str | None]]:
     """Like `find_rows`, with only the id and the external id. A merged external id stays as it was given."""
-    rows = await connection.fetch(_FIND_IDS, *_identifiers(people, devices)) if people else []
+    rows = await _fetch_meant(connection, _ID_COLUMNS, people, devices) if people else []
     return {row["place"] - 1: (row["id"], row["external_id"]) for row in rows}
 
 
@@ -213,6 +210,18 @@ async def taken_ids(connection: Connection, external_ids: Iterable[str | None]) 
     reserved = await connection.fetch(_RESERVE, [new_id() for _ in asked], asked)
     await connection.execute(_GIVE_BACK, [row["id"] for row in reserved])
     return set(asked).difference(row["external_id"] for row in reserved)
+
+
+async def _fetch_meant(
+    connection: Connection, columns: str, people: Sequence[NewUser], devices: Devices
+) -> list[Record]:
+    """Read the users who are meant. Unneeded look-ups are left out, because even they cost time."""
+    lookups = ["named.user_id"]
+    lookups += [sql for kind, sql in _BY_ADDRESS.items() if any(getattr(one, kind.name) for one in people)]
+    if any(devices):
+        lookups.append(_BY_DEVICE)
+    statement = _MEANT.format(columns=columns, lookups=", ".join(lookups))
+    return await connection.fetch(statement, *_identifiers(people, devices))
 
 
 def _identifiers(people: Sequence[NewUser], devices: Devices) -> list[list[object]]:
