@@ -321,6 +321,17 @@ async def test_id_unsubscribes_on_the_subscribed_channel(users):
     assert await lists_of(users, ada) == []
 
 
+@pytest.mark.parametrize("channels", [["push"], ["inbox"], ["push", "sms"]])
+async def test_id_unsubscribes_from_email_that_is_on_by_default(users, add_user, channels):
+    """A member who has only turned on other channels is opted out of email too."""
+    ada = await add_user(email=new_address())
+    await users.post("/audiences/weekly/members", json={"add": [ada]})
+    await choose(users, ada, categories={"marketing": dict.fromkeys(channels, True)})
+    assert (await change(users, "unsubscribe", ada))["channel"] == "email"
+    assert await obstacles_of(users, ada) == {"marketing": OFF}
+    assert await lists_of(users, ada) == []
+
+
 @pytest.mark.parametrize("channels", [["email"], ["email", "sms"], ["sms", "email"]])
 async def test_member_leaves_with_the_last_channel(users, add_user, channels):
     """Neither a default, the inbox nor a channel without an address keeps the member."""

@@ -55,7 +55,7 @@ _ERASURE_PENDING = Obstacle(
 
 @dataclass(frozen=True, slots=True)
 class _Leaving:
-    """A request to leave a list. Without a `channel`, it covers those on which the user subscribed."""
+    """A request to leave a list. Without a `channel`, `_channels_to_leave` chooses them."""
 
     audience_id: str
     category: Category
@@ -164,7 +164,7 @@ class SubscriptionStore:
         else:
             # Without these, a repeated request would fall back to email.
             left = await find_left_channels(connection, leaving.audience_id, row["id"])
-            channels = [one for one in Channel if one in subscribed | left] or [Channel.EMAIL]
+            channels = _channels_to_leave(subscribed | left)
         refused = _opt_outs_from(leaving.category, channels)
         await self.preferences.choose_locked(
             connection, row, lambda _: refused, actor=leaving.actor, address=address
@@ -258,6 +258,13 @@ def _subscribed_channels(contact: Contact, category: Category) -> set[Channel]:
     """The channels on which the category was turned on. Its defaults do not count."""
     switches = None if category.required else contact.preferences.categories.get(category.id)
     return {channel for channel in Channel if getattr(switches, channel, None)}
+
+
+def _channels_to_leave(subscribed: set[Channel]) -> list[Channel]:
+    """These channels and email, which members get by default. Only a subscriber by SMS alone keeps email."""
+    if subscribed == {Channel.SMS}:
+        return [Channel.SMS]
+    return [Channel.EMAIL, *sorted(subscribed - {Channel.EMAIL})]
 
 
 def _keeps_member(contact: Contact, category: Category, channel: Channel) -> bool:
