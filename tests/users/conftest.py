@@ -12,10 +12,13 @@ from support.servers import PATIENCE, SERVICE_SECRET, client_of
 from tidings.kit.diagnosis.releases import UpgradeGate
 from tidings.kit.postgres.database import Database
 from tidings.users.app import open_app
+from tidings.users.categories.store import categories_by_id
+from tidings.users.contacts.store import ContactStore
 from tidings.users.merges.store import Merger
 from tidings.users.older_calls.takeovers import Takeovers
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.confirmations import Confirmer
+from tidings.users.people.stopped_lists import ListChecker
 from tidings.users.people.store import Forget, UserStore
 from tidings.users.people.writes import UserWriter
 from tidings.users.settings import UsersSettings
@@ -34,7 +37,10 @@ def fresh_phone() -> str:
 def user_writer(database: Database, forget: Forget, opt_outs: OptOuts) -> UserWriter:
     """Stores users without the service."""
     confirmer = Confirmer(forget, opt_outs, Merger(forget, opt_outs, MAX_DEVICES), UpgradeGate(None))
-    return UserWriter(database, forget, opt_outs, UserStore(database, opt_outs), confirmer, Takeovers())
+    list_checker = ListChecker(ContactStore(database, opt_outs).read, categories_by_id)
+    return UserWriter(
+        database, forget, opt_outs, UserStore(database, opt_outs), confirmer, Takeovers(), list_checker
+    )
 
 
 @pytest.fixture(scope="module")

@@ -149,7 +149,8 @@ async def test_unconfirmed_account_shares_no_opt_outs(users, ada, address, then)
     await register(users, bob, uuid4().hex)
     assert (await users.get(f"/users/{bob}")).json()["opt_outs"] == []
     assert await obstacles_of(users, bob, "push") == {}
-    assert await choose(users, bob, categories=NEWS_ON | {"general": {"email": False}}) == [NEWS_FIELD]
+    warned = await choose(users, bob, categories=NEWS_ON | {"general": {"email": False}})
+    assert warned == ["$", NEWS_FIELD]  # The first says that his opt-out does not cover the guest.
     assert email_switches_on(await save(users, bob, None, marketing_email=True)) == {"email"}
     if then == "corrects it":
         await identify(users, name, email=new_address())

@@ -60,7 +60,7 @@ _UNMERGED = (
 )
 _TAKEOVER = (
     "This account takes over the guest at its address, with their lists and history, even if the address is "
-    "mistyped. To merge guests only at confirmed addresses, add a column confirmed"
+    "mistyped. To merge guests only at confirmed addresses, read a column as confirmed"
 )
 _REPLACED = """
     select line, external_id, concat_ws(' and the ',
@@ -118,7 +118,8 @@ class Overlaps:
             addresses = []  # other lines with these addresses mean a guest
         earlier = self._earlier.get(hash(key))
         may_take_over = earlier is None and not isinstance(person.confirmed, bool)
-        if may_take_over and address and (same := self._earlier.get(address)) and not same.has_id:
+        same = self._earlier.get(address) if address else None
+        if may_take_over and same and not same.has_id:
             earlier = same
         has_id = person.external_id is not None or bool(earlier and earlier.has_id)
         this = _Earlier(line, has_id, address or (earlier.address if earlier else None))
@@ -128,7 +129,8 @@ class Overlaps:
             return
         if stored is None or only_fills_gaps(person, stored):
             return
-        if person.external_id and stored["external_id"] is None:
+        # Only the first account at an address takes over its guest.
+        if person.external_id and stored["external_id"] is None and not same:
             yield note(Adjustment.TAKEN_OVER_GUESTS, line, _TAKEOVER, "$.external_id")
         for kind, new in without_former_addresses(person, stored).addresses.items():
             if stored[kind.name] and kind.key(stored[kind.name]) != kind.key(new):
