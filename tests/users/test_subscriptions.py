@@ -345,6 +345,15 @@ async def test_member_leaves_with_the_last_channel(users, add_user, channels):
     assert await lists_of(users, ada) == []
 
 
+async def test_id_subscribes_again_on_the_channel_that_it_left(users, add_user):
+    """A subscriber by SMS gets text messages again."""
+    ada = await add_user(email=new_address(), phone=fresh_phone())
+    await change(users, "subscribe", ada, channel="sms")
+    await change(users, "unsubscribe", ada)
+    again = await change(users, "subscribe", ada)
+    assert (again["channel"], again["obstacle"]) == ("sms", None)
+
+
 async def test_national_number_gets_a_hint(users):
     """An unknown id that looks like a phone number is answered with advice."""
     response = await users.post("/audiences/weekly/subscribe", json={"to": "0170 123456"})

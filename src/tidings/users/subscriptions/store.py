@@ -94,6 +94,9 @@ class SubscriptionStore:
 
         async with self.database.transaction(by_key=True) as connection:
             row = await lock_user(connection, user_id)
+            if not _names_channel(change, named):
+                left = await find_left_channels(connection, audience_id, row["id"])
+                channel = channel if channel in left else min(left, default=channel)
             if not category.required:
                 address = _own_address(row, channel)
                 await self.preferences.choose_locked(
@@ -122,8 +125,7 @@ class SubscriptionStore:
         user_id, address = (
             (named, None) if isinstance(named, UUID) else await self._find_recipient(named, channel)
         )
-        names_channel = change.channel or (not isinstance(named, UUID) and named.person.addresses)
-        leaving = _Leaving(audience_id, category, channel if names_channel else None, actor)
+        leaving = _Leaving(audience_id, category, channel if _names_channel(change, named) else None, actor)
         if user_id:
             async with self.database.transaction(by_key=True) as connection:
                 row = await lock_user(connection, user_id)
@@ -271,6 +273,11 @@ def _keeps_member(contact: Contact, category: Category, channel: Channel) -> boo
     """Whether the category arrives at an address on this channel. The inbox does not count."""
     obstacle = find_obstacle(contact, category, channel, category.sender or DEFAULT_SENDER)
     return CHANNELS[channel].address is not None and obstacle is None
+
+
+def _names_channel(change: SubscriptionRequest, named: NamedUser | UUID) -> bool:
+    """Whether a request says which channel it means, directly or through an address."""
+    return bool(change.channel or (not isinstance(named, UUID) and named.person.addresses))
 
 
 def _default_channel(named: NamedUser | UUID) -> Channel:
