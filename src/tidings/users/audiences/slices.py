@@ -1,6 +1,7 @@
 """Audiences for broadcasts. The gateway reads them in slices, and counts the users it can reach."""
 
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from math import inf
 from time import monotonic
@@ -175,12 +176,23 @@ class AudienceSlices:
         Raises:
             NotFound: there is no such audience.
         """
-        audience = await self.audiences.read(audience_id)
         selection = _narrow_selection(await self.audiences.selection(audience_id), live=live)
         # The oldest users often come from an import, so a count that ends early would find none among them.
         span = Span(start=LAST, end=FIRST, newest_first=True)
         one_off = await self._count_one_off(selection, span, channel, seconds=SLICE_SECONDS)
-        return AudienceSummary(category=audience.category or None, one_off=one_off.count, exact=one_off.exact)
+        category = await self._find_category(audience_id)
+        return AudienceSummary(category=category, one_off=one_off.count, exact=one_off.exact)
+
+    async def _find_category(self, audience_id: str) -> str | None:
+        """The audience's own category, or else the first among the lists that its filter requires."""
+        audience = await self.audiences.read(audience_id)
+        if audience.category:
+            return audience.category
+        for alternatives in _find_required_audiences(audience.filter or {}):
+            categories = {await self._find_category(one) for one in alternatives}
+            if len(categories) == 1 and None not in categories:
+                return categories.pop()
+        return None
 
     async def _count_one_off(
         self, selection: Selection, span: Span, channel: Channel, *, seconds: float
@@ -212,6 +224,14 @@ class AudienceSlices:
 
     async def _greatest(self) -> UUID:
         return await self.database.fetchval(_GREATEST) or FIRST
+
+
+def _find_required_audiences(condition: dict[str, Any]) -> Iterator[list[str]]:
+    """The ids in each `audience` condition that all users of a filter must meet."""
+    if condition.get("field") == "audience":
+        yield [condition["is"]] if "is" in condition else condition["in"]
+    for part in condition.get("all", ()):
+        yield from _find_required_audiences(part)
 
 
 def _narrow_selection(selection: Selection, *, live: bool = False, skip_one_off: bool = False) -> Selection:

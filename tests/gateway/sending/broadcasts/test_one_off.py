@@ -119,3 +119,35 @@ async def test_broadcast_follows_the_category_of_its_list(caster, world, dry_run
     rejected = await caster.post(readers, dry_run=dry_run, notification={"category": "general"})
     assert rejected.status_code == 422
     assert "Give the notification the category marketing" in rejected.text
+
+
+async def test_broadcast_to_part_of_a_list_follows_its_category(caster, world):
+    """A filter has the category of a list only if all its users must be on the list."""
+    readers = uuid4().hex
+    await world.users.http.put(f"/audiences/{readers}", json={"name": "Readers", "category": "marketing"})
+    listed = {"field": "audience", "is": readers}
+    has_email = {"field": "has", "is": "email"}
+    part = Audience(world, uuid4().hex)
+    for condition, follows in [
+        ({"field": "audience", "in": [readers]}, True),
+        ({"all": [has_email, listed]}, True),
+        ({"any": [has_email, listed]}, False),
+        ({"all": [has_email, {"not": listed}]}, False),
+    ]:
+        await world.users.http.put(f"/audiences/{part.id}", json={"name": "Part", "filter": condition})
+        plan = await caster.post(part, dry_run=True, notification={"category": None})
+        assert bool(warnings_in(plan.json(), "default_category")) != follows
+        other = await caster.post(part, dry_run=True, notification={"category": "general"})
+        assert other.status_code == (422 if follows else 200)
+
+
+@pytest.mark.parametrize("default", [True, False])
+async def test_push_broadcast_warns_if_it_reaches_email_subscribers(caster, world, default):
+    """A push broadcast to a list warns while the category is on by default for both push and email."""
+    offers = Audience(world, uuid4().hex)
+    await world.users.http.put(f"/categories/{offers.id}", json={"name": "Offers", "push": default})
+    await world.users.http.put(f"/audiences/{offers.id}", json={"name": "Offers", "category": offers.id})
+    push = {"channel": "push", "category": offers.id, "content": {"push": {"title": "Sale", "body": "Today"}}}
+    response = await caster.post(offers, notification=push)
+    assert response.is_success, response.text
+    assert bool(warnings_in(response.json(), "channel_on_by_default")) == default

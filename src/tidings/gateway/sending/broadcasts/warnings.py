@@ -69,6 +69,15 @@ def audience_warnings(
         )
         field = "$.template_id" if new.notification.template_id else "$.category"
         yield RequestWarning(code="other_category", field=nested_field_path(field), message=message)
+    channel = new.notification.channel
+    on_for_both = channel != Channel.EMAIL and category.email and getattr(category, channel)
+    if on_for_both and audience.category == category.id and not category.required:
+        message = (
+            f"The category {category.id} is on by default for email and {channel}, so users who subscribed "
+            f"only by email also get this broadcast. To reach only those who subscribed on {channel}, turn "
+            f"the category's default for {channel} off"
+        )
+        yield RequestWarning(code="channel_on_by_default", field="$.notification.channel", message=message)
     yield from one_off_warnings(new, audience.one_off, exact=audience.exact)
 
 
