@@ -345,13 +345,16 @@ async def test_member_leaves_with_the_last_channel(users, add_user, channels):
     assert await lists_of(users, ada) == []
 
 
-async def test_id_subscribes_again_on_the_channel_that_it_left(users, add_user):
-    """A subscriber by SMS gets text messages again."""
+async def test_subscribing_by_id_warns_of_a_channel_that_stays_off(users, add_user):
+    """Without `channel`, an id means email, also for a former subscriber by SMS."""
     ada = await add_user(email=new_address(), phone=fresh_phone())
     await change(users, "subscribe", ada, channel="sms")
     await change(users, "unsubscribe", ada)
-    again = await change(users, "subscribe", ada)
-    assert (again["channel"], again["obstacle"]) == ("sms", None)
+    for _ in range(2):
+        response = await users.post("/audiences/weekly/subscribe", json={"to": ada})
+        assert response.json()["channel"] == "email"
+        assert "channel_still_off" in response.headers["Tidings-Warning"]
+    assert (await change(users, "subscribe", ada, channel="sms"))["obstacle"] is None
 
 
 async def test_national_number_gets_a_hint(users):

@@ -94,9 +94,7 @@ class SubscriptionStore:
 
         async with self.database.transaction(by_key=True) as connection:
             row = await lock_user(connection, user_id)
-            if not _names_channel(change, named):
-                left = await find_left_channels(connection, audience_id, row["id"])
-                channel = channel if channel in left else min(left, default=channel)
+            left = await find_left_channels(connection, audience_id, row["id"])
             if not category.required:
                 address = _own_address(row, channel)
                 await self.preferences.choose_locked(
@@ -115,7 +113,10 @@ class SubscriptionStore:
             subscribed=True,
             obstacle=_ERASURE_PENDING if is_erasure_pending else _add_remedy(obstacle, row, channel),
         )
-        return subscription, _check_addresses(named, row)
+        warnings = _check_addresses(named, row)
+        if not _names_channel(change, named):
+            warnings += map(_warn_of_left_channel, sorted(left - {channel}))
+        return subscription, warnings
 
     async def unsubscribe(self, audience_id: str, change: SubscriptionRequest, *, actor: str) -> Subscription:
         """Remove the recipient from the list, and store the opt-out. An unknown address becomes no user."""
@@ -316,6 +317,11 @@ def _check_addresses(named: NamedUser | UUID, row: Record) -> list[RequestWarnin
         for kind, address in named.person.addresses.items()
         if kind.key(row[kind.name] or "") != kind.key(address)
     ]
+
+
+def _warn_of_left_channel(channel: Channel) -> RequestWarning:
+    message = f"The user left this list on {channel}, which stays off. To turn it on, name it in `channel`"
+    return RequestWarning(code="channel_still_off", field="$.channel", message=message)
 
 
 def _refuse_recipient(faults: Sequence[FieldFault]) -> None:
