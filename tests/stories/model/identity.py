@@ -101,7 +101,7 @@ def _merge_places(user: User, other: User) -> None:
             user.confirmed.setdefault(address, order)
             user.unconfirmed.discard(address)
     user.former |= (other.former | other.places_on("email", "sms") - other.unconfirmed) - user.places
-    user.states_addresses |= bool(user.confirmed or user.unconfirmed)
+    user.states_addresses |= other.states_addresses
     other.places -= other.places_on("push", "chat")
 
 
