@@ -77,8 +77,10 @@ routes = Routes(
     status_code=200,
     summary="Create or change an account",
     operation_class=example_of(
-        request=Identification(external_id="customer-4711", email="ada@example.com", confirmed=True),
-        response_body=msgspec.structs.replace(examples.ADA, confirmed={"email": True}),
+        request=Identification(external_id="customer-4710", email="ada@example.com", confirmed=True),
+        response_body=msgspec.structs.replace(
+            examples.ADA, external_id="customer-4710", confirmed={"email": True}
+        ),
     ),
     errors={422: INVALID},
 )
