@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from itertools import cycle
 
 FIRST, LAST = 10_240, 32_767
-OFFSETS = (*range(7), 25, 26, 27)
+OFFSETS = (*range(11), 25, 26, 27)
 """The ports of `tidings up`, relative to its first one."""
 
 _STACK = 30
