@@ -1,14 +1,14 @@
-"""The meaning of replies to text messages: an opt-out, an opt-in, or a text for a person to read."""
+"""Replies to text messages: which are kept for a person to read, and which are also opt-outs or opt-ins."""
 
 import re
 import unicodedata
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
 from tidings.contracts.messages import SubscriptionChange
-from tidings.contracts.replies import NUMBER_CHARACTERS, REPLY_CHARACTERS, NewReply
+from tidings.contracts.replies import MAX_MEDIA, NUMBER_CHARACTERS, REPLY_CHARACTERS, NewReply, ReplyKeyword
 from tidings.kit.formats.phone_numbers import candidate_numbers, country_of
 from tidings.kit.ids import now
 
@@ -66,6 +66,18 @@ _REQUEST: Final = re.compile(
     r")\b"
 )
 """A request to stop that stays one, whatever else the text says."""
+_VERB: Final = (
+    "(am|are|is|was|were|do|did|have|has|had|been|get|got|getting|gotten|receive|received|receiving|see|seen)"
+)
+_REMARK: Final = re.compile(
+    r"(?<!sure )(?<!that )(?<!so )(?<!hope )(?<!can )(?<!could )(?<!may )\b("
+    rf"(i|im|ive|we|weve|there)( still| suddenly)?( {_VERB})+|theres"
+    rf"|(why|how come)( {_VERB}| i| you| there| send| sending)*"
+    r") no more\b"
+)
+"""The words "no more" in a statement or question about missing texts, as in "I get no more messages"."""
+_BARE: Final = re.compile(r"\s*(stop|start)[.!\s]*", re.IGNORECASE)
+"""The only replies that are not kept, because their effect says all."""
 
 
 def confirmation_of(text: str) -> str | None:
@@ -75,7 +87,7 @@ def confirmation_of(text: str) -> str | None:
 
 def _stop_word(text: str) -> str | None:
     """The keyword of a text that says nothing else. "Please stop by tomorrow" has none."""
-    words = [word for word in _words(text) if word not in _POLITE]
+    words = _plain_words(text)
     if (joined := "".join(words)) in _CONFIRMATIONS:
         return joined
     others = [word for word in words if word not in _CONFIRMATIONS]
@@ -86,18 +98,35 @@ def _stop_word(text: str) -> str | None:
 
 def _asks(text: str) -> bool:
     """Whether a longer text contains a request to stop, or has STOP as its first sentence."""
-    first = re.split(r"[.!\n]", text.strip()[:REPLY_CHARACTERS], maxsplit=1)[0]
-    sentence = " ".join(word for word in _words(text) if word not in _POLITE)
+    text = text.strip()[:REPLY_CHARACTERS]
+    first = re.split(r"[.!\n]", text, maxsplit=1)[0]
+    clauses = [" ".join(_plain_words(one)) for one in re.split(r"[.,;:!?\n]", text)]
+    sentence = " ".join(_REMARK.sub("none", one) for one in clauses if one)
     return _stop_word(first) not in {None, *_ABOUT_ORDERS} or _REQUEST.search(sentence) is not None
+
+
+def _plain_words(text: str) -> list[str]:
+    return [word for word in _words(text) if word not in _POLITE]
+
+
+def _meaning_of(text: str) -> ReplyKeyword | None:
+    if "".join(_plain_words(text)) in _START:
+        return ReplyKeyword.START
+    return ReplyKeyword.STOP if _stop_word(text) or _asks(text) else None
 
 
 @dataclass(frozen=True, slots=True)
 class ReplyReader:
-    """Reads the replies that one provider receives. Numbers without a country's code are from `countries`."""
+    """Reads the replies that one provider receives. Numbers without a country's code are from `countries`.
+
+    `has_unblock`: the provider has a word that only ends its own block. Opt-outs must then say whether the
+    provider has recognised them.
+    """
 
     provider: str
     advertising_from: Collection[str] = ()
     countries: Collection[str] = ()
+    has_unblock: bool = False
 
     def events(
         self,
@@ -108,39 +137,48 @@ class ReplyReader:
         to: str | None = None,
         service: str | None = None,
         at: datetime | None = None,
+        media: Sequence[str] = (),
+        recognised: ReplyKeyword | None = None,
+        is_allowed: Callable[[SubscriptionChange], bool] = lambda _: True,
     ) -> Sequence[SubscriptionChange | NewReply]:
-        """The opt-out or opt-in in a reply. Unless that is all, also the reply, for a person to read.
+        """The opt-out or opt-in in a reply, and the reply itself, unless it is just STOP or START.
 
-        `to` is our number, and `service` the provider's name for its pool. If `phone` has several readings,
-        the change applies to each, because the sender's must be among them.
+        `to` is our number, and `service` the provider's name for its pool. `recognised` is the keyword on
+        which the provider itself has acted. If `phone` has several readings, the change applies to each,
+        because the sender's must be among them. A change that is not allowed is left out.
         """
         numbers = self.numbers(phone, to)
-        wanted = "".join(word for word in _words(text) if word not in _POLITE) in _START
-        is_keyword = wanted or _stop_word(text) is not None
-        scope = scope_of(self.advertising_from, to, service)
+        keyword = recognised or _meaning_of(text)
+        wanted = keyword is not ReplyKeyword.STOP
         # If STOP and START have the same time, STOP counts as the later one.
         at = (at or now()) - timedelta(microseconds=wanted)
-        changes = [
+        proposed = (
             SubscriptionChange(
-                event_id=event_id, at=at, provider=self.provider, address=one, scope=scope, wanted=wanted
+                event_id=event_id,
+                at=at,
+                provider=self.provider,
+                address=one,
+                scope=scope_of(self.advertising_from, to, service),
+                wanted=wanted,
+                unknown_to_provider=self.has_unblock and not wanted and recognised is None,
+                only_unblocks=keyword is ReplyKeyword.UNBLOCK,
             )
             for one in numbers or [phone]  # the user service may know the country
-            if is_keyword or _asks(text)
-        ]
-        if (is_keyword and len(numbers) == 1) or not text.strip():
+        )
+        changes = list(filter(is_allowed, proposed)) if keyword else []
+        if changes and len(numbers) == 1 and not media and _BARE.fullmatch(text.replace("\0", "")):
             return changes
-        return [*changes, self.kept(text, event_id=event_id, phone=phone, to=to)]
-
-    def kept(self, text: str, *, event_id: str, phone: str, to: str | None) -> NewReply:
-        """The reply in a form that can be stored."""
-        return NewReply(
+        reply = NewReply(
             event_id=event_id,
             at=now(),
             provider=self.provider,
-            phone=_storable(next(iter(self.numbers(phone, to)), phone), NUMBER_CHARACTERS),
+            phone=_storable(next(iter(numbers), phone), NUMBER_CHARACTERS),
             to=to and _storable(self._ours(to.strip()), NUMBER_CHARACTERS),
             text=_storable(text, REPLY_CHARACTERS),
+            media=[_storable(url, REPLY_CHARACTERS) for url in media[:MAX_MEDIA]],
+            treated_as=keyword if changes and numbers else None,
         )
+        return [*changes, reply]
 
     def _ours(self, to: str) -> str:
         """Our number in its normal form. Names and short codes do not change."""

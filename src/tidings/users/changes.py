@@ -11,12 +11,12 @@ from litestar.di import NamedDependency
 from litestar.params import JSONBody
 
 from tidings.contracts.changes import AppliedChanges, Changes, DestinationNews
-from tidings.contracts.replies import Reply
 from tidings.contracts.users.destinations import Destination
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.security.auth import only_services, requires
+from tidings.users.replies.store import read_reply
 
 PAGE: Final = 200
 
@@ -48,7 +48,7 @@ async def list_changes(database: NamedDependency[Database]) -> Changes:
     replies = await database.fetch(_REPLIES, PAGE)
     removals = await database.fetch(_REMOVALS, PAGE)
     return Changes(
-        replies=[msgspec.convert(dict(row), Reply) for row in replies if not row["deleted_at"]],
+        replies=[read_reply(row) for row in replies if not row["deleted_at"]],
         deleted_replies=[row["id"] for row in replies if row["deleted_at"]],
         removed_destinations=[msgspec.convert(dict(row), DestinationNews) for row in removals],
     )

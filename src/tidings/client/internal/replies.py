@@ -1,6 +1,8 @@
 """Client for the replies that the user service keeps."""
 
-from tidings.client.http import REPEATS, HttpClient
+from msgspec import structs
+
+from tidings.client.http import REPEATS, HttpClient, RemoteProblem
 from tidings.contracts.replies import NewReply
 
 
@@ -9,4 +11,13 @@ class KeptReplies(HttpClient):
 
     async def add(self, reply: NewReply) -> None:
         """Store a reply. Storing it twice is not an error."""
+        try:
+            await self._post(reply)
+        except RemoteProblem:
+            if not reply.media and reply.treated_as is None:
+                raise
+            # During an upgrade, a user service of release 1.0 rejects these fields.
+            await self._post(structs.replace(reply, media=[], treated_as=None))
+
+    async def _post(self, reply: NewReply) -> None:
         await self._http.call("POST", "/reply-changes/received", body=reply, attempts=REPEATS)

@@ -252,8 +252,11 @@ class UsersClient:
         phone: str | None = None,
         reason: SuppressionReason,
         source: str = "",
+        unless: str | None = None,
     ) -> None:
         """Remove the entries of an address or a phone with this reason, whose source begins with `source`.
+
+        An entry stays if its source ends with `unless`.
 
         Raises:
             RemoteProblem: it is not an address, or not a phone number.
@@ -262,7 +265,7 @@ class UsersClient:
         addresses = {"email": email, "phone": phone}
         params = {name: one for name, one in addresses.items() if one} | {"reason": reason.value}
         for entry in (await self._http.read(Suppressions, "/suppressions", params=params)).suppressions:
-            if entry.source.startswith(source):
+            if entry.source.startswith(source) and not (unless and entry.source.endswith(unless)):
                 await self._http.call("DELETE", f"/suppressions/{entry.id}", attempts=3)
 
     async def check_addresses(self, emails: Sequence[str]) -> SuppressionFindings:

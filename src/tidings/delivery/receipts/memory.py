@@ -146,7 +146,8 @@ class ReceiptMemory:
             latest = await self._redis.get(key)
             if latest is not None and float(latest) > at.timestamp():
                 return False
-            await self._redis.set(key, str(at.timestamp()), ex=KEPT_SECONDS)
+            if not change.only_unblocks:  # it must not hide an earlier opt-out that it does not end
+                await self._redis.set(key, str(at.timestamp()), ex=KEPT_SECONDS)
         return True
 
     async def remember_opt_in(self, change: SubscriptionChange) -> None:

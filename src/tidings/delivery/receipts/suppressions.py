@@ -19,6 +19,8 @@ from tidings.delivery.receipts.rejections import RejectedWebhooks
 T = TypeVar("T")
 
 ADDRESSES_AT_ONCE = 10
+_UNKNOWN_TO_PROVIDER = ", in words that the provider does not recognise"
+"""The end of the source of an opt-out that outlasts the provider's own block. Stored entries depend on it."""
 
 log = structlog.get_logger(__name__)
 
@@ -78,10 +80,18 @@ class SuppressionUpdater:
             reason = SuppressionReason.UNSUBSCRIBE
             source = describe_unsubscription(change.provider, change.scope)
         try:
-            if change.wanted:
+            if change.only_unblocks or change.unknown_to_provider:
+                # An address has one entry for each reason. So an opt-out that outlasts the provider's block
+                # must replace the entry for that block.
+                block = source or f"{change.provider}: "
+                await self._users.end_suppression(
+                    **argument, reason=reason, source=block, unless=_UNKNOWN_TO_PROVIDER
+                )
+            elif change.wanted:
                 await self._users.end_suppression(**argument, reason=reason, source=source)
-            else:
+            if not change.wanted:
                 source = source or f"{change.provider}: the recipient asked for it"
+                source += _UNKNOWN_TO_PROVIDER if change.unknown_to_provider else ""
                 await self._users.suppress(
                     **argument, reason=reason, source=source, notification_id=notification_id
                 )

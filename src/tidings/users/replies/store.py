@@ -20,8 +20,8 @@ BATCH: Final = 2_000
 
 # The lock makes an erasure wait, so that it finds the reply.
 _ADD = f"""
-    insert into replies (id, digest, phone, "to", text, provider, received_at, user_id)
-    values ($1, $2, $3, $4, $5, $6, $7, (
+    insert into replies (id, digest, phone, "to", text, provider, received_at, media, treated_as, user_id)
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, (
         select id from users where phone = $3 and erased_at is null and not {is_unconfirmed(PHONE_NUMBER)}
         order by {confirmed_at(PHONE_NUMBER)}, id limit 1 for share
     ))
@@ -63,10 +63,9 @@ class ReplyStore:
     async def add(self, new: NewReply) -> None:
         """Store a reply. Storing it twice changes nothing."""
         digest = sha256(f"{new.provider}:{new.event_id}".encode()).digest()
+        values = (new.phone, new.to, new.text, new.provider, new.at, new.media or None, new.treated_as)
         async with self._database.transaction() as connection:
-            await connection.execute(
-                _ADD, new_id(), digest, new.phone, new.to, new.text, new.provider, new.at
-            )
+            await connection.execute(_ADD, new_id(), digest, *values)
 
     async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
         """Replies, newest first, from the one that follows `before`."""
@@ -92,5 +91,10 @@ async def replies_of(connection: Connection, user_id: UUID) -> list[Reply]:
     return _replies(await connection.fetch(_OF_USER, user_id))
 
 
+def read_reply(row: asyncpg.Record) -> Reply:
+    """The reply in a row that is not deleted."""
+    return msgspec.convert({name: value for name, value in row.items() if value is not None}, Reply)
+
+
 def _replies(rows: Sequence[asyncpg.Record]) -> list[Reply]:
-    return [msgspec.convert(dict(row), Reply) for row in rows]
+    return [read_reply(row) for row in rows]

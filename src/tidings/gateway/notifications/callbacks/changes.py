@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from uuid import UUID
 
 import msgspec
-from msgspec import structs
+from msgspec import UNSET, structs
 
 from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.changes import ChangeFeed
@@ -55,6 +55,6 @@ async def _redact_replies(connection: Connection, ids: Sequence[UUID]) -> None:
     redacted = []
     for row in await connection.fetch(f"{_OF_REPLIES} order by id for update", list(ids)):
         callback = msgspec.json.decode(row["body"], type=ReplyCallback)
-        empty = structs.replace(callback.data, phone="", text="", user_id=None)
+        empty = structs.replace(callback.data, phone="", text="", media=UNSET, user_id=None)
         redacted.append((row["id"], msgspec.json.encode(structs.replace(callback, data=empty))))
     await connection.executemany(_REDACT, redacted)

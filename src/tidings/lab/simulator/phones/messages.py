@@ -147,6 +147,7 @@ class SmsReply(msgspec.Struct, frozen=True, kw_only=True):
     text: str
     reference: str
     answers: ArrivedSms
+    pictures: int = 0
 
 
 class ReplyJournal(Journal[SmsReply]):

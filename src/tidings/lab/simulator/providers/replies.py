@@ -28,11 +28,19 @@ from tidings.lab.simulator.providers.twilio.webhook import twilio_reply
 
 
 class NewReply(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A reply from a phone. It goes to the sender `to`, by default to that of the last text message."""
+    """A reply from a phone. It goes to the sender `to`, by default to that of the last text message.
+
+    Only Twilio forwards its number of `pictures`, as URLs that lead nowhere.
+    """
 
     phone: str = msgspec.field(name="from")
-    text: Annotated[str, Meta(min_length=1, max_length=1600)]
+    text: Annotated[str, Meta(max_length=1600)]
     to: str | None = None
+    pictures: Annotated[int, Meta(ge=0, le=10)] = 0
+
+    def __post_init__(self) -> None:
+        if not self.text and not self.pictures:
+            raise ValueError("A reply needs a `text` or `pictures`")
 
 
 class SentReply(msgspec.Struct, frozen=True, kw_only=True):
@@ -69,7 +77,14 @@ async def reply(
     if not is_number(answered.sender):
         message = f"`{answered.sender}` is a name. A phone can only reply to a number"
         raise Conflict(message, code="no_number_to_answer")
-    sent = SmsReply(sent_at=now(), phone=answered.to, text=data.text, reference=uuid4().hex, answers=answered)
+    sent = SmsReply(
+        sent_at=now(),
+        phone=answered.to,
+        text=data.text,
+        reference=uuid4().hex,
+        answers=answered,
+        pictures=data.pictures,
+    )
     replies.add(sent)
     match answered.provider:
         case "sms-gateway":

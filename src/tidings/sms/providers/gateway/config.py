@@ -49,6 +49,7 @@ class Replies(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     `to` contains your number, which `advertising_from` needs. `from` can list several fields, of which the
     first with a value counts. `when` tells replies from other requests. If `utf16` applies, the text is in
     the field `hex`. The gateway's `id` and `time` of a reply show whether it is repeated or late.
+    `media` contains the URLs of pictures.
     """
 
     from_: Paths = msgspec.field(name="from")
@@ -59,6 +60,7 @@ class Replies(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     when: FieldIs | None = None
     utf16: FieldIs | None = None
     hex: Path | None = None
+    media: Path | None = None
 
 
 class Reports(ReportsConfig, frozen=True, kw_only=True):

@@ -7,8 +7,9 @@ from contextlib import suppress
 from datetime import datetime
 from uuid import UUID
 
-from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
-from tidings.delivery.receipts.fields import find_text, listed, text_at
+from tidings.contracts.messages import Receipt, ReceiptKind
+from tidings.contracts.replies import REPLY_CHARACTERS
+from tidings.delivery.receipts.fields import find_text, listed, text_at, texts_at
 from tidings.delivery.receipts.report_reader import (
     TOKEN,
     Report,
@@ -98,9 +99,13 @@ class GatewayWebhook:
         if replies is None or not (replies.when.applies_to(report) if replies.when else not receipts):
             return receipts if status is not None else [self._unrecognised]
         phone = (find_text(report, replies.from_) or "").strip()
-        events = self._reply(report, replies, phone, certain, arrived)
-        is_complete = phone and _text_of(report, replies) is not None
+        text = _text_of(report, replies)
+        media = _media_of(report, replies)
+        is_complete = phone and (text is not None or media)
         is_foreign_report = status is not None and not replies.when
+        # A reply without text may be a picture, but a report can also have a sender and an empty text.
+        is_reply = text or media or (phone and (replies.when or (is_complete and not is_foreign_report)))
+        events = self._reply(report, replies, phone, certain, arrived) if is_reply else []
         return events if is_complete or is_foreign_report else [*events, self._unrecognised]
 
     def _receipt(self, report: Report, notification_id: UUID, status: str, certain: UUID | None) -> Receipt:
@@ -121,22 +126,22 @@ class GatewayWebhook:
         self, report: Report, replies: Replies, phone: str, certain: UUID | None, arrived: datetime
     ) -> Sequence[WebhookEvent]:
         """The events of a reply. At the address of one text message, only its number can opt out or in."""
-        text = _text_of(report, replies)
-        to = text_at(report, replies.to)
         # Some reports repeat our sender and our text, which may contain a secret.
-        if not text or phone.removeprefix("+") in self._own:
+        if phone.removeprefix("+") in self._own:
             return []
-        # A gateway that gets no response repeats the request.
-        event_id = f"{phone}:{text}:{text_at(report, replies.id) or format(arrived, '%Y%m%dT%H%M')}"
-        at = parse_time(text_at(report, replies.time), arrived)
-        events = self._reader.events(text, event_id=event_id, phone=phone, to=to, at=at)
-        allowed = [
-            one
-            for one in events
-            if not isinstance(one, SubscriptionChange)
-            or self._speaks_for(one.address, report, certain, exactly=one.wanted)
-        ]
-        return allowed or (events and [self._reader.kept(text, event_id=event_id, phone=phone, to=to)])
+        text = _text_of(report, replies) or ""
+        media = _media_of(report, replies)
+        content = "".join([text, *media])[:REPLY_CHARACTERS]
+        return self._reader.events(
+            text,
+            # A gateway that gets no response repeats the request.
+            event_id=f"{phone}:{content}:{text_at(report, replies.id) or format(arrived, '%Y%m%dT%H%M')}",
+            phone=phone,
+            to=text_at(report, replies.to),
+            at=parse_time(text_at(report, replies.time), arrived),
+            media=media,
+            is_allowed=lambda one: self._speaks_for(one.address, report, certain, exactly=one.wanted),
+        )
 
     def _speaks_for(self, phone: str, report: Report, certain: UUID | None, *, exactly: bool = False) -> bool:
         """Whether the address of a request allows it to suppress a number, or with `exactly` to end that."""
@@ -167,6 +172,10 @@ def _text_of(report: Report, replies: Replies) -> str | None:
         with suppress(ValueError):
             return bytes.fromhex(encoded).decode("utf-16-be", errors="replace")
     return text_at(report, replies.text)
+
+
+def _media_of(report: Report, replies: Replies) -> list[str]:
+    return list(filter(None, texts_at(report, replies.media))) if replies.media else []
 
 
 def open_gateway_webhook(name: str, config: GatewayConfig, resources: SmsResources) -> GatewayWebhook | None:

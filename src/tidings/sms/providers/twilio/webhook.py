@@ -12,6 +12,7 @@ from urllib.parse import parse_qs, parse_qsl, urlsplit
 from uuid import UUID
 
 from tidings.contracts.messages import Receipt, ReceiptKind
+from tidings.contracts.replies import MAX_MEDIA, ReplyKeyword
 from tidings.delivery.receipts.webhook import (
     Forged,
     WebhookEvent,
@@ -35,7 +36,7 @@ _KINDS: Final = {
 }
 _LANDLINE: Final = 30006
 _CONFIRMED: Final = frozenset({"stop", "stopall", "unsubscribe", "cancel", "end", "quit", "optout", "revoke"})
-"""The opt-outs that Twilio confirms itself."""
+"""The opt-outs that Twilio confirms and blocks itself."""
 _PORTS: Final = {"https": 443, "http": 80}
 
 
@@ -48,7 +49,7 @@ class TwilioWebhook:
     def __init__(self, name: str, config: TwilioConfig, resources: SmsResources) -> None:
         self._name = name
         self._token = config.auth_token.encode()
-        self._replies = ReplyReader(name, config.advertising_from, resources.countries)
+        self._replies = ReplyReader(name, config.advertising_from, resources.countries, has_unblock=True)
         self._countries = resources.countries
         self._url = resources.webhook_url(name)
 
@@ -58,7 +59,7 @@ class TwilioWebhook:
         self._verify(request, form)
         fields = _fields(request)
         if "Body" in fields or "MessageStatus" not in fields:
-            return self._answer(fields) or [None]
+            return self._answer(fields) if fields.get("From") else [None]
         notification_id = uuid_of(parse_qs(request.query).get(NOTIFICATION, [""])[0])
         return list(self._status(fields, notification_id)) or [None] if notification_id else [None]
 
@@ -107,24 +108,36 @@ class TwilioWebhook:
         )
         if code == OPTED_OUT and phone:
             # A messaging service accepts a text message before it looks at its opt-outs.
-            yield from self._events("STOP", f"{sid}:{code}", fields, theirs="To", ours="From")
+            yield from self._replies.events(
+                "STOP",
+                event_id=f"{sid}:{code}",
+                phone=phone,
+                to=fields.get("From"),
+                service=fields.get("MessagingServiceSid"),
+                recognised=ReplyKeyword.STOP,
+            )
 
     def _answer(self, fields: Mapping[str, str]) -> Sequence[WebhookEvent]:
-        """The events of a reply. A messaging service names its type, even for your own keywords."""
-        text = kind if (kind := fields.get("OptOutType")) in {"STOP", "START"} else fields.get("Body", "")
-        if keyword_of(text) == "yes":  # Twilio ends its own block after this word, too.
-            text = "START"
-        return self._events(text, fields.get("MessageSid", ""), fields, theirs="From", ours="To")
-
-    def _events(
-        self, text: str, event_id: str, fields: Mapping[str, str], *, theirs: str, ours: str
-    ) -> Sequence[WebhookEvent]:
-        """The events for the phone in the field `theirs`. The field `ours` contains our number."""
-        phone = fields.get(theirs, "")
-        service = fields.get("MessagingServiceSid")
         return self._replies.events(
-            text, event_id=event_id, phone=phone, to=fields.get(ours), service=service
+            fields.get("Body", ""),
+            event_id=fields.get("MessageSid", ""),
+            phone=fields["From"],
+            to=fields.get("To"),
+            service=fields.get("MessagingServiceSid"),
+            media=[url for index in range(MAX_MEDIA) if (url := fields.get(f"MediaUrl{index}"))],
+            recognised=_recognised_keyword(fields),
         )
+
+
+def _recognised_keyword(fields: Mapping[str, str]) -> ReplyKeyword | None:
+    """The keyword on which Twilio has acted. A messaging service names its type, even for your own words."""
+    text = fields.get("Body", "")
+    kind = fields.get("OptOutType")
+    if kind == "STOP" or text.strip().casefold() in _CONFIRMED:
+        return ReplyKeyword.STOP
+    if keyword_of(text) == "yes":
+        return ReplyKeyword.UNBLOCK
+    return ReplyKeyword.START if kind == "START" else None
 
 
 def _fields(request: WebhookRequest) -> dict[str, str]:

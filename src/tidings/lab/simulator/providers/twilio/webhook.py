@@ -69,7 +69,7 @@ def status_fields(message: TwilioMessage) -> dict[str, str]:
 
 def twilio_reply(reply: SmsReply, opt_outs: OptOuts) -> SmsEvent:
     """A message from a phone. Twilio does not know in which city the simulated phones are."""
-    sid = f"SM{reply.reference}"
+    sid = f"{'MM' if reply.pictures else 'SM'}{reply.reference}"
     service = reply.answers.custom.get("MessagingServiceSid")
     keyword = opt_outs.follow("twilio", service or reply.answers.sender, reply.phone, reply.text)
     places = {f"{side}{part}": "" for side in ("From", "To") for part in ("City", "State", "Zip", "Country")}
@@ -79,7 +79,7 @@ def twilio_reply(reply: SmsReply, opt_outs: OptOuts) -> SmsEvent:
         "SmsSid": sid,
         "MessageSid": sid,
         "SmsStatus": "received",
-        "NumMedia": "0",
+        "NumMedia": str(reply.pictures),
         "NumSegments": str(len(parts_of(reply.text).parts)),
         "AccountSid": ACCOUNT_SID,
         "ApiVersion": VERSION,
@@ -88,7 +88,12 @@ def twilio_reply(reply: SmsReply, opt_outs: OptOuts) -> SmsEvent:
         "Body": reply.text,
     }
     fields |= {"MessagingServiceSid": service} if service else {}
-    fields |= {"OptOutType": keyword} if keyword else {}
+    # This field belongs to Advanced Opt-Out, which only messaging services have.
+    fields |= {"OptOutType": keyword} if keyword and service else {}
+    media = f"https://api.twilio.example/{VERSION}/Accounts/{ACCOUNT_SID}/Messages/{sid}/Media"
+    for index in range(reply.pictures):
+        fields[f"MediaUrl{index}"] = f"{media}/ME{uuid4().hex}"
+        fields[f"MediaContentType{index}"] = "image/jpeg"
 
     def prepare(target: EventTarget | None) -> tuple[str, EventPosting] | None:
         return (target.url, signed(target.url, fields)) if target else None
