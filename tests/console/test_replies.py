@@ -55,3 +55,20 @@ async def test_doubtful_reply_is_read_and_erased(stack, page, check, receiver):
         await tidings.suppressions.remove(entry.id)
         for endpoint in (reader, blind):
             await tidings.callbacks.delete(endpoint.id)
+
+
+async def test_reply_shows_its_keyword(stack, page):
+    """The list says that a kept reply has also suppressed its number."""
+    phone = "+447400123498"
+    webhook = f"{stack.gateway}/webhooks/sms/simulator?token=reports-of-the-simulator"
+    (await stack.http.post(webhook, json={"from": phone, "text": "Please cancel"})).raise_for_status()
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+
+        async def kept():
+            return [one async for one in tidings.replies.find(phone=phone)]
+
+        await eventually(kept)
+        await page.goto("/replies")
+        await expect(page.get_by_text("Tidings treated this reply as STOP")).to_be_visible()
+        await tidings.replies.delete((await kept())[0].id)
+        await tidings.suppressions.remove((await anext(tidings.suppressions.find(phone=phone))).id)

@@ -185,7 +185,7 @@ async def test_repeated_start_does_not_end_a_later_stop(stack):
 
     async def receive(text, message_id):
         marker = secrets.token_hex(8)
-        # A request's opt-outs are queued before its other replies.
+        # A request's opt-outs are applied before its other replies are kept.
         replies = [{"from": phone, "text": text, "message_id": message_id}]
         replies.append({"from": phone, "text": marker})
         (await stack.http.post(f"{stack.gateway}{WEBHOOK}", json=replies)).raise_for_status()

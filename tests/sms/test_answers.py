@@ -7,22 +7,25 @@ from tidings.sms.answers import ReplyReader
 
 PHONE = "+447400123456"
 MEANINGS = {
-    ("stop",): [
-        "STOP", " Stop. ", "Stop all", "opt-out", "ARRÊT", "Stopp!", "إيقاف", "TD", "СТОП", "S T O P",
-        "STOP please", "STOP STOP", "Please stop texting me", "Bitte abmelden", "Remove me", "S\0T\0O\0P",
-        "stop" + " " * 1_000,
-    ],
+    ("stop",): ["STOP", " Stop. ", "stop!", "S\0T\0O\0P", "stop" + " " * 1_000],
     ("stop", "kept"): [
-        "Stop. Who is this?", "Wrong number, stop texting me", "Don\u2019t text me again", "No more texts",
-        "Take me off your list",
+        "Stop all", "opt-out", "ARRÊT", "Stopp!", "إيقاف", "TD", "СТОП", "S T O P", "STOP please",
+        "STOP STOP", "Please stop texting me", "Bitte abmelden", "Remove me", "Cancel", "End", "Stop?",
+        "Please cancel, thanks", "Stop. Who is this?", "Wrong number, stop texting me", "STOP 😡",
+        "Don\u2019t text me again", "No more texts", "Take me off your list", "I want no more messages",
+        "I want to receive no more messages", "Make sure I get no more texts", "Can I get no more texts?",
+        "Why? No more texts!", "Hi there no more texts", "I said no more texts", "Send me no more messages",
+        "I got no more messages for a while. Now stop texting me",
     ],
-    ("start",): ["Start", "start please"],
+    ("start",): ["Start", "START."],
+    ("start", "kept"): ["start please", "UNSTOP", "Start?"],
     ("kept",): [
         "HELP", "Yes", "Please stop by tomorrow", "Cancel my order", "I want to cancel", "Don't stop",
         "Please don't stop texting me", "I don't want to stop the messages", "When does it start?", "👍",
-        "Don't text me before nine", "Thanks",
+        "Don't text me before nine", "Thanks", "I get no more messages, why?", "Why no more texts?",
+        "I'm receiving no more texts", "Hello, we have had no more messages since May", "", " ",
+        "Why are there no more messages", "There's no more SMS",
     ],
-    (): ["", " "],
 }  # fmt: skip
 
 
@@ -34,8 +37,18 @@ def meaning_of(event):
     ("text", "expected"), [(one, key) for key, texts in MEANINGS.items() for one in texts]
 )
 def test_meaning_of_a_reply(text, expected):
-    """A plain request is an opt-out, and every reply that says something else is kept."""
-    assert tuple(map(meaning_of, ReplyReader("main").events(text, event_id="1", phone=PHONE))) == expected
+    """A plain request is an opt-out. All but STOP and START alone is kept, with the keyword that applies."""
+    *changes, last = ReplyReader("main").events(text, event_id="1", phone=PHONE)
+    assert tuple(map(meaning_of, [*changes, last])) == expected
+    if "kept" in expected:
+        assert (last.text, [last.treated_as]) == (text.strip(), list(map(meaning_of, changes)) or [None])
+
+
+def test_stop_with_a_picture_is_kept():
+    """The picture may say more than the word."""
+    media = ["https://media.example.com/1"]
+    change, kept = ReplyReader("main").events("STOP", event_id="1", phone=PHONE, media=media)
+    assert (change.wanted, kept.text, kept.media) == (False, "STOP", media)
 
 
 @pytest.mark.parametrize(
@@ -61,4 +74,5 @@ def test_stop_from_an_unclear_number():
     assert change.address == PHONE
     *changes, kept = reader.events("STOP", event_id="1", phone="07400123456")
     assert ({one.address for one in changes}, kept.text) == ({PHONE, "+917400123456"}, "STOP")
-    assert reader.events("STOP", event_id="1", phone="12345")[-1].phone == "12345"
+    *_, invalid = reader.events("STOP", event_id="1", phone="12345")
+    assert (invalid.phone, invalid.treated_as) == ("12345", None)

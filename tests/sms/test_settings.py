@@ -73,8 +73,26 @@ def test_sender_by_country(settings_with, named, configured, phone, origin):
     assert origin_of(parcel_of(new_message(Channel.SMS), content, phone), config) == origin
 
 
-def test_unknown_country_in_providers_file(settings_with):
+@pytest.mark.parametrize(
+    ("named", "phone", "origin"),
+    [
+        ({}, "+12025550123", "+15557654321"),
+        ({}, "+447900900123", "Example"),
+        ({"US": "1234"}, "+12025550123", "1234"),
+    ],
+)
+def test_sender_of_marketing(settings_with, named, phone, origin):
+    """`marketing_from` comes after the named sender, and before `from`. A sender in both also sends codes."""
+    senders = 'from = "Example"\nmarketing_from = {US = "+15557654321", IE = "Example"}'
+    config = settings_with(f'[providers.own]\nkind = "console"\n{senders}').providers().configs["own"]
+    content = ComposedSms(RenderedSms(text="Hello"), origins=named, is_marketing=True)
+    assert origin_of(parcel_of(new_message(Channel.SMS), content, phone), config) == origin
+    assert config.advertising_senders == ["+15557654321"]
+
+
+@pytest.mark.parametrize("field", ["from", "marketing_from"])
+def test_unknown_country_in_providers_file(settings_with, field):
     """The error names the place."""
-    file = '[providers.own]\nkind = "console"\nfrom = {UK = "Example"}'
-    with pytest.raises(SettingsError, match=r"providers\.own.*UK is not the code of a country"):
+    file = f'[providers.own]\nkind = "console"\n{field} = {{UK = "Example"}}'
+    with pytest.raises(SettingsError, match=rf"`{field}`.*providers\.own.*UK is not the code of a country"):
         settings_with(file).providers()

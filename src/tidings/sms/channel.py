@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from typing import Final
 
 from msgspec import structs
 
@@ -33,6 +34,8 @@ from tidings.sms.limits import SmsGuard
 from tidings.sms.providers.config import SmsProviderFields, origin_of
 from tidings.sms.providers.sandbox import is_magic
 
+_MARKETING: Final = "marketing"
+
 
 @dataclass(eq=False, repr=False)
 class SmsChannel(DeliveryChannel[ComposedSms, str]):
@@ -57,7 +60,9 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
     ) -> ComposedSms | Retry | None:
         """The text message in the requested language, the user's, or the template's default."""
         # This comes before any wait, so that it is the sender that the pipeline has just checked.
-        sender_id = sender_of(message, self.users.categories.get(template.category)).id
+        category = self.users.categories.get(template.category)
+        sender_id = sender_of(message, category).id
+        is_marketing = template.category == _MARKETING and not (category and category.required)
         if message.content is None:
             locales = (message.locale, contact.locale)
             if any(one != HIDDEN and without_typography(one) != one for one in secret_texts(message)):
@@ -71,12 +76,12 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         shown = without_secret_characters(sms.costly_characters, message)
         sms = structs.replace(sms, costly_characters=shown)
         if sender_id == DEFAULT_SENDER:
-            return ComposedSms(sms)
+            return ComposedSms(sms, is_marketing=is_marketing)
         try:
             sender = await self.users.sender(sender_id)
         except RemoteUnavailable as error:
             return retry_for_service_outage("users", error)
-        return ComposedSms(sms, sender.sms if sender else {})
+        return ComposedSms(sms, sender.sms if sender else {}, is_marketing)
 
     def preview(
         self, template: CompiledTemplate, content: ComposedSms, _outbound: OutboundSms | None
@@ -144,11 +149,11 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         )
 
     def _find_advertising_sender(self, outbound: OutboundSms, provider: str) -> str:
-        """The entry of the provider's `advertising_from` that sends this text message; otherwise empty."""
+        """The provider's sender for advertising that sends this text message; otherwise empty."""
         config = self.configs.get(provider)
         if not isinstance(config, SmsProviderFields):
             return ""
-        return scope_of(config.advertising_from, origin_of(outbound, config), config.service)
+        return scope_of(config.advertising_senders, origin_of(outbound, config), config.service)
 
 
 def _keeping_characters(template: CompiledTemplate) -> CompiledTemplate:

@@ -12,11 +12,12 @@ class ComposedSms:
     """A rendered text message with its sender.
 
     `origins` contains the names or numbers that phones show for this sender, by country; `default` is for all
-    others. If `origins` is empty, the provider's own sender is used.
+    others. If `origins` is empty, the provider's own sender is used, which can depend on `is_marketing`.
     """
 
     sms: RenderedSms
     origins: Mapping[str, str] = field(default_factory=dict)
+    is_marketing: bool = False
 
     @property
     def text(self) -> str:

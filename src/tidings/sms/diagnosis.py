@@ -59,19 +59,26 @@ def origin_checks(providers: Providers, countries: Collection[str]) -> Sequence[
     """A check for each provider that sends to such a country, or whose name cannot be used."""
 
     async def examine(subject: Subject, config: SmsProviderFields) -> Iterable[Finding]:
-        setting = "`from` in the providers file"
-        faults = [subject.warning(fault, f"Change {setting}") for fault in _faults_in(config)]
-        return faults or _names_in(config.origins, countries, subject, setting)
+        findings: list[Finding] = []
+        for field, origins in config.origins_by_field.items():
+            setting = f"`{field}` in the providers file"
+            faults = [subject.warning(fault, f"Change {setting}") for fault in _faults_in(config, origins)]
+            findings += faults or _names_in(origins, countries, subject, setting)
+        return findings
 
     return [
         DiagnosticCheck(subject := Subject(Area.PROVIDERS, name), partial(examine, subject, config))
         for name, config in providers.configs.items()
-        if isinstance(config, SmsProviderFields) and (_without_names(countries) or _faults_in(config))
+        if isinstance(config, SmsProviderFields)
+        and (
+            _without_names(countries)
+            or any(_faults_in(config, origins) for origins in config.origins_by_field.values())
+        )
     ]
 
 
-def _faults_in(config: SmsProviderFields) -> list[str]:
-    origins = config.origins.values()
+def _faults_in(config: SmsProviderFields, by_country: Mapping[str, str]) -> list[str]:
+    origins = by_country.values()
     faults = [f"`{one}`: {fault}" for one in origins if (fault := fault_of_origin(one))]
     if isinstance(config, AwsSmsConfig):
         faults += [f"`{one}`: AWS allows no spaces in a sender" for one in origins if " " in one]

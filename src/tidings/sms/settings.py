@@ -70,10 +70,12 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         """
         providers = read_providers(Path(self.providers_file), SMS_KINDS.config_type)
         for name, config in providers.configs.items():
-            origins = config.origins if isinstance(config, SmsProviderFields) else {}
-            if unknown := unknown_country(country for country in origins if country != DEFAULT):
-                setting = f"`from` in the table `[providers.{name}]`"
-                raise SettingsError(
-                    f"The providers file {self.providers_file} is malformed: {setting}: {unknown}"
-                )
+            if not isinstance(config, SmsProviderFields):
+                continue
+            for field, origins in config.origins_by_field.items():
+                if unknown := unknown_country(country for country in origins if country != DEFAULT):
+                    setting = f"`{field}` in the table `[providers.{name}]`"
+                    raise SettingsError(
+                        f"The providers file {self.providers_file} is malformed: {setting}: {unknown}"
+                    )
         return providers

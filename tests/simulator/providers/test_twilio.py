@@ -177,10 +177,35 @@ async def test_stop_blocks_number_until_start(simulator: Simulator, receiver: Re
     replies = [fields_of(receiver, got) for got in await receiver.wait_for(3)]
     hello, start, stop = sorted(replies, key=lambda reply: reply["Body"].strip().lower())
     assert (blocked.json()["code"], other.status_code) == (21610, 201)
-    assert (stop["OptOutType"], stop["From"], stop["To"]) == ("STOP", SMS["To"], SMS["From"])
+    assert (stop["From"], stop["To"]) == (SMS["To"], SMS["From"])
     assert (hello["Body"], hello["To"], "OptOutType" in hello) == ("Hello", "+15005550005", False)
-    assert start["OptOutType"] == "START"
+    assert (start["Body"], "OptOutType" in start) == ("START", False)
     assert (await send(simulator)).status_code == 201
+
+
+async def test_messaging_service_names_the_keyword(simulator: Simulator, receiver: Receiver) -> None:
+    """Only the replies to a messaging service have an `OptOutType`."""
+    await send(simulator, From="", MessagingServiceSid=SERVICE)
+    await subscribe(simulator, {"provider": "twilio", "url": receiver.url})
+    await answer(simulator, "Yes")
+
+    def types() -> list[str]:
+        fields = [fields_of(receiver, got) for got in receiver.got]
+        return [one["OptOutType"] for one in fields if "Body" in one]
+
+    await eventually(lambda: types() == ["START"])
+
+
+async def test_reply_with_a_picture(simulator: Simulator, receiver: Receiver) -> None:
+    """A picture needs no text, and arrives as a URL. A reply with neither is rejected."""
+    await subscribe(simulator, {"provider": "twilio", "url": receiver.url})
+    await send(simulator)
+    empty = {"from": SMS["To"], "text": ""}
+    assert (await simulator.http.post("/api/sms/replies", json=empty)).is_client_error
+    (await simulator.http.post("/api/sms/replies", json={**empty, "pictures": 1})).raise_for_status()
+    [reply] = [fields_of(receiver, got) for got in await receiver.wait_for(1)]
+    assert (reply.get("Body", ""), reply["NumMedia"], reply["MessageSid"][:2]) == ("", "1", "MM")
+    assert reply["MessageSid"] in reply["MediaUrl0"]
 
 
 async def test_messaging_service_reports_blocked_number_later(

@@ -100,8 +100,8 @@ async def test_jasmin_reply_in_utf16():
     """A reply in another alphabet is read from its hexadecimal form."""
     text = "Стоп".encode("utf-16-be")
     body = urlencode({"from": PHONE[1:], "content": text, "binary": text.hex(), "coding": b"\x08"}).encode()
-    [change] = await read("jasmin", body)
-    assert (change.address, change.wanted) == (PHONE, False)
+    change, kept = await read("jasmin", body)
+    assert (change.address, change.wanted, kept.text) == (PHONE, False, "Стоп")
 
 
 @pytest.mark.parametrize(
@@ -123,6 +123,7 @@ async def test_address_of_one_text_only_speaks_for_its_number(sent_to, phone, te
     changes = [one.wanted for one in events if not isinstance(one, NewReply)]
     assert events
     assert changes == [text == "START"] * counts
+    assert [one.treated_as for one in events if isinstance(one, NewReply)] == [None] * (not counts)
 
 
 @pytest.mark.parametrize("ending", ["&pe=", "&unused="])
@@ -173,5 +174,22 @@ async def test_equal_replies_differ_by_their_ids():
 @pytest.mark.parametrize("text", ["ARR%CAT", "ARR%C3%8AT"])
 async def test_reply_in_latin_1(text):
     """A keyword counts in Latin-1 and in UTF-8."""
-    [change] = await read("kannel", b"", f"token={SECRET}&from={PHONE[1:]}&text={text}")
-    assert (change.address, change.wanted) == (PHONE, False)
+    change, kept = await read("kannel", b"", f"token={SECRET}&from={PHONE[1:]}&text={text}")
+    assert (change.address, change.wanted, kept.text) == (PHONE, False, "ARRÊT")
+
+
+@pytest.mark.parametrize("text", ["", None])
+async def test_picture_without_text_is_kept(text):
+    """The reply has the picture's URL."""
+    media = [{"url": "https://media.example.com/1.jpg", "content_type": "image/jpeg"}]
+    payload = {"from": {"phone_number": PHONE}, "text": text, "media": media}
+    [kept] = await read("telnyx", {"data": {"event_type": "message.received", "payload": payload}})
+    assert (kept.phone, kept.text, kept.media) == (PHONE, "", [media[0]["url"]])
+
+
+async def test_empty_text_is_only_a_reply_without_a_state():
+    """An empty reply is kept, but a report about another system's text message is not."""
+    fields = {"msisdn": PHONE[1:], "text": ""}
+    [kept] = await read("vonage", fields)
+    assert (kept.phone, kept.text) == (PHONE, "")
+    assert await read("vonage", {**fields, "status": "delivered"}) == [None]

@@ -153,27 +153,39 @@ async def test_blocked_by_messaging_service():
 
 
 @pytest.mark.parametrize(
-    ("fields", "wanted"),
+    ("fields", "keyword"),
     [
-        ({"Body": "Stop"}, False),
-        ({"Body": "START"}, True),
-        ({"Body": "Yes"}, True),
+        ({"Body": "Cancel"}, "stop"),
+        ({"Body": "Unstop"}, "start"),
+        ({"Body": "Yes"}, "unblock"),
         ({"Body": "Yes, at five"}, None),
         ({"Body": "Hello"}, None),
         ({"Body": ""}, None),
         # https://www.twilio.com/docs/messaging/tutorials/advanced-opt-out
-        ({"Body": "Genug", "OptOutType": "STOP"}, False),
+        ({"Body": "Genug", "OptOutType": "STOP"}, "stop"),
+        ({"Body": "Weiter", "OptOutType": "START"}, "start"),
+        ({"Body": "Yes", "OptOutType": "START"}, "unblock"),
         ({"Body": "Hilfe", "OptOutType": "HELP"}, None),
     ],
     ids=str,
 )
-async def test_replies_from_phones(fields, wanted):
-    """STOP and START change the opt-out of the phone; other replies are kept."""
-    [event] = await read({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", **fields})
-    if wanted is None:
-        assert (event.text if event else "") == fields["Body"]
-    else:
-        assert (event.address, event.wanted) == (PHONE, wanted)
+async def test_replies_from_phones(fields, keyword):
+    """A reply is kept as it was written. A keyword also changes the opt-out of the phone."""
+    *changes, kept = await read({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", **fields})
+    assert (kept.text, kept.treated_as) == (fields["Body"], keyword)
+    assert [(one.address, one.wanted) for one in changes] == [(PHONE, keyword != "stop")] * bool(keyword)
+
+
+async def test_marketing_stays_out_of_the_messaging_service():
+    """A STOP blocks a whole service, so `marketing_from` does not use the one for codes."""
+    code = outbound()
+    offer = replace(code, content=replace(code.content, is_marketing=True))
+    config = {"marketing_from": "+15005550100", "messaging_service_sid": SERVICE}
+    forms = [(await sent(one, **config))[0] for one in (code, offer)]
+    assert [(one["From"], one.get("MessagingServiceSid")) for one in forms] == [
+        ("+15005550006", SERVICE),
+        ("+15005550100", None),
+    ]
 
 
 async def test_reply_with_get():
@@ -181,7 +193,7 @@ async def test_reply_with_get():
     query = urlencode({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", "Body": "STOP please"})
     headers = {"x-twilio-signature": signature(SECRET.encode(), f"{URL}?{query}", []).decode()}
     webhook = SMS_KINDS.webhooks({"twilio": TWILIO}, resources())["twilio"]
-    [change] = await webhook.read(WebhookRequest(headers, b"", query))
+    change, _ = await webhook.read(WebhookRequest(headers, b"", query))
     assert (change.address, change.wanted) == (PHONE, False)
 
 

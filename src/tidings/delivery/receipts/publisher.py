@@ -1,6 +1,7 @@
 """Publishes providers' reports to the queue."""
 
 from collections.abc import Awaitable, Callable, Sequence
+from itertools import zip_longest
 from typing import TypeVar
 
 from tidings.contracts.codes import Channel
@@ -37,18 +38,22 @@ def receipts_publisher(broker: Broker, channel: Channel) -> PublishEvents:
         replies = [event for event in events if isinstance(event, NewReply)]
         reports = [ReceiptReport(receipts=chunk) for chunk in _chunks(receipts)]
         reports += [ReceiptReport(receipts=[], by_address=chunk) for chunk in _chunks(by_address)]
-        reports += [_build_subscription_report(chunk) for chunk in _chunks(changes)]
-        reports += [ReceiptReport(schema=3, receipts=[], replies=chunk) for chunk in _chunks(replies)]
+        # In one report, a reply's keyword is applied before the reply becomes visible.
+        pairs = zip_longest(_chunks(changes), _chunks(replies))
+        reports += [_build_subscription_report(changed or [], kept or []) for changed, kept in pairs]
         if reports:
             await broker.publish(RECEIPTS_QUEUES[channel], [new_message(one) for one in reports])
 
     return publish
 
 
-def _build_subscription_report(changes: Sequence[SubscriptionChange]) -> ReceiptReport:
+def _build_subscription_report(
+    changes: Sequence[SubscriptionChange], replies: list[NewReply]
+) -> ReceiptReport:
     return ReceiptReport(
-        schema=2,
+        schema=3 if replies else 2,
         receipts=[],
+        replies=replies,
         subscriptions=[one for one in changes if not isinstance(one, AddressOptOut)],
         opt_outs=[one for one in changes if isinstance(one, AddressOptOut)],
     )

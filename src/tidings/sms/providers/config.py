@@ -23,16 +23,38 @@ class SmsProviderFields(ProviderConfig, frozen=True, kw_only=True):
 
     `from` is what phones show as the sender: `"+15551234567"`, or one for each country, as in
     `{US = "+15551234567", default = "Example"}`. `advertising_from` lists your senders that never send
-    required categories, so that a STOP to one of them does not stop one-time codes.
+    required categories, so that a STOP to one of them does not stop one-time codes. `marketing_from` is
+    such a sender, and replaces `from` in the category `marketing`.
     """
 
     from_: SmsOrigin | SmsOrigins = msgspec.field(default_factory=dict, name="from")
+    marketing_from: SmsOrigin | SmsOrigins = {}
     advertising_from: list[AdvertisingSender] = []
 
     @property
     def origins(self) -> SmsOrigins:
         """The senders by country."""
-        return {DEFAULT: self.from_} if isinstance(self.from_, str) else self.from_
+        return _by_country(self.from_)
+
+    @property
+    def marketing_origins(self) -> SmsOrigins:
+        """The senders of the category `marketing` by country."""
+        return _by_country(self.marketing_from)
+
+    @property
+    def origins_by_field(self) -> dict[str, SmsOrigins]:
+        """Both tables of senders, by their names in the providers file."""
+        return {"from": self.origins, "marketing_from": self.marketing_origins}
+
+    @property
+    def marketing_senders(self) -> list[str]:
+        """The senders in `marketing_from` that send nothing else."""
+        return [one for one in self.marketing_origins.values() if one not in self.origins.values()]
+
+    @property
+    def advertising_senders(self) -> list[str]:
+        """All senders that never send required categories."""
+        return [*self.advertising_from, *self.marketing_senders]
 
     @property
     def service(self) -> str | None:
@@ -46,7 +68,12 @@ def origin_of(outbound: OutboundSms, config: SmsProviderFields) -> str | None:
     Within each, the recipient's country comes first, then its mainland, then the default.
     """
     country = country_of(outbound.target) or DEFAULT
-    for origins in (outbound.content.origins, config.origins):
+    marketing = config.marketing_origins if outbound.content.is_marketing else {}
+    for origins in (outbound.content.origins, marketing, config.origins):
         if found := origins.get(country) or origins.get(mainland_of(country)) or origins.get(DEFAULT):
             return found
     return None
+
+
+def _by_country(senders: str | SmsOrigins) -> SmsOrigins:
+    return {DEFAULT: senders} if isinstance(senders, str) else senders

@@ -107,7 +107,7 @@ def open_aws_webhook(name: str, config: AwsSmsConfig, resources: SmsResources) -
     if config.topic_arn is None:
         return None
     verifier = SnsVerifier(config.topic_arn, resources.outbound, config.certificate_url_prefix)
-    return AwsSmsWebhook(name, verifier, ReplyReader(name, config.advertising_from, resources.countries))
+    return AwsSmsWebhook(name, verifier, ReplyReader(name, config.advertising_senders, resources.countries))
 
 
 def _kind(event: _Event) -> ReceiptKind | None:

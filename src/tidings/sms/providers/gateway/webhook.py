@@ -43,8 +43,8 @@ class GatewayWebhook:
     def __init__(self, name: str, config: GatewayConfig, reports: Reports, resources: SmsResources) -> None:
         self._name = name
         self._reports = reports
-        self._reader = ReplyReader(name, config.advertising_from, resources.countries)
-        self._own = {one.removeprefix("+") for one in config.origins.values()}
+        self._reader = ReplyReader(name, config.advertising_senders, resources.countries)
+        self._own = {one.removeprefix("+") for one in (*config.origins.values(), *config.advertising_senders)}
         self._references = References(resources.redis, name) if resources.redis else None
         senders = listed(reports.replies.from_) if reports.replies else []
         self._batch_paths = [reports.status, *senders]

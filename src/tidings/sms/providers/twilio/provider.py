@@ -78,10 +78,13 @@ class TwilioProvider(HttpSmsProvider):
         self._webhook_url = resources.webhook_url(name)
 
     def _request(self, outbound: OutboundSms) -> ApiRequest:
+        origin = origin_of(outbound, self._config)
+        # A STOP blocks a whole messaging service, so marketing must stay out of the one that sends codes.
+        service = None if origin in self._config.marketing_senders else self._config.messaging_service_sid
         fields = {
             "To": outbound.target,
-            "From": origin_of(outbound, self._config),
-            "MessagingServiceSid": self._config.messaging_service_sid,
+            "From": origin,
+            "MessagingServiceSid": service,
             "Body": outbound.content.text,
             "StatusCallback": self._status_callback(outbound),
             "ValidityPeriod": seconds_left(outbound, now(), minimum=1, maximum=LONGEST_SECONDS),

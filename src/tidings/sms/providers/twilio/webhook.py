@@ -49,7 +49,7 @@ class TwilioWebhook:
     def __init__(self, name: str, config: TwilioConfig, resources: SmsResources) -> None:
         self._name = name
         self._token = config.auth_token.encode()
-        self._replies = ReplyReader(name, config.advertising_from, resources.countries, has_unblock=True)
+        self._replies = ReplyReader(name, config.advertising_senders, resources.countries, has_unblock=True)
         self._countries = resources.countries
         self._url = resources.webhook_url(name)
 
