@@ -27,6 +27,7 @@ from tidings.delivery.preparation.lookups import LookupClient
 from tidings.delivery.preparation.provided_variables import (
     ProvidedVariables,
 )
+from tidings.delivery.preparation.visibility import SHOWS_NOTHING, shows_nothing
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import now
 from tidings.kit.telemetry.tracing.spans import span
@@ -48,6 +49,7 @@ class PreparedSends(msgspec.Struct, Generic[Content, Target], frozen=True):
     when_ambiguous: WhenAmbiguous
     left_out: Mapping[str, Failed]
     category: Category
+    shows_nothing: bool
 
 
 @dataclass(eq=False, repr=False)
@@ -97,8 +99,9 @@ class MessagePreparer(Generic[Content, Target]):
         refused = (
             self._skip_unreachable_channel(message, contact, trace) if message.template_channels else None
         )
+        is_hidden = shows_nothing(message, template, contact)
         refused = refused or consent.check_consent(
-            message, contact, category, self.channel.name, at, trace=trace
+            message, contact, category, self.channel.name, at, trace=trace, shows_nothing=is_hidden
         )
         if refused is not None:
             return refused
@@ -266,7 +269,8 @@ class MessagePreparer(Generic[Content, Target]):
         count = len(outbound_messages)
         trace.note(Step.ADDRESS, Verdict.PASSED, f"{count} devices" if count > 1 else None)
         policy = self.channel.when_ambiguous(template, content)
-        return PreparedSends(contact, outbound_messages, policy, left_out, category)
+        is_hidden = shows_nothing(message, template, contact)
+        return PreparedSends(contact, outbound_messages, policy, left_out, category, is_hidden)
 
     def _subject_for_lists(self, shown: Content | Failed | Retry) -> str | None:
         """The shortened subject or title that lists of notifications show, with its links disabled."""
@@ -301,13 +305,16 @@ class MessagePreparer(Generic[Content, Target]):
         category = prepared.category
         cap = Verdict.SKIPPED
         limited = None
-        if contact.preferences.frequency_caps and not category.required:
+        exemption = SHOWS_NOTHING if prepared.shows_nothing else None
+        if category.required:
+            exemption = consent.REQUIRED
+        if contact.preferences.frequency_caps and not exemption:
             cap = await self._check_frequency_caps(message, contact, at=at, counts=False)
         if cap is not Verdict.STOPPED:
             limited = await self.channel.check_limits(prepared.outbound_messages, at, counts=counts)
         if counts and cap is Verdict.PASSED and limited is None:
             cap = await self._check_frequency_caps(message, contact, at=at, counts=True)
-        trace.note(Step.FREQUENCY_CAP, cap, consent.REQUIRED if category.required else _CAP_DETAILS.get(cap))
+        trace.note(Step.FREQUENCY_CAP, cap, exemption or _CAP_DETAILS.get(cap))
         if cap is Verdict.STOPPED:
             text = "The user has received as many notifications as their frequency cap allows"
             return Suppressed(Reason.FREQUENCY_CAPPED, text)
