@@ -246,7 +246,8 @@ class SubscriptionChange(msgspec.Struct, frozen=True, kw_only=True, omit_default
     """An address unsubscribed at a provider, or subscribed again (`wanted`).
 
     `scope` is the provider's name for the subscription, such as a message stream. It is empty if the
-    subscription has no name.
+    subscription has no name. An opt-out is `unknown_to_provider` if only Tidings has recognised it. An opt-in
+    `only_unblocks` if it ends the provider's own block, and no other opt-out.
     """
 
     event_id: str
@@ -256,6 +257,8 @@ class SubscriptionChange(msgspec.Struct, frozen=True, kw_only=True, omit_default
     scope: str
     wanted: bool
     notification_id: UUID | None = None
+    unknown_to_provider: bool = False
+    only_unblocks: bool = False
 
 
 class AddressOptOut(SubscriptionChange, frozen=True, kw_only=True):

@@ -12,6 +12,7 @@ from tidings.contracts.tracing import NO_CATEGORY, Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.contracts.users.consent import Obstacle, ObstacleReason, find_refusal
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
+from tidings.delivery.preparation.visibility import SHOWS_NOTHING
 from tidings.kit.formats.datetimes import format_time
 
 _NO_OPTIONS = EmailParts()
@@ -52,6 +53,7 @@ def check_consent(
     at: datetime,
     *,
     trace: Trace,
+    shows_nothing: bool = False,
 ) -> Outcome | None:
     """Check the suppression list, preferences and quiet hours. Returns None if the message may be sent now.
 
@@ -74,8 +76,8 @@ def check_consent(
     _trace_preferences(obstacle, message, category, channel, trace)
     if obstacle:
         return _suppress(obstacle, category)
-    if message.priority is Priority.CRITICAL:
-        trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, "it is critical")
+    if message.priority is Priority.CRITICAL or shows_nothing:
+        trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, SHOWS_NOTHING if shows_nothing else "it is critical")
         return None
     return _check_quiet_hours(message, contact, channel, at, trace)
 
