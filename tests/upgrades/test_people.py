@@ -43,8 +43,15 @@ NEW_FOR_USERS = [
     ("POST", "audiences/news/subscribe", SUBSCRIPTION),
     ("POST", "audiences/news/unsubscribe", SUBSCRIPTION),
 ]
+REACHED = {
+    "to": {"external_id": "ada"},
+    "channel": "push",
+    "fallback": {"channel": "email", "unless": "reached"},
+    "content": {"push": {"title": "News"}, **NEWS["content"]},
+}
 NEW_FOR_GATEWAY = [
     ("POST", "notifications", NEWS | {"to": {"external_id": "ada", "email": ADDRESS, "confirmed": True}}),
+    ("POST", "notifications", REACHED | {"request_id": "reached"}),
     ("POST", "broadcasts/dry-run", BROADCAST | {"skip_one_off": True}),
     ("POST", "broadcasts", BROADCAST | {"request_id": "skipping", "skip_one_off": True}),
 ]
@@ -141,6 +148,7 @@ async def test_rollback_counts_what_release_1_0_would_misread(settings, users, p
     assert "- merged users: 2." in shown, "an account, and the guest who subscribed"
     for kind in (
         "unfinished broadcasts with `skip_one_off`",
+        "waiting fallbacks and schedules with `unless: reached`",
         "merged accounts",
         "erasures that wait for a notification",
         "accounts with an unconfirmed address",

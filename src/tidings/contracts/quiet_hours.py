@@ -22,6 +22,13 @@ def end_of_quiet(contact: Contact, channel: Channel, at: datetime) -> datetime |
     return "never" if end and never_end(hours) else end
 
 
+def quiet_channels(contact: Contact, at: datetime) -> list[Channel]:
+    """The channels that a user's quiet hours cover at a time."""
+    zone = _zone(contact)
+    current = [one for one in contact.preferences.quiet_hours if quiet_until([one], zone, at)]
+    return [channel for channel in Channel if any(one.apply_to(channel) for one in current)]
+
+
 def _zone(contact: Contact) -> tzinfo:
     try:
         return zone_named(contact.time_zone) if contact.time_zone else UTC

@@ -137,6 +137,8 @@ class Provider(ABC, Generic[Content, Target]):
     """The provider's name in the providers file, which timelines and metrics show."""
     idempotent: ClassVar[bool] = False
     """Whether the provider itself ignores a second send with the same notification id."""
+    reports_displays: ClassVar[bool] = False
+    """Whether the recipient's device tells Tidings when it shows a message."""
 
     def can_reach(self, _target: Target, /) -> bool:
         """Whether the provider can send to this address or device. By default, it can send to all."""

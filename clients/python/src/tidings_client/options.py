@@ -110,11 +110,14 @@ class EmailOptions(TypedDict, total=False):
 
 
 class Fallback(TypedDict, total=False):
-    """Another channel, which is used if the first one does not reach the state `unless` in time."""
+    """Another channel, which is used if the first one does not reach the state `unless` in time.
+
+    `reached` is the best sign of arrival that the first channel can report. The default is `displayed`.
+    """
 
     channel: Required[Channel]
     after_seconds: int
-    unless: Literal["sent", "delivered", "displayed", "clicked"]
+    unless: Literal["reached", "sent", "delivered", "displayed", "clicked"]
 
 
 class Digest(TypedDict, total=False):

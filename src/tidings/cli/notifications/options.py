@@ -251,7 +251,8 @@ _DELIVERY = [
     click.option(
         "--fallback-unless",
         type=EnumChoice(Reached),
-        help="Skip the fallback if the first channel gets this far. [default: displayed]",
+        help="Skip the fallback if the first channel gets this far. reached fits every channel. "
+        "[default: displayed]",
     ),
 ]
 _ONCE = [

@@ -14,7 +14,7 @@ from msgspec import UNSET, inspect
 from tidings.console.layout.submitting import Rejection
 from tidings.console.layout.words import OTHERS
 from tidings.contracts.base import LONGEST_HTML, Incoming, given
-from tidings.contracts.codes import Channel, WhenAmbiguous
+from tidings.contracts.codes import Channel, Reached, WhenAmbiguous
 from tidings.contracts.contents import SOURCE, LocalContent
 from tidings.contracts.email import EmailContent
 from tidings.contracts.notifications import Fallback
@@ -41,7 +41,7 @@ _PAGE = re.compile(
 _IN_LANGUAGE = re.compile(r"\$(?:\.source)?\.content\.([\w-]+)(?:\.([a-z]+)(?:\.(\w+))?)?")
 _IN_BUTTON = re.compile(rf"\.{ACTIONS}\[(\d)\]\.(title|link)$")
 
-_USUAL_FALLBACK: Final = Fallback(channel=next(iter(Channel)))
+_USUAL_FALLBACK: Final = Fallback(channel=next(iter(Channel)), unless=Reached.REACHED)
 
 BUTTON_PARTS: Final = ("title", "link")
 """Buttons with only these parts have fields of their own. Other buttons are written as JSON."""

@@ -48,10 +48,23 @@ class ProviderSetups:
             login=await self._test_login(name),
             webhook_url=f"{self.public_url.rstrip('/')}/webhooks/{path}",
             has_webhook=name in self.with_webhook,
-            can_reach_webhook=_is_local(config) or is_internet_host(urlsplit(self.public_url).hostname or ""),
+            can_reach_webhook=self._can_reach_webhook(config),
             has_bounce_mailbox=self.has_bounce_mailbox and getattr(config, "accepts_return_path", False),
             missing_report_field=getattr(config, "missing_report_field", None),
         )
+
+    def with_delivery_reports(self) -> set[str]:
+        """The providers that have a webhook, can reach it, and lack no setting for their reports."""
+        return {
+            name
+            for name, config in self.file.configs.items()
+            if name in self.with_webhook
+            and self._can_reach_webhook(config)
+            and not getattr(config, "missing_report_field", None)
+        }
+
+    def _can_reach_webhook(self, config: ProviderConfig) -> bool:
+        return _is_local(config) or is_internet_host(urlsplit(self.public_url).hostname or "")
 
     async def _test_login(self, name: str) -> Finding:
         """Run the doctor's check without its cached result, because the account may just have been fixed."""

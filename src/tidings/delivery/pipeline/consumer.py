@@ -71,6 +71,8 @@ class DeliveryConsumer:
     reporter: Reporter
     schedule: RetrySchedule
     slots: Mapping[Priority, int]
+    with_receipts: set[str]
+    """The providers whose sends are followed by a report of their delivery or display."""
 
     def __post_init__(self) -> None:
         self._limits = {
@@ -198,6 +200,7 @@ class DeliveryConsumer:
         self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: FinishJob
     ) -> None:
         """Run the pipeline for one message, and pass on its result. An unexpected error becomes a retry."""
+        job.contact = contact if isinstance(contact, Contact) else None
         try:
             attempt = await self.pipeline.deliver(
                 job.message, contact, job.trace, attempt=job.delivery.attempt, kind=job.begin_attempt()
@@ -230,7 +233,9 @@ class DeliveryConsumer:
             if attempt is None:
                 self._return_to_broker(job, settle)
             else:
-                job_events, settlement = job.context.run(job.conclude_attempt, attempt, self.schedule)
+                job_events, settlement = job.context.run(
+                    job.conclude_attempt, attempt, self.schedule, self.with_receipts
+                )
                 events += job_events
                 settlements.append((job.delivery, settlement))
         # While enough messages wait here, the broker does not have to send more yet.

@@ -1,7 +1,7 @@
 """A message while a worker handles it, and the messages of one list that wait for their report."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -11,9 +11,11 @@ import msgspec
 import structlog
 from prometheus_client import Counter, Histogram
 
-from tidings.contracts.codes import Status
+from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
+from tidings.contracts.quiet_hours import quiet_channels
 from tidings.contracts.tracing import Trace
+from tidings.contracts.users import Contact
 from tidings.delivery.outcome import Attempt, Outcome, Retry, Sent
 from tidings.delivery.pipeline.settlement import RetrySchedule, plan_settlement
 from tidings.delivery.reporting.messages import DeliveryKind
@@ -57,6 +59,7 @@ class DeliveryJob:
     message: DeliveryMessage
     context: Context = field(default_factory=copy_context)
     trace: Trace = field(default_factory=Trace)
+    contact: Contact | None = None
     leave: Callable[[], None] | None = None
     """Releases its slot, while it has one."""
 
@@ -75,9 +78,12 @@ class DeliveryJob:
         return kind
 
     def conclude_attempt(
-        self, attempt: Attempt, schedule: RetrySchedule
+        self, attempt: Attempt, schedule: RetrySchedule, with_receipts: Container[str]
     ) -> tuple[list[StatusEvent], Settlement]:
-        """Turn an attempt's result into status events and a broker settlement. Logs and counts the events."""
+        """Turn an attempt's result into status events and a broker settlement. Logs and counts the events.
+
+        `with_receipts` are the providers whose sends are followed by a report of their arrival.
+        """
         message = self.message
         trace = self.trace
         events, settlement = plan_settlement(message, self.delivery, attempt, schedule)
@@ -91,7 +97,15 @@ class DeliveryJob:
             )
         for event in events:
             _log_and_count_event(message, event, attempt.outcome)
-        return events, settlement
+        return [self._with_facts_for_fallback(event, with_receipts) for event in events], settlement
+
+    def _with_facts_for_fallback(self, event: StatusEvent, with_receipts: Container[str]) -> StatusEvent:
+        """Add the facts that only a worker has, and that the gateway needs to decide about a fallback."""
+        if event.status is Status.SENT and event.provider and event.provider not in with_receipts:
+            return msgspec.structs.replace(event, expects_no_receipt=True)
+        if event.status is Status.PARKED and event.reason is Reason.QUIET_HOURS and self.contact:
+            return msgspec.structs.replace(event, quiet_channels=quiet_channels(self.contact, event.at))
+        return event
 
 
 FinishJob = Callable[[DeliveryJob, Attempt | None], None]

@@ -27,6 +27,8 @@ from tidings.kit.ids import now
 JITTER = 0.2
 JITTER_SECONDS = 60.0
 """The longest random delay after a requested wait: eight quiet hours must not become nine and a half."""
+FALLBACK_LAG_SECONDS = 2 * JITTER_SECONDS
+"""How much longer a fallback waits after quiet hours, which may also hold the first notification."""
 QUEUE_SECONDS = 3600.0
 """The time allowed for a message that is due to get through its queue."""
 _ACKNOWLEDGE = Acknowledge()
@@ -184,6 +186,9 @@ class _SettlementPlanner:
         reserved_delay = retry.after if retry.is_turn else None
         seconds = reserved_delay or self._schedule.delay(self._attempt, retry.after)
         left = (self._message.expires_at - now()).total_seconds() if self._message.expires_at else 0.0
+        lags = self._message.is_fallback and retry.reason is Reason.QUIET_HOURS
+        if lags and not 0 < left <= seconds + FALLBACK_LAG_SECONDS:  # the lag must not let it expire
+            seconds += FALLBACK_LAG_SECONDS
         if left > 0:  # Otherwise the expiry would be reported up to hours later.
             seconds = min(seconds, left)
         return Delay(seconds, counted=counted, redelivered=unreported)

@@ -2,10 +2,12 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Self
 from uuid import UUID
 
 from tidings.contracts.codes import Reached, Reason, Status
+from tidings.contracts.messages import StatusEvent
 
 _ORDER = list(Reached)
 _BY_STATE = {Status.SENT: Reached.SENT, Status.DELIVERED: Reached.DELIVERED}
@@ -23,13 +25,22 @@ class PrimaryNotification:
 
     @classmethod
     def of(
-        cls, fallback_id: UUID, status: Status, reason: Reason | None, remarks: Iterable[Reason | None]
+        cls,
+        fallback_id: UUID,
+        status: Status,
+        reason: Reason | None,
+        remarks: Iterable[Reason | None],
+        *,
+        expects_no_receipt: bool = False,
     ) -> Self:
         """Derive a notification's progress from its state and `remarks`, the reasons of its latest events.
 
         A displayed notification counts as displayed even if its state says that it bounced on another device.
+        With `expects_no_receipt`, one of its sends has gone as far as its provider can report.
         """
         signs = [_BY_STATE.get(status), *(_BY_REMARK.get(one) for one in remarks if one)]
+        if expects_no_receipt and status is Status.SENT:
+            signs.append(Reached.REACHED)
         return cls(fallback_id, status, reason, max(filter(None, signs), key=_ORDER.index, default=None))
 
     @property
@@ -45,6 +56,16 @@ class CancelFallback:
     reason: Reason | None
     detail: str
 
+    def event(self, fallback_id: UUID, at: datetime) -> StatusEvent:
+        """The last event of the fallback."""
+        return StatusEvent(
+            notification_id=fallback_id,
+            status=Status.CANCELLED,
+            at=at,
+            reason=self.reason,
+            detail=self.detail,
+        )
+
 
 class SendFallbackNow:
     """The decision to send a fallback immediately."""
@@ -56,7 +77,8 @@ def decide_fallback(primary: PrimaryNotification, unless: Reached) -> CancelFall
     The fallback is not sent if the `primary` notification has reached the stage `unless`, such as displayed.
     """
     if primary.reached is not None and _ORDER.index(primary.reached) >= _ORDER.index(unless):
-        return CancelFallback(Reason.NOT_NEEDED, f"The first notification was {primary.reached}")
+        state = Reached.SENT if primary.reached is Reached.REACHED else primary.reached
+        return CancelFallback(Reason.NOT_NEEDED, f"The first notification was {state}")
     if primary.status is Status.CANCELLED:
         return CancelFallback(primary.reason, "The first notification was cancelled")
     if primary.reason is Reason.DIGESTED:

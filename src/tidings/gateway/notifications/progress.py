@@ -50,10 +50,9 @@ class StateTransitions:
     def __init__(self, locked: Mapping[UUID, LockedNotification], reports: Sequence[StatusEvent]) -> None:
         self.locked = locked
         self.events = [
-            _redact_event(report) if one.is_redacted else report
-            for report in reports
-            if (one := locked.get(report.notification_id))
+            _event_to_store(report, one) for report in reports if (one := locked.get(report.notification_id))
         ]
+        self._without_receipt = {event.notification_id for event in self.events if event.expects_no_receipt}
         self.moves: list[StatusEvent] = []
         self._states = {one.id: (one.status, one.reason) for one in locked.values()}
         for event in sorted(self.events, key=_event_sort_key):
@@ -72,9 +71,20 @@ class StateTransitions:
                 one.fallback_id,
                 *self._states[one.id],
                 (event.reason for event in self.events if event.notification_id == one.id),
+                expects_no_receipt=one.id in self._without_receipt,
             )
             for one in self.locked.values()
             if one.fallback_id
+        ]
+
+    def digests_without_receipt(self) -> list[UUID]:
+        """The digests that were sent through a provider that reports nothing further."""
+        return [one for one in self._without_receipt if self.locked[one].request_id.startswith("digest-")]
+
+    def quiet_primaries(self) -> list[StatusEvent]:
+        """The reports that quiet hours hold a notification that has a fallback."""
+        return [
+            one for one in self.moves if one.quiet_channels and self.locked[one.notification_id].fallback_id
         ]
 
 
@@ -100,6 +110,13 @@ def find_early_receipts(
         return set()
     reported = {event.notification_id for event in events if event.attempt and event.status.settled}
     return {one for one in with_receipts - reported if one in locked and not locked[one].status.settled}
+
+
+def _event_to_store(report: StatusEvent, notification: LockedNotification) -> StatusEvent:
+    if report.status is Status.CANCELLED and notification.status is Status.CANCELLED:
+        # A worker does not know the reason, and without it the timeline would show a second cancellation.
+        report = msgspec.structs.replace(report, reason=notification.reason)
+    return _redact_event(report) if notification.is_redacted else report
 
 
 def _redact_event(event: StatusEvent) -> StatusEvent:

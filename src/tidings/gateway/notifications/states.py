@@ -9,6 +9,7 @@
 
 `advance` and `finish` also write the timeline, decide about fallbacks and store callbacks, in the same
 transaction. So a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it.
+If it becomes unnecessary after that, it is cancelled through the ledger (`unneeded_fallbacks.py`).
 
 Notifications are locked together with their fallbacks, in the order of their ids. All code that locks several
 notifications does so, which prevents deadlocks.
@@ -26,7 +27,7 @@ from uuid import UUID
 from tidings.contracts.codes import Reached, Reason, Status
 from tidings.contracts.decoding import known
 from tidings.contracts.messages import StatusEvent
-from tidings.gateway.notifications import timeline
+from tidings.gateway.notifications import timeline, unneeded_fallbacks
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.fallbacks import (
     CancelFallback,
@@ -113,6 +114,9 @@ class NotificationStates:
             _, first, last = span_of(progress.locked)
             columns = _advance_columns(progress, labels)
             await connection.execute(_ADVANCE, *columns, now(), first, last, UNMARKED)
+        if digests := progress.digests_without_receipt():
+            await connection.execute(_EXPECT_NO_RECEIPT, *span_of(digests))
+        await _postpone_fallbacks(connection, progress)
         followed = await _decide_fallbacks(connection, progress.primaries())
         moves = [*progress.moves, *followed]
         await self._callbacks.record(connection, moves=moves, remarks=progress.remarks())
@@ -212,31 +216,40 @@ async def _write_final_states(
     ]
 
 
+async def _postpone_fallbacks(connection: Connection, progress: StateTransitions) -> None:
+    """Count the time of fallbacks from the end of the quiet hours that hold their first notifications."""
+    waits = {progress.locked[one.notification_id].fallback_id: one for one in progress.quiet_primaries()}
+    if waits:
+        span = span_of(one for one in waits if one)
+        events = [waits[one] for one in span.ids]
+        due_at = [progress.locked[one.notification_id].due_at for one in events]
+        ends = [one.next_attempt_at for one in events]
+        channels = [" ".join(one.quiet_channels) for one in events]
+        await connection.execute(_POSTPONE, *span, due_at, ends, channels, now())
+
+
 async def _decide_fallbacks(
     connection: Connection, primaries: Iterable[PrimaryNotification]
 ) -> list[StatusEvent]:
     """Cancel the fallbacks that are not needed, and make the needed ones due; returns the cancellations.
 
-    Repeating it is harmless: fallbacks that the sweeper has taken, or that are finished, do not change.
+    A fallback that the sweeper has taken is only listed as unneeded. Repeating this is harmless.
     """
     deciding = {first.fallback_id: first for first in primaries if first.is_decisive}
     if not deciding:
         return []
-    waiting = await connection.fetch(_WAITING_FALLBACKS, *span_of(deciding))
+    waiting = await connection.fetch(_WAITING_FALLBACKS, *span_of(deciding), SETTLED)
     verdicts = {
         row["id"]: decide_fallback(deciding[row["id"]], Reached(row["fallback_unless"])) for row in waiting
     }
+    untouched = {row["id"] for row in waiting if row["is_untouched"]}
     moment = now()
-    needed = [one for one, verdict in verdicts.items() if isinstance(verdict, SendFallbackNow)]
+    needed = [one for one in untouched if isinstance(verdicts[one], SendFallbackNow)]
     if needed:
         await connection.execute(_MAKE_DUE, *span_of(needed), moment)
-    endings = [
-        StatusEvent(
-            notification_id=one, status=Status.CANCELLED, at=moment, reason=why.reason, detail=why.detail
-        )
-        for one, why in verdicts.items()
-        if isinstance(why, CancelFallback)
-    ]
+    unneeded = {one: why for one, why in verdicts.items() if isinstance(why, CancelFallback)}
+    await unneeded_fallbacks.add(connection, {one: unneeded[one] for one in unneeded.keys() - untouched})
+    endings = [why.event(one, moment) for one, why in unneeded.items() if one in untouched]
     cancelled, _ = await _write_final_states(connection, endings, {})  # a fallback has none of its own
     return cancelled
 
@@ -322,9 +335,26 @@ where n.id = ending.id and n.id = any($1::uuid[]) and n.id between $2 and $3 and
 returning n.id, n.fallback_id
 """
 _WAITING_FALLBACKS = f"""
-select id, fallback_unless from notifications
-where id = any($1::uuid[]) and id between $2 and $3 and {UNTOUCHED} and fallback_of is not null
+select id, fallback_unless, {UNTOUCHED} as is_untouched from notifications
+where id = any($1::uuid[]) and id between $2 and $3 and status <> all($4::text[]) and fallback_of is not null
 order by id for update
+"""
+# The delay is stored, so that the next wait for quiet hours, or a repeated report, does not add to it. The
+# `send_at` of a fallback that waits for a digest is the digest's time, and its own is in the message.
+_DELAY = "coalesce(fallback_delay, coalesce((message ->> 'due_at')::timestamptz, send_at) - first_due_at)"
+_POSTPONE = f"""
+update notifications n
+set fallback_delay = {_DELAY}, send_at = ends_at + {_DELAY}, dispatch_at = ends_at + {_DELAY}, updated_at = $7
+from unnest($1::uuid[], $4::timestamptz[], $5::timestamptz[], $6::text[])
+    as quiet (id, first_due_at, ends_at, channels)
+where n.id = quiet.id and n.id between $2 and $3 and {UNTOUCHED}
+    and channel = any(string_to_array(channels, ' ')) and send_at < ends_at + {_DELAY}
+"""
+# Naming `reactions` adds a row to `digest_changes`, even if another device has made the digest `sent` before.
+_EXPECT_NO_RECEIPT = """
+update notifications set expects_no_receipt = true, reactions = reactions
+where id = any($1::uuid[]) and id between $2 and $3
+    and message @> '{"of_events": {"some_have_fallbacks": true}}'
 """
 # A fallback that has been held since it was accepted has a `due_at`, and waits for the time of its digest.
 _MAKE_DUE = """

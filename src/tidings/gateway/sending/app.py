@@ -12,6 +12,7 @@ from tidings.gateway.access.app import AccessParts
 from tidings.gateway.access.limits.usage import CallerLimits
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.notifications.app import NotificationParts
+from tidings.gateway.notifications.unneeded_fallbacks import NEXT_UNNEEDED
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.client import ChannelServices
@@ -35,6 +36,7 @@ from tidings.gateway.sending.digests.following import DigestReconciler
 from tidings.gateway.sending.digests.holding import DigestScheduler
 from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
 from tidings.gateway.sending.digests.store import NEXT_DIGEST, WHILE_HELD
+from tidings.gateway.sending.fallbacks import FallbackCanceller
 from tidings.gateway.sending.provider_tests.client import ProviderInspector
 from tidings.gateway.sending.provider_tests.sender import ProviderTestSender
 from tidings.gateway.sending.provider_tests.store import ProviderTestStore
@@ -87,6 +89,7 @@ def build_sending(
     digests = DigestReconciler(database, users, states, dispatcher.enqueue)
     claims = ClaimStore(database)
     canceller = Canceller(CancelStore(database, states), ledger)
+    fallbacks = FallbackCanceller(database, states, ledger)
     removals = RemovalCanceller(RemovalStore(database), canceller, digests, access.merged_users)
     acceptor = RequestAcceptor(store, dispatcher, resolver, removals)
     broadcasts = build_broadcasts(
@@ -123,6 +126,7 @@ def build_sending(
         jobs=[
             _build_schedule_job(connections, resolver, access.limits, acceptor),
             *_digest_and_time_zone_jobs(connections, notifications, digests),
+            Job("fallbacks", fallbacks.cancel_due, due=NEXT_UNNEEDED, polls=True, waits="fallbacks_wait"),
             Job("removals", removals.recheck_next_due, due=NEXT_REMOVAL, polls=True, waits="removals_wait"),
             Job(
                 "expired_claims", claims.delete_expired, due=NEXT_EXPIRED_CLAIM, pause=60, waits="claims_wait"

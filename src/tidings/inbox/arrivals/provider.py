@@ -50,6 +50,7 @@ class InboxProvider(Provider[FiledMessage, UUID]):
 
     name = "inbox"
     idempotent = True
+    reports_displays = True
 
     def __init__(self, store: ArrivalStore, on_arrival: Callable[[Sequence[Arrived]], None]) -> None:
         self._store = store

@@ -81,11 +81,11 @@ async def test_stored_address_needs_no_warning(warnings_of, world):
 async def test_fallback_after_state_that_channel_never_reports(warnings_of, world, channel, reported):
     """Only those states get a warning."""
     user_id = await world.add_user(email=fresh_address())
-    for unless in ("sent", "delivered", "displayed", "clicked"):
+    for unless in ("reached", "sent", "delivered", "displayed", "clicked"):
         found = await warnings_of(
             user_id=user_id, channel=channel, fallback={"channel": "push", "unless": unless}
         )
-        assert found == ([] if unless in reported else ALWAYS)
+        assert found == ([] if unless in {"reached", *reported} else ALWAYS)
 
 
 @pytest.mark.parametrize(
@@ -93,6 +93,7 @@ async def test_fallback_after_state_that_channel_never_reports(warnings_of, worl
     [
         ([app], "displayed", ALWAYS),
         ([app], "sent", []),
+        ([app], "reached", []),
         ([app, browser], "displayed", []),
         ([], "displayed", []),
     ],
@@ -103,11 +104,39 @@ async def test_fallback_after_push_to_apps(warnings_of, world, devices, unless, 
     user_id = await world.add_user(external_id=name, phone=fresh_phone())
     for device in devices:
         (await world.users.http.post(f"/users/{user_id}/tokens", json=device())).raise_for_status()
-    for named in ({"user_id": user_id}, {"to": {"external_id": name}}):
+    topic = f"thread:{uuid4()}"
+    (await world.users.http.post(f"/topics/{topic}/followers", json={"add": [name]})).raise_for_status()
+    for named in (
+        {"user_id": user_id},
+        {"to": {"external_id": name}},
+        {"to": [{"external_id": str(uuid4())}, {"external_id": name}]},
+        {"to": {"followers": True}, "topic": topic},
+        {"user_id": user_id, "send_at": in_a_while()},
+    ):
         assert (
             await warnings_of(channel="push", fallback={"channel": "sms", "unless": unless}, **named)
             == expected
         )
+
+
+async def test_fallback_in_batch_and_schedule(gateway, world, new_body):
+    """Both warn about a user with only an app, and name the remedy."""
+    user_id = await world.add_user(email=fresh_address())
+    (await world.users.http.post(f"/users/{user_id}/tokens", json=app())).raise_for_status()
+    variables = {"name": "Ada", "link": "https://example.com"}
+    body = new_body(user_id=user_id, channel="push", variables=variables, fallback={"channel": "email"})
+    batch = await gateway.post(f"{PATH}/batch", json={"notifications": [body]})
+    notification = {name: value for name, value in body.items() if name != "request_id"}
+    schedule = {
+        "rrule": "FREQ=DAILY",
+        "start_at_local": in_a_while(days=2)[:19],
+        "notification": notification,
+    }
+    scheduled = await gateway.post("/v1/schedules", json=schedule)
+    for response in (batch.raise_for_status().json()["items"][0], scheduled.raise_for_status().json()):
+        (warning,) = response["warnings"]
+        assert warning["code"] == "fallback_always_sent"
+        assert "`reached`" in warning["message"]
 
 
 async def test_fallback_of_template(warnings_of, world):

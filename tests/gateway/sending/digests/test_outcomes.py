@@ -5,7 +5,9 @@ from datetime import timedelta
 from uuid import UUID, uuid4
 
 import pytest
+from msgspec.structs import replace
 
+from gateway.conftest import step
 from gateway.sending.digests.conftest import DIGESTED, NOT_NEEDED, QUEUED, WAITING
 from tidings.contracts.codes import Reason, Status
 from tidings.delivery.ledger.entries import UnconfirmedSend
@@ -64,6 +66,18 @@ async def test_fallbacks_follow_the_digest(comments, status, reason, expected):
     digest, events, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
     assert await comments.states(*events, *fallbacks) == [DIGESTED] * 2 + [WAITING] * 2
     await comments.report(digest, status, reason)
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [expected] * 2
+
+
+@pytest.mark.parametrize(("expects_no_receipt", "expected"), [(True, NOT_NEEDED), (False, WAITING)])
+async def test_digest_reaches_the_user(comments, expects_no_receipt, expected):
+    """For `reached`, a later send to a device that reports nothing is enough."""
+    digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="reached")
+    await comments.report(digest, Status.SENT)
+    await comments.site.gateway.drain()
+    sent = replace(step(UUID(digest), Status.SENT, 2), target="app", expects_no_receipt=expects_no_receipt)
+    await comments.site.tracking.track([sent])
     await comments.site.gateway.drain()
     assert await comments.states(*fallbacks) == [expected] * 2
 

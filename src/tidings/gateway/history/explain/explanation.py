@@ -115,7 +115,7 @@ def _explain_scheduling(facts: ExplanationFacts, event: TimelineEvent) -> Explai
     detail = None
     if facts.fallback_of is not None:
         name = Step.FALLBACK
-        detail = f"unless {facts.fallback_of} is {facts.fallback_unless} first"
+        detail = f"unless {facts.fallback_condition} first"
     return ExplainedStep(
         step=name, verdict=Verdict.WAITS, at=event.at, until=event.next_attempt_at, detail=detail
     )

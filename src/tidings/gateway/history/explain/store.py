@@ -7,7 +7,7 @@ from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.codes import Status
+from tidings.contracts.codes import Reached, Status
 from tidings.contracts.messages import Decision
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.notifications.dispatch.store import SOURCE_OF_ROW
@@ -46,6 +46,13 @@ class ExplanationFacts:
     traces: Mapping[EventId, list[Decision]]
     is_held: bool = False
     event_count: str | None = None
+
+    @property
+    def fallback_condition(self) -> str:
+        """The event that makes a fallback unnecessary, in words."""
+        if self.fallback_unless == Reached.REACHED:
+            return f"{self.fallback_of} reaches the user"
+        return f"{self.fallback_of} is {self.fallback_unless}"
 
     def trace_of(self, event: TimelineEvent) -> list[Decision]:
         """The worker's decisions that led to an event; empty if there were none."""

@@ -121,7 +121,7 @@ def _describe_dispatch_wait(
         sentence = f"It is held for a digest, which is sent{at} at the latest"
     if facts.fallback_of is None:
         return WaitDescription(what, f"{sentence}.", found.send_at)
-    condition = f"{facts.fallback_of} is {facts.fallback_unless}"
+    condition = facts.fallback_condition
     return WaitDescription(f"whether {condition}", f"{sentence}, unless {condition} first.", found.send_at)
 
 

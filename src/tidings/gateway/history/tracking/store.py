@@ -10,6 +10,7 @@ from tidings.contracts.messages import StatusEvent
 from tidings.gateway.history.results.reactions import add_reactions, labels_to_store
 from tidings.gateway.notifications.progress import UNMARKED, StateTransitions, find_early_receipts
 from tidings.gateway.notifications.states import Locked, NotificationStates
+from tidings.gateway.notifications.unneeded_fallbacks import explain_cancellations
 
 
 class TimedSend(msgspec.Struct, frozen=True):
@@ -59,7 +60,7 @@ class TrackingStore:
             early = find_early_receipts(locked, events) if may_skip else set()
             for one in early:
                 del locked[one]
-            progress = StateTransitions(locked, events)
+            progress = StateTransitions(locked, await explain_cancellations(connection, events))
             labels = labels_to_store(progress.events, progress.moves)
             await self._states.advance(connection, progress, labels)
             moved = {event.notification_id for event in progress.moves}

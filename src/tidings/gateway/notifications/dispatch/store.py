@@ -27,7 +27,8 @@ SOURCE_OF_ROW = f"coalesce(headers ->> '{SOURCE}', channel || owner || template_
 DISPATCHED_COLUMNS = f"""
 id, channel, message ->> 'priority' as priority, headers, {SOURCE_OF_ROW} as source,
 (case when send_at is null then message
-    else message || jsonb_build_object('due_at', send_at) end)::text as body
+    when fallback_of is null then message || jsonb_build_object('due_at', send_at)
+    else message || jsonb_build_object('due_at', send_at, 'is_fallback', true) end)::text as body
 """
 UNDECIDED = f"""(
     select {HELD} or digest_id in (select digest_id from digest_changes)

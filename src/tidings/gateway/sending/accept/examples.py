@@ -57,7 +57,7 @@ WITH_FILES = REQUEST | {
 ACCEPTED = {"id": ID, "request_id": "order-17", "status": "accepted", "accepted_at": AT}
 WITH_FALLBACK = REQUEST | {
     "channel": "push",
-    "fallback": {"channel": "email", "after_seconds": 600, "unless": "displayed"},
+    "fallback": {"channel": "email", "after_seconds": 600, "unless": "reached"},
     "dedupe_key": "order-17-shipped",
     "dedupe_seconds": 86_400,
 }

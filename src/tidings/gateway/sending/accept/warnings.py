@@ -15,7 +15,8 @@ from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 
 MAX_CHECKED: Final = 100
-"""How many entries of a list are checked for an address."""
+"""How many entries of a list are checked for an address or a browser."""
+_ALWAYS_REPORTED: Final = (Reached.SENT, Reached.REACHED)
 
 OTHER_RECIPIENT: Final = RequestWarning(
     code="deduplicated_for_other_recipient",
@@ -75,11 +76,12 @@ async def channel_warnings(
     """
     channels = request.channels
     fallback = request.fallback
-    unless = fallback.unless if fallback and fallback.unless is not Reached.SENT else None
-    # Before a later time, the user may get an address or a device.
-    present = [one for one in recipients[:MAX_CHECKED] if one.rows[0].digest_key or not one.rows[0].send_at]
+    unless = fallback.unless if fallback and fallback.unless not in _ALWAYS_REPORTED else None
+    checked = recipients[:MAX_CHECKED]
+    # Before a later time, the user may get an address.
+    present = [one for one in checked if one.rows[0].digest_key or not one.rows[0].send_at]
     doubtful = [one for one in present if _names_other_address(request, one, channels)]
-    of_devices = present if unless and channels[0] is Channel.PUSH and not request.is_for_several else ()
+    of_devices = checked if unless and channels[0] is Channel.PUSH else ()
     read = {one.user_id: one.named.contact for one in (*doubtful, *of_devices)}
     contacts = read | await finder.contacts([user_id for user_id, contact in read.items() if contact is None])
     warnings = [
@@ -87,12 +89,10 @@ async def channel_warnings(
         for one in doubtful
         for warning in _missing_address_warnings(one, contacts[one.user_id], channels)
     ]
-    if not unless:
-        return warnings
-    with_devices = contacts[of_devices[0].user_id] if of_devices else None
-    if why := _reason_never_reported(channels[0], unless, with_devices):
+    with_devices = [contacts[one.user_id] for one in of_devices]
+    if unless and (why := _reason_never_reported(channels[0], unless, with_devices)):
         field = "$.template_id" if by_template else "$.fallback.unless"
-        message = f"The fallback is always sent, because {why}. Set its `unless` to `sent`"
+        message = f"The fallback is always sent{why}. Set its `unless` to `reached`"
         warnings.append(RequestWarning(code="fallback_always_sent", field=field, message=message))
     return warnings
 
@@ -125,12 +125,20 @@ def _missing_address_warnings(
     yield RequestWarning(code="no_address_for_channel", field=field, message=message)
 
 
-def _reason_never_reported(channel: Channel, unless: Reached, contact: Contact | None) -> str | None:
-    """Why a channel never reports the state in a fallback's `unless`; None if it can report it."""
+def _reason_never_reported(
+    channel: Channel, unless: Reached, contacts: Sequence[Contact | None]
+) -> str | None:
+    """Why the state in `unless` is never reported, as the end of a sentence; None if it can be."""
     definition = CHANNELS[channel]
     if Reaction.SEEN not in definition.reactions:
         is_reported = unless is Reached.DELIVERED and definition.has_webhooks
-        return None if is_reported else f"{definition.plural} are never reported as `{unless}`"
-    if contact and contact.tokens and not any(one.subscription for one in contact.tokens):
-        return f"only browsers report `{unless}`, and none of the user's devices is a browser"
-    return None
+        return None if is_reported else f", because {definition.plural} are never reported as `{unless}`"
+    if not any(map(_has_only_apps, contacts)):
+        return None
+    if len(contacts) > 1:
+        return f" to the recipients who only have apps, because only browsers report `{unless}`"
+    return f", because only browsers report `{unless}`, and none of the user's devices is a browser"
+
+
+def _has_only_apps(contact: Contact | None) -> bool:
+    return bool(contact and contact.tokens and not any(one.subscription for one in contact.tokens))

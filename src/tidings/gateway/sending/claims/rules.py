@@ -67,7 +67,8 @@ class NotificationSends:
     """Everything that PostgreSQL knows about the sends of one notification, which may have been deleted."""
 
     notification: LockedNotification | None
-    is_broadcast_halted: bool = False
+    is_being_cancelled: bool = False
+    """Its broadcast is paused or stopped, or it is a fallback that is not needed."""
     steps: list[ReportedStep] = field(default_factory=list)
     claims: dict[str, StoredClaim] = field(default_factory=dict)
     changed: set[str] = field(default_factory=set)
@@ -123,8 +124,8 @@ class NotificationSends:
             return REPLACED
         if STOPPED in self.claims or (status is Status.FAILED and reason is Reason.OUTCOME_UNKNOWN):
             return STOPPED
-        # Without Redis, the gateway cannot cancel the notifications of such a broadcast itself.
-        if self.is_broadcast_halted and not wanted.in_doubt and not self._has_begun_sending():
+        # Without Redis, the gateway cannot cancel such a notification itself.
+        if self.is_being_cancelled and not wanted.in_doubt and not self._has_begun_sending():
             return CANCELLED
         return None
 

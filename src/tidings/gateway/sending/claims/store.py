@@ -7,6 +7,7 @@ from uuid import UUID
 from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.contracts.claims import ClaimsRequest, ClaimsResponse
 from tidings.contracts.ledger import CANCELLED_SECONDS, KEPT_SECONDS, STOPPED
+from tidings.gateway.notifications import unneeded_fallbacks
 from tidings.gateway.notifications.states import lock
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.sending.claims.rules import NotificationSends, ReportedStep, StoredClaim
@@ -75,12 +76,14 @@ async def _read_claims(connection: Connection, sends: Mapping[UUID, Notification
 
 
 async def _read_progress(connection: Connection, sends: Mapping[UUID, NotificationSends]) -> None:
-    """Load each notification's timeline into `sends`, and mark those of paused or stopped broadcasts."""
+    """Load each notification's timeline into `sends`, and mark those that are about to be cancelled."""
     span = span_of(sends)
     for notification_id, *step in await connection.fetch(_STEPS, *span):
         sends[notification_id].steps.append(ReportedStep(*step))
     for row in await connection.fetch(_HALTED, *span, _HALTED_STATES):
-        sends[row["id"]].is_broadcast_halted = True
+        sends[row["id"]].is_being_cancelled = True
+    for fallback_id in await unneeded_fallbacks.read(connection, sends):
+        sends[fallback_id].is_being_cancelled = True
 
 
 async def _write_claims(

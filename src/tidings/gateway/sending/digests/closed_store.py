@@ -71,7 +71,10 @@ async def take_primary_outcomes(
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
     return [
         PrimaryNotification.of(
-            fallback_id, *_event_outcome(row, is_removed=gone), [known(one, Reason) for one in row["remarks"]]
+            fallback_id,
+            *_event_outcome(row, is_removed=gone),
+            [known(one, Reason) for one in row["remarks"]],
+            expects_no_receipt=bool(row["expects_no_receipt"]),
         )
         for row in rows
         for fallback_id, gone in zip(row["fallback_ids"] or (), row["removed"] or (), strict=True)
@@ -152,7 +155,7 @@ where number = any(array(select number from digest_changes where number = any($1
 _FIRSTS = f"""
 select digest.* from unnest($1::uuid[]) as changed (id) cross join lateral (
     select status, reason, array(select reason from events where notification_id = changed.id) as remarks,
-        its.*, reason = 'digested'
+        expects_no_receipt, its.*, reason = 'digested'
             or status = 'cancelled' and redacted_at is not null and true = any(removed) as is_replaced
     from notifications, (
         select array_agg(fallback_id) as fallback_ids, array_agg({_IS_REMOVED}) as removed
