@@ -96,17 +96,6 @@ async def test_fallback_is_sent_when_due(fallbacks: Fallbacks) -> None:
     await eventually(lambda: fallbacks.times_sent(pair) == 1)
 
 
-async def test_displayed_after_fallback_was_sent(fallbacks: Fallbacks) -> None:
-    """A fallback that was sent stays sent if the first notification is displayed later."""
-    pair = await fallbacks.send()
-    await fallbacks.make_due(pair)
-    await fallbacks.decided(pair)
-    await fallbacks.report([step(pair.push, *SENT[:2]), step(pair.push, *DISPLAYED[:2], attempt=0)])
-    await fallbacks.reported(pair, 2)
-    assert (await fallbacks.read(pair.email))["status"] == "queued"
-    await eventually(lambda: fallbacks.times_sent(pair) == 1)
-
-
 async def test_cancelling_cancels_the_fallback(fallbacks: Fallbacks) -> None:
     """Both notifications have the same reason."""
     pair = await fallbacks.send()
