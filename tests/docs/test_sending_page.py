@@ -48,5 +48,6 @@ def test_response() -> None:
 
 def test_values_of_unless() -> None:
     """The table of `unless` lists every value, in order."""
-    rows = re.findall(r"^\| `(\w+)` \|", PAGE.read_text("utf-8").partition("\n| `unless`")[2], re.MULTILINE)
+    table = REFERENCE.read_text("utf-8").partition("\n| `unless`")[2]
+    rows = re.findall(r"^\| `(\w+)` \|", table, re.MULTILINE)
     assert rows[: len(Reached)] == [*Reached]
