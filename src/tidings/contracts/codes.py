@@ -103,9 +103,13 @@ class WhenAmbiguous(StrEnum):
 
 
 class Reached(StrEnum):
-    """How far a notification got. Each step is a surer sign that the recipient has seen it."""
+    """How far a notification got. Each step is a surer sign that the recipient has seen it.
+
+    `reached` is `delivered`, or `sent` if the provider reports nothing further.
+    """
 
     SENT = "sent"
+    REACHED = "reached"
     DELIVERED = "delivered"
     DISPLAYED = "displayed"
     CLICKED = "clicked"

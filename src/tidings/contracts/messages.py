@@ -73,6 +73,8 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """Set by gateways that can replace a digest: in digests, and in single events that left a closed one."""
     provider_under_test: str | msgspec.UnsetType = msgspec.UNSET
     """Set by `tidings providers verify`: the only provider that gets the message, even if it is paused."""
+    is_fallback: bool | msgspec.UnsetType = msgspec.UNSET
+    """Set when a fallback is published. After quiet hours, it lets the first notification go ahead."""
     key_order: str | msgspec.UnsetType = msgspec.UNSET
     """Only in the JSON of a stored message: the order of the keys in `variables` (contracts/key_order.py)."""
 
@@ -162,6 +164,10 @@ class StatusEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """The time at which the message was published, in the event of its first delivery."""
     recipient: RecordedRecipient | None = None
     labels: ResultLabels | None = None
+    expects_no_receipt: bool = False
+    """In the event of a send: neither the provider nor the device will report its arrival."""
+    quiet_channels: list[Channel] = []
+    """In the event of a wait for quiet hours: all channels that the user's quiet hours cover then."""
 
 
 class StatusReport(msgspec.Struct, frozen=True, kw_only=True):

@@ -19,6 +19,12 @@ _OBSTACLES: Final = {
         "select count(*) from broadcasts where skip_one_off and finished_at is null",
         "They also go to one-off recipients. Wait until they are finished, or stop them",
     ),
+    "waiting fallbacks and schedules with `unless: reached`": (
+        """select (select count(*) from notifications
+            where status = 'scheduled' and fallback_unless = 'reached')
+        + (select count(*) from schedules where notification #>> '{fallback,unless}' = 'reached')""",
+        "The previous release cannot read them. Wait for the fallbacks, and delete the schedules",
+    ),
 }
 """For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""
 

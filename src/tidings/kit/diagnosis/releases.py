@@ -19,6 +19,8 @@ FORMAT_WITH_MERGES: Final = 6
 """The first data format with merges, confirmed addresses and pending erasures."""
 FORMAT_WITH_PROVIDER_TESTS: Final = 6
 """The first data format in which a message can name its provider."""
+FORMAT_WITH_REACHED: Final = 6
+"""The first data format in which a fallback's `unless` can be `reached`."""
 
 POLL_SECONDS: Final = 2.0
 OUTAGE_POLLS: Final = 3

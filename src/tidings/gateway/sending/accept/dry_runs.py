@@ -235,10 +235,25 @@ class DryRunner:
         outlooks: list[ChannelOutlook] = []
         contact = recipient.named.contact
         for row in recipient.rows:
-            # A fallback is due immediately if the first notification fails.
-            at_once = row.fallback_of is not None and outlooks[0].would is Would.NOT_SEND
-            outlooks.append(await self._dry_run_channel(row, None if at_once else row.send_at, contact))
+            due = row.send_at
+            if row.fallback_of is not None:
+                due = await self._fallback_time(row, recipient.rows[0], outlooks[0], contact)
+            outlooks.append(await self._dry_run_channel(row, due, contact))
         return outlooks
+
+    async def _fallback_time(
+        self, fallback: NewRow, first: NewRow, outlook: ChannelOutlook, contact: Contact | None
+    ) -> datetime | None:
+        """When a fallback is due, given the `outlook` of the first notification. None means immediately."""
+        if outlook.would is Would.NOT_SEND:
+            return None
+        if outlook.reason is Reason.QUIET_HOURS and outlook.until and fallback.send_at:
+            beside = await self._dry_run_channel(fallback, first.send_at, contact)
+            if beside.reason is Reason.QUIET_HOURS:
+                own_time = fallback.message.due_at or fallback.send_at
+                delay = own_time - (first.send_at or first.message.accepted_at)
+                return max(fallback.send_at, outlook.until + delay)
+        return fallback.send_at
 
     async def _dry_run_channel(
         self, row: NewRow, due: datetime | None, contact: Contact | None

@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo
 import msgspec
 
 from tidings.contracts.channels import CHANNELS
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Reached
 from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
@@ -44,7 +44,7 @@ from tidings.gateway.sending.accept.warnings import (
 from tidings.gateway.sending.digests.holding import DigestPolicy, DigestScheduler, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_WITH_REACHED
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
@@ -142,6 +142,8 @@ class RequestResolver:
         version = None
         if request.channel is None and request.template_id is not None:
             request, version = await self._with_template_channels(request, request.template_id)
+        if request.fallback and request.fallback.unless is Reached.REACHED:
+            self.recipients.gate.require("`reached` in `unless`", since=FORMAT_WITH_REACHED)
         content = await self._check_content(
             request, caller, shared_email, version, by_template=version is not None
         )

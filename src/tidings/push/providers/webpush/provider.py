@@ -78,6 +78,8 @@ class WebPushConfig(ProviderConfig, frozen=True, kw_only=True, tag="webpush"):
 class WebPushProvider(PushProvider):
     """Sends to browsers. The token of a device is the endpoint of its subscription."""
 
+    reports_displays = True
+
     def __init__(self, name: str, config: WebPushConfig, resources: PushResources) -> None:
         self.name = name
         self._vapid = Vapid(private_key(name, config), config.subject)
