@@ -3,7 +3,7 @@ import { findTarget, type Settings, type Target } from "./configuration.js";
 import { type Problem, Refused, Unavailable } from "./errors.js";
 import { Attempts, Outage, sleep } from "./retries.js";
 
-/** A request, which is the same in all attempts. */
+/** A request, which is the same in all attempts, apart from `written_at`. */
 export interface Call {
   method: string;
   path: string;
@@ -45,6 +45,7 @@ export class HttpGateway implements Gateway {
     const target = (this.#target ??= findTarget(this.#settings));
     const outage = (this.#outage ??= new Outage(target.patience));
     const attempts = new Attempts(outage);
+    const began = new Date();
     while (true) {
       call.signal?.throwIfAborted();
       try {
@@ -55,6 +56,7 @@ export class HttpGateway implements Gateway {
         call.signal?.throwIfAborted();
         if (!(error instanceof Unavailable)) throw error;
         await sleep(attempts.pauseAfter(error), call.signal);
+        call = withWrittenAt(call, began);
       }
     }
   }
@@ -85,6 +87,21 @@ export class HttpGateway implements Gateway {
     logWarnings(response);
     return read(target, call, response, text);
   }
+}
+
+/**
+ * The call with the time of each `replace_key`, so that a late retry undoes no newer request. The first attempt has no
+ * time, because it must win even if this machine's clock is behind.
+ */
+function withWrittenAt(call: Call, at: Date): Call {
+  const isSending = `${call.method} ${call.path}` in PROOF;
+  if (!isSending || typeof call.body !== "string" || !call.body.includes('"replace_key"')) return call;
+  const body = Object(parse(call.body));
+  for (const one of [body.notifications ?? body].flat().map(Object)) {
+    const { replace_key, written_at } = { ...body.defaults, ...one };
+    if (replace_key && !written_at) one.written_at = at;
+  }
+  return { ...call, body: JSON.stringify(body) };
 }
 
 /** Extra time for a large request, such as a batch with attachments, on a slow connection. */

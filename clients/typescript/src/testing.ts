@@ -1,5 +1,6 @@
 /** A test double for your unit tests: `fakeTidings()` replaces the gateway for all clients. */
 import { Refused, type TidingsError, Unavailable } from "./errors.js";
+import { FakeReplacements } from "./fake-replacements.js";
 import { FakeUsers } from "./fake-users.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
 import type { Operation, Schemas } from "./operations.js";
@@ -54,6 +55,7 @@ class FakeTidings {
   readonly #requests = new Map<string, { request: string; response: Json }>();
   readonly #stored = new Map<string, Json>();
   readonly #keys: UsedKey[] = [];
+  readonly #replacements = new FakeReplacements();
   readonly #users = new FakeUsers();
   readonly #mutes = new Map<unknown, Set<string>>();
   #failure: TidingsError | undefined;
@@ -115,6 +117,9 @@ class FakeTidings {
     if (is("GET /v1/notifications/{notification_id}")) return this.#find(name, "notification");
     if (is("POST /v1/notifications/{notification_id}/cancel")) {
       return { ...this.#find(name, "notification", "cancelled"), left: 0, warnings: [] };
+    }
+    if (is("POST /v1/notifications/cancel") && `${Object.keys(Object(body.filter))}` === "replace_key") {
+      return this.#replacements.cancel(Object(body.filter).replace_key);
     }
     if (is("POST /v1/broadcasts")) return this.#broadcast(body as Schemas["BroadcastRequest"], headers);
     if (is("GET /v1/broadcasts/{broadcast_id}")) return this.#find(name, "broadcast");
@@ -192,7 +197,7 @@ class FakeTidings {
   /** The response to an earlier request with this key. */
   #earlier(key: string, request: object): Json | undefined {
     const earlier = this.#requests.get(key);
-    if (!earlier || earlier.request === sorted(request)) return earlier?.response;
+    if (!earlier || earlier.request === sorted({ ...request, written_at: undefined })) return earlier?.response;
     const detail = "This `request_id` was used for another request";
     throw new Refused({ code: "idempotency_key_reused", status: 422, detail });
   }
@@ -201,24 +206,37 @@ class FakeTidings {
   #accept(request: Fields, forEach = false): Json {
     const request_id = request.request_id ?? crypto.randomUUID();
     const earlier = this.#earlier(`notification ${request_id}`, request);
-    if (earlier) return earlier;
+    const replacing = request.replace_key ? this.#withoutSame(request) : [];
+    if (earlier && !replacing.length) return earlier;
     const response: Json = { ...this.#respond(request, forEach), request_id };
-    this.#requests.set(`notification ${request_id}`, { request: sorted(request), response });
+    const whole = sorted({ ...request, written_at: undefined });
+    this.#requests.set(`notification ${request_id}`, { request: whole, response });
     if (response.deduplicated) return response;
     const [status, at] = [response.status === "accepted" ? "sent" : "suppressed", response.accepted_at];
     const usual = { channel: "email", user_id: crypto.randomUUID(), template_id: "inline-content", priority: "normal" };
     const finished = { status, settled: true, updated_at: at, timeline: [{ status, at }] };
-    this.#stored.set(`notification ${response.id}`, { ...usual, ...request, ...response, ...finished });
+    const notification = { ...usual, ...request, ...response, ...finished };
+    this.#stored.set(`notification ${response.id}`, notification);
+    const replaced = replacing.length ? this.#replacements.add(compared(request), replacing, notification) : [];
+    if (replaced.length) response.replaced = replaced;
     this.sent.push({ ...request, id: `${response.id}` });
     return response;
   }
 
-  #respond({ to, user_id, topic, actor, dedupe_key: key, dedupe_seconds }: Fields, forEach: boolean): Json {
+  /** The recipients of a request with a `replace_key`, without those whose latest request is the same. */
+  #withoutSame(request: Fields): string[] {
+    const same = this.#replacements.findSame(compared(request));
+    return [...namesOf(request)].filter((name) => !same.some((one) => one.name === name));
+  }
+
+  #respond(request: Fields, forEach: boolean): Json {
+    const { to, user_id, topic, actor, dedupe_key: key, dedupe_seconds } = request;
     const isEvent = Array.isArray(to) || (topic ?? actor) != null;
     const isForFollowers = (to ?? user_id) == null || Object(to).followers;
-    const names = new Set([isForFollowers ? { topic } : to ?? user_id].flat().map(nameOf));
-    if (actor != null) names.delete(nameOf(actor));
-    const holders = this.#holders(key);
+    const names = namesOf(request);
+    const holders = request.replace_key
+      ? this.#replacements.findSame(compared(request)).filter(({ name }) => names.has(name))
+      : this.#holders(key);
     const own = holders.filter(({ name }) => names.has(name));
     const others = [...names].filter((name) => !own.some((one) => one.name === name));
     const fresh = isEvent || forEach || !holders.length ? others : [];
@@ -295,6 +313,19 @@ function withDefaults(own: Json, defaults: Json): Json {
     if (shared[name] && kindOf(own[name]) === "Object") request[name] = { ...shared[name], ...own[name] as Json };
   }
   return withoutNull(request);
+}
+
+/** A name for each recipient of a request. The followers of a topic have one together. */
+function namesOf({ to, user_id, topic, actor }: Fields): Set<string> {
+  const isForFollowers = (to ?? user_id) == null || Object(to).followers;
+  const names = new Set([isForFollowers ? { topic } : to ?? user_id].flat().map(nameOf));
+  if (actor != null) names.delete(nameOf(actor));
+  return names;
+}
+
+/** A request as it is compared with the latest one that has its `replace_key`. */
+function compared(request: Fields): string {
+  return sorted({ ...request, request_id: undefined, written_at: undefined, to: undefined, user_id: undefined });
 }
 
 function nameOf(user: unknown): string {

@@ -89,3 +89,11 @@ test("A signal ends a request or a pause, and is not sent", async () => {
     assert.deepEqual(asked.map((one) => one.body), [{ user_id: ID, template_id: "t" }]);
   }
 });
+
+test("Only the retries of a request with a `replace_key` have `written_at`", async () => {
+  for (const replace_key of ["table-17", undefined]) {
+    const { client, asked } = remote([lost, accepted]);
+    await pausesOf(() => client.send("ada@example.com", "reminder", {}, { replace_key }));
+    assert.deepEqual(asked.map(({ body }) => "written_at" in Object(body)), [false, !!replace_key]);
+  }
+});

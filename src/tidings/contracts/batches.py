@@ -114,6 +114,7 @@ class BatchItem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     replayed: bool = False
     others: list[AcceptedBeside] = []
     deduplicated: bool = False
+    replaced: list[UUID] = []
     warnings: list[RequestWarning] = []
     group_id: UUID | None = None
     recipients: int | None = None

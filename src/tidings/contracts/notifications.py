@@ -4,7 +4,7 @@ from datetime import datetime
 from typing import Annotated, Any, ClassVar, Final, Literal, Self
 from uuid import UUID
 
-from msgspec import Meta, structs
+from msgspec import UNSET, Meta, UnsetType, structs
 
 from tidings.contracts.base import WALL_CLOCK, Incoming, Locale, Outgoing, Slug, as_written
 from tidings.contracts.codes import Channel, Priority, Reached, Reason, Status
@@ -90,8 +90,8 @@ WrittenAt = Annotated[
     datetime,
     Meta(
         tz=True,
-        description="Time at which you wrote the details in `to`, with a UTC offset, if the request has"
-        " waited since then. Details of the user that were set later stay",
+        description="Time at which you wrote the request, with a UTC offset, if it has waited since then."
+        " Details of the user that were set later stay, and so does a later request with its `replace_key`",
     ),
 ]
 OwnChannel = Annotated[
@@ -133,6 +133,17 @@ DedupeKey = Annotated[
         description="Of several requests with the same key, only the first within `dedupe_seconds` is sent."
         " In a batch, or with a list in `to`, a `topic` or an `actor`, it applies to each recipient",
         examples=["order-17-shipped"],
+    ),
+]
+ReplaceKey = Annotated[
+    str,
+    Meta(
+        min_length=1,
+        max_length=255,
+        pattern=r"^[^\x00]*$",
+        description="Cancels each recipient's waiting notifications with this key, such as the reminder of"
+        " a booking that has moved. If the latest request with the key was the same, nothing new is sent",
+        examples=["table-17-reminder"],
     ),
 ]
 Actor = Annotated[
@@ -237,6 +248,7 @@ class TimedFields(AddressedFields, frozen=True, kw_only=True):
     send_at: SendAt | None = None
     send_at_local: SendAtLocal | None = None
     dedupe_seconds: DedupeSeconds | None = None
+    replace_key: ReplaceKey | None = None
 
 
 @as_written
@@ -310,8 +322,9 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The response to an accepted request. The notification is committed and will not be lost.
 
     `others` lists the notifications on further channels; a fallback waits as `scheduled`. `deduplicated`: an
-    earlier request had the same `dedupe_key`, and `id` is its notification. `warnings` names probable
-    mistakes in the request.
+    earlier request had the same `dedupe_key`, or was the same and had the same `replace_key`; `id` is its
+    notification. `replaced` lists the notifications that the `replace_key` has cancelled. `warnings` names
+    probable mistakes in the request.
 
     A request with a list in `to`, a `topic` or an `actor` also gets the number of `recipients`, and the
     `group_id` of their notifications. `id`, `status` and `others` are those of the first recipient.
@@ -324,6 +337,7 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     accepted_at: datetime
     others: list[AcceptedBeside] = []
     deduplicated: bool = False
+    replaced: list[UUID] = []
     warnings: list[RequestWarning] = []
     group_id: UUID | None = None
     recipients: int | None = None
@@ -396,6 +410,7 @@ class Notification(Outgoing, frozen=True, kw_only=True):
     topic: str | None = None
     actor_id: str | None = None
     digest_id: UUID | None = None
+    replace_key: str | UnsetType = UNSET
     redacted_at: datetime | None = None
     note: str | None = None
     subject: str | None = None
@@ -434,6 +449,7 @@ class NotificationFilter(Incoming, frozen=True, kw_only=True, omit_defaults=True
     broadcast_id: UUID | None = None
     topic: TopicOrPrefix | None = None
     digest_id: UUID | None = None
+    replace_key: Annotated[str, _TEXT] | None = None
 
 
 class Notifications(Outgoing, frozen=True, kw_only=True):

@@ -37,6 +37,7 @@ _NOT_ABOUT_THE_ROW: Final = (
     HTTPStatus.TOO_MANY_REQUESTS,
 )
 _ARRIVED: Final = (Status.SENT, Status.DELIVERED)
+_NEWER_FIELDS: Final = ("$.written_at", "$.to.followers", "$.replace_key")
 _NEVER_CHANGE: Final = (Status.BOUNCED, Status.SUPPRESSED, Status.EXPIRED)
 
 
@@ -120,7 +121,7 @@ def waits_for_upgrade(item: BatchItem) -> bool:
     """Whether a new gateway refuses a feature during an upgrade, or an earlier one does not know it."""
     code, errors = (item.problem.code, item.problem.errors) if item.problem else (None, [])
     unknown = {one.field for one in errors if "unknown field" in one.message}
-    return code == "upgrade_in_progress" or not unknown.isdisjoint(("$.written_at", "$.to.followers"))
+    return code == "upgrade_in_progress" or not unknown.isdisjoint(_NEWER_FIELDS)
 
 
 def accepted(
@@ -134,6 +135,11 @@ def accepted(
 
 def rejected(claim: ClaimedRow, problem: BatchProblem) -> AttemptResult:
     return AttemptResult(claim.id, claim.attempts, "rejected", problem.code, problem)
+
+
+def replaced(claim: ClaimedRow) -> AttemptResult:
+    """The result for a row that is not sent, because a newer one has its `replace_key`."""
+    return AttemptResult(claim.id, claim.attempts, Status.CANCELLED)
 
 
 def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) -> AttemptResult:
@@ -173,14 +179,16 @@ def already_accepted() -> BatchProblem:
     return BatchProblem(status=HTTPStatus.UNPROCESSABLE_ENTITY, code="invalid_request", detail=detail)
 
 
-def unsendable(kind: str | None, own_fields: Sequence[str], *, fits: bool) -> BatchProblem | None:
+def unsendable(
+    kind: str | None, own_fields: Sequence[str], *, fits: bool, has_replace_key: bool = False
+) -> BatchProblem | None:
     """The problem of a request that the relay does not pass on. `kind` is its type in JSON."""
     if kind != "object":
         detail = f"The request must be a JSON object, but it is of the type {kind or 'null'}"
         detail += ". It may have been encoded twice" if kind == "string" else ""
     elif "request_id" in own_fields:
         detail = "Leave `request_id` out: the relay makes it from the row's id. Use `dedupe_key` instead"
-    elif "send_at" in own_fields:
+    elif "send_at" in own_fields and not has_replace_key:
         detail = "Move `send_at` from the request to the column, so that deleting the row cancels it"
     else:
         return None if fits else too_large()

@@ -88,10 +88,16 @@ returning outbox.id, outbox.attempts, free.status = 'waiting' as was_waiting,
     extract(epoch from statement_timestamp())::float as clock
 """
 # A `send_at` near `created_at` is the default, or only gives rows an order.
+_HAS_OWN_TIME: Final = """
+abs(extract(epoch from send_at::timestamptz) - extract(epoch from created_at::timestamptz)) >= 1
+"""
+# With a `replace_key`, the real time tells a reminder that has moved from a duplicate.
 _OWN_TIME: Final = f"""
-case when abs(extract(epoch from send_at::timestamptz) - extract(epoch from created_at::timestamptz)) >= 1
-    and request ->> 'send_at_local' is null
-then jsonb_build_object('send_at', '{NEVER_HELD.isoformat()}') else '{{{{}}}}' end
+case when {_HAS_OWN_TIME} and coalesce(request ->> 'send_at_local', request ->> 'send_at') is null
+then jsonb_build_object('send_at', case when request ->> 'replace_key' is null or not isfinite(send_at)
+    then '{NEVER_HELD.isoformat()}'
+    else to_char(send_at::timestamptz at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') end)
+else '{{{{}}}}' end
 """
 _READ: Final = f"""
 select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} then written.body end as body,
@@ -99,6 +105,7 @@ select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} th
     array(select name from unnest(array['request_id', 'send_at']) as name
         where jsonb_typeof(outbox.request -> name) <> 'null') as own_fields,
     jsonb_typeof(outbox.request -> 'to') <> 'null' as has_to,
+    outbox.request ->> 'replace_key' is not null as has_replace_key, {_HAS_OWN_TIME} as has_own_time,
     nullif(outbox.request -> 'written_at', 'null')::text as written_at
 from {{table}} as outbox cross join lateral (
     select case when pg_column_size(request) <= {MAX_REQUEST_BYTES} and jsonb_typeof(request) = 'object'
@@ -107,6 +114,17 @@ from {{table}} as outbox cross join lateral (
     end as body offset 0
 ) as written
 where outbox.id = any($1::uuid[])
+"""
+_RECIPIENT: Final = "coalesce({0}.request -> 'to', {0}.request -> 'user_id', {0}.request -> 'topic')"
+_REPLACED: Final = f"""
+select due.id from {{table}} as due
+where due.id = any($1::uuid[]) and exists (
+    select from {{table}} as newer
+    where {UNSENT} and newer.created_at > due.created_at
+        and newer.request -> 'replace_key' = due.request -> 'replace_key'
+        and {_RECIPIENT.format("newer")} = {_RECIPIENT.format("due")}
+        and (due.request -> 'to' -> 'followers' is null or newer.request -> 'topic' = due.request -> 'topic')
+)
 """
 # An acceptance counts even if another relay has taken the row over. Other results are outdated by then.
 _RECORD: Final = """
@@ -125,7 +143,7 @@ with answer as (
         notification_id = coalesce(free.notification_id, outbox.notification_id),
         check_at = now() + make_interval(secs => free.delay),
         accepted_at = case when free.is_acceptance then now() else outbox.accepted_at end,
-        finished_at = case when free.status in ('rejected', 'suppressed') then now() end,
+        finished_at = case when free.status in ('rejected', 'suppressed', 'cancelled') then now() end,
         request = case when $3 and free.is_acceptance and jsonb_typeof(request) = 'object'
             then request - $2::text[] || case jsonb_typeof(request -> 'to')
                 when 'object' then jsonb_build_object('to', (request -> 'to') - 'destinations')
@@ -268,6 +286,13 @@ class OutboxStore:
             UnreadableData: PostgreSQL cannot write one of them as text.
         """
         return {row["id"]: row for row in await self._fetch(_READ, ids)}
+
+    async def find_replaced(self, ids: Sequence[UUID]) -> set[UUID]:
+        """Those rows for which a newer row waits with the same `replace_key` and recipient.
+
+        This reads all unsent rows.
+        """
+        return {row["id"] for row in await self._fetch(_REPLACED, ids)} if ids else set()
 
     async def record(self, results: Sequence[AttemptResult]) -> None:
         """Store the results. Those of locked rows are kept until `record_skipped`.

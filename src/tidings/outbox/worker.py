@@ -37,14 +37,15 @@ _ROWS = CallKind(
 class Request(NamedTuple):
     """A row's request. `written_at` is JSON, and is not in `body`, because a gateway may not know it.
 
-    `is_own_time`: the application has written it. Otherwise the relay has, and may leave it out.
+    `needs_time`: the application has written it, or the row has a `replace_key`. Otherwise the relay may
+    leave it out.
     """
 
     claim: ClaimedRow
     body: bytes
     dedupe_key: str | None
     written_at: str | None
-    is_own_time: bool
+    needs_time: bool
 
     @property
     def whole(self) -> bytes:
@@ -153,20 +154,29 @@ class _Attempt:
                 return await self._read(claims[:half]) + await self._read(claims[half:])
             await self._record([rules.rejected(claim, rules.too_large()) for claim in claims])
             return []
+        # The gateway orders the rows that it has, but a newer one may wait in the table for its time.
+        timed = [row["id"] for row in rows.values() if row["has_replace_key"] and row["has_own_time"]]
+        replaced = await self._store.find_replaced(timed)
         requests = []
         results = []
         for claim in claims:
             if (row := rows.get(claim.id)) is None:
                 continue  # deleted since the claim
-            if problem := rules.unsendable(row["kind"], row["own_fields"], fits=row["body"] is not None):
+            has_key = row["has_replace_key"]
+            fits = row["body"] is not None
+            if problem := rules.unsendable(
+                row["kind"], row["own_fields"], fits=fits, has_replace_key=has_key
+            ):
                 results.append(rules.rejected(claim, problem))
+            elif claim.id in replaced and claim.was_waiting:
+                results.append(rules.replaced(claim))
             else:
                 written_at = row["written_at"]
-                if row["has_to"] and not written_at:
+                if (row["has_to"] or has_key) and not written_at:
                     written_at = f'"{self._client.on_gateway_clock(claim.written_at).isoformat()}"'
                 body = row["body"].encode()
-                is_own_time = bool(row["written_at"])
-                requests.append(Request(claim, body, row["dedupe_key"], written_at, is_own_time))
+                needs_time = bool(row["written_at"]) or has_key
+                requests.append(Request(claim, body, row["dedupe_key"], written_at, needs_time))
         await self._record(results)
         return requests
 
@@ -188,7 +198,7 @@ class _Attempt:
         results = {}
         again = []
         for one, item in zip(batch, items, strict=True):
-            if one.written_at and not one.is_own_time and rules.waits_for_upgrade(item):
+            if one.written_at and not one.needs_time and rules.waits_for_upgrade(item):
                 again.append(one._replace(written_at=None))
             else:
                 results[one.claim] = rules.attempt_result(one.claim, item)

@@ -37,7 +37,8 @@ class Other(msgspec.Struct, frozen=True, kw_only=True):
 class Accepted(msgspec.Struct, frozen=True, kw_only=True):
     """An accepted notification: it is committed, and will not be lost.
 
-    If it is `deduplicated`, nothing new is sent, and `id` is the earlier notification with its `dedupe_key`.
+    If it is `deduplicated`, nothing new is sent, and `id` is the earlier notification with its `dedupe_key`
+    or `replace_key`. `replaced` lists the notifications that its `replace_key` has cancelled.
 
     With a list of recipients, a `topic` or an `actor`, the notifications of all `recipients` have one
     `group_id`. `left_out` lists up to 1,000 of the `left_out_count` other users.
@@ -49,6 +50,7 @@ class Accepted(msgspec.Struct, frozen=True, kw_only=True):
     accepted_at: datetime
     others: list[Other] = []
     deduplicated: bool = False
+    replaced: list[UUID] = []
     warnings: list[RequestWarning] = []
     group_id: UUID | None = None
     recipients: int | None = None
@@ -105,6 +107,7 @@ class Notification(msgspec.Struct, frozen=True, kw_only=True):
     topic: str | None = None
     actor_id: str | None = None
     digest_id: UUID | None = None
+    replace_key: str | None = None
     accepted_at: datetime
     updated_at: datetime
     timeline: list[Step] = []
@@ -149,6 +152,7 @@ class Sent(msgspec.Struct, frozen=True, kw_only=True):
     status: str | None = None
     others: list[Other] = []
     deduplicated: bool = False
+    replaced: list[UUID] = []
     warnings: list[RequestWarning] = []
     group_id: UUID | None = None
     recipients: int | None = None

@@ -4,6 +4,7 @@ import logging
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from datetime import UTC, datetime
 from typing import TypeVar, cast
 from uuid import UUID, uuid4
 
@@ -22,6 +23,7 @@ STILL_RUNNING = "idempotency_in_progress"
 RELATED = list[UUID]
 """The kind of a result that is in the `Link` header: the ids of users."""
 
+_SENDING = {"/v1/notifications", "/v1/notifications/batch"}
 _log = logging.getLogger("tidings_client")
 
 
@@ -33,12 +35,17 @@ class Upload(msgspec.Struct, frozen=True):
 
 
 class Call(msgspec.Struct, frozen=True):
-    """A request, the same in all attempts."""
+    """A request. It is the same in all attempts, unless it has a `retry_body`."""
 
     method: str
     url: str
     headers: dict[str, str]
     body: bytes | None
+    retry_body: bytes | None = None
+
+    def for_retry(self) -> "Call":
+        """The request for further attempts."""
+        return msgspec.structs.replace(self, body=self.retry_body or self.body)
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -77,7 +84,28 @@ def make_call(
         if not isinstance(value, str) or not re.fullmatch(r"[ -~]+", name + value):
             raise invalid(f"The header `{name}` must be a text of printable ASCII characters")
         headers[name.title()] = value
-    return Call(method, target.url + path, headers, content)
+    retry = _with_written_at(body, datetime.now(UTC)) if path in _SENDING else body
+    return Call(method, target.url + path, headers, content, None if retry == body else as_json(retry))
+
+
+def _with_written_at(body: object, at: datetime) -> object:
+    """A request or a batch with the time of each `replace_key`, so that a late retry undoes no newer request.
+
+    The first attempt has no time, because it must win even if this machine's clock is behind.
+    """
+    match body:
+        case {"notifications": [*items], **rest}:
+            return {**rest, "notifications": [_stamped(one, rest.get("defaults"), at) for one in items]}
+    return _stamped(body, None, at)
+
+
+def _stamped(request: object, defaults: object, at: datetime) -> object:
+    if not isinstance(request, Mapping):
+        return request
+    whole = {**defaults, **request} if isinstance(defaults, Mapping) else request
+    return (
+        {**request, "written_at": at} if whole.get("replace_key") and not whole.get("written_at") else request
+    )
 
 
 def log_warnings(answer: Answer) -> None:

@@ -17,6 +17,7 @@ from tidings_client.batches import of_whole_batch
 from tidings_client.calls import RELATED, Upload, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Fault, Problem, Refused, Unavailable
+from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_users import FakeUsers
 from tidings_client.known_fields import unknown_fields
 from tidings_client.options import Channel, Priority, UserChanges, with_defaults
@@ -52,6 +53,7 @@ class _Typed(msgspec.Struct):
     topic: str | None = None
     dedupe_key: str | None = None
     dedupe_seconds: int | None = None
+    replace_key: Annotated[str, msgspec.Meta(min_length=1, max_length=255)] | None = None
     email: _TypedEmail | None = None
     metadata: dict[str, str] = {}
     send_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
@@ -73,6 +75,7 @@ class FakeTidings:
         self._by_request_id: dict[str, dict[str, Any]] = {}
         self._requests: dict[str | None, dict[str, Any]] = {}
         self._keys: list[tuple[str, str, datetime, dict[str, Any]]] = []
+        self._replacements = FakeReplacements()
         self._users = FakeUsers()
         self._lock = Lock()
 
@@ -122,6 +125,8 @@ class FakeTidings:
             case ["POST", "notifications", name, "cancel"]:
                 response = self._notification(name)
                 response["status"] = "cancelled"
+            case ["POST", "notifications", "cancel"] if [*call.body.get("filter", ())] == ["replace_key"]:
+                response = self._replacements.cancel(call.body["filter"]["replace_key"])
             case ["GET", "senders"]:
                 response = {"senders": []}
             case _:
@@ -197,11 +202,19 @@ class FakeTidings:
     def _accept(self, request: dict[str, Any], *, for_each: bool = False) -> dict[str, Any]:
         self._check(request)
         request_id = request.get("request_id") or str(uuid4())
-        if request_id not in self._by_request_id:
+        is_replaced = (
+            "replace_key" in request and _names(request) - self._replacements.find_same(request).keys()
+        )
+        if is_replaced or request_id not in self._by_request_id:
             response = self._new(request, for_each=for_each) | {"request_id": request_id}
             self._by_request_id[request_id], self._requests[request_id] = response, _compared(request)
             if not response.get("deduplicated"):
                 self._record(request, response)
+                if "replace_key" in request:
+                    names = _names(request) - self._replacements.find_same(request).keys()
+                    response["replaced"] = self._replacements.add(
+                        request, names, self._notifications[response["id"]]
+                    )
         return self._by_request_id[request_id]
 
     def _new(self, request: dict[str, Any], *, for_each: bool) -> dict[str, Any]:
@@ -209,13 +222,12 @@ class FakeTidings:
         to, key, at = request.get("to", request.get("user_id")), request.get("dedupe_key"), datetime.now(UTC)
         is_event = isinstance(to, list) or "topic" in request or "actor" in request
         is_for_followers = to in (None, _FOLLOWERS)
-        named = [{"topic": request["topic"]}] if is_for_followers else to if isinstance(to, list) else [to]
-        names = {
-            str(one.get("external_id", one.get("email", one)) if isinstance(one, dict) else one)
-            for one in named
-        }
-        names.discard(request.get("actor", ""))
+        names = _names(request)
         holders = self._holders(key)
+        if "replace_key" in request:
+            holders = {
+                name: one for name, one in self._replacements.find_same(request).items() if name in names
+            }
         new = names - holders.keys() if is_event or for_each or not holders else set()
         count = {"recipients": len(new)} if is_event and not is_for_followers else {}
         if names and not new:
@@ -267,6 +279,18 @@ def fake_tidings() -> Iterator[FakeTidings]:
             _forget_senders()
 
 
+def _names(request: dict[str, Any]) -> set[str]:
+    """A name for each recipient of a request. The followers of a topic have one together."""
+    to = request.get("to", request.get("user_id"))
+    named = (
+        [{"topic": request["topic"]}] if to in (None, _FOLLOWERS) else to if isinstance(to, list) else [to]
+    )
+    names = {
+        str(one.get("external_id", one.get("email", one)) if isinstance(one, dict) else one) for one in named
+    }
+    return names - {request.get("actor", "")}
+
+
 def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """The reasons why the gateway rejects a notification, whatever it has stored: a field and a message."""
     for field in unknown_fields(request):
@@ -297,6 +321,8 @@ def _faults_of_times(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
         yield "$.send_at_local", "Give either `send_at` or `send_at_local`, not both"
     if "dedupe_seconds" in request and "dedupe_key" not in request:
         yield "$.dedupe_seconds", "`dedupe_seconds` only works with a `dedupe_key`"
+    if "replace_key" in request and "dedupe_key" in request:
+        yield "$.replace_key", "Give either `replace_key` or `dedupe_key`"
 
 
 def _faults_of_recipients(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
@@ -313,7 +339,8 @@ def _faults_of_recipients(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 def _compared(request: dict[str, Any]) -> dict[str, Any]:
     """A request as it is compared with a repeated one. Asking for the followers equals leaving out `to`."""
-    return {name: value for name, value in request.items() if (name, value) != ("to", _FOLLOWERS)}
+    given = {name: value for name, value in request.items() if name != "written_at"}
+    return {name: value for name, value in given.items() if (name, value) != ("to", _FOLLOWERS)}
 
 
 def _invalid(field: str, message: str) -> Refused:

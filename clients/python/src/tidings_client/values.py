@@ -10,7 +10,7 @@ import msgspec
 
 from tidings_client.errors import invalid
 
-_IDENTIFYING = re.compile(r"(.+_)?id")
+_IDENTIFYING = re.compile(r"(.+_)?id|replace_key")
 _LARGEST_SAFE = 2**53 - 1
 """The largest whole number that every reader of JSON keeps exactly."""
 _MAX_DIGITS = 1_000

@@ -20,6 +20,7 @@ _FILTERS = [
     click.option("--topic", metavar="TOPIC", help="Only this topic, or this prefix that ends with /."),
     click.option("--group", "group_id", type=click.UUID, metavar="ID", help="Only those of one request."),
     click.option("--request-id", metavar="ID", help="Only those with this request id."),
+    click.option("--replace-key", metavar="KEY", help="Only those with this replace key."),
     user_option("Only those to this id or external id."),
     click.option("--channel", type=CHANNELS, help="Only this channel."),
     click.option("--template", "template_id", metavar="ID", help="Only this template."),
@@ -83,8 +84,8 @@ async def cancel(
 ) -> None:
     """Cancel notifications before they are sent.
 
-    Name one with its ID, or all that wait with --topic, --group or --request-id. Exits with code 1 if it is
-    too late for one.
+    Name one with its ID, or all that wait with --topic, --group, --request-id or --replace-key. Exits with
+    code 1 if it is too late for one.
     """
     if notification_id is not None:
         if wanted or dry_run:
@@ -97,8 +98,10 @@ async def cancel(
                 f"To cancel them, run `tidings cancel --group {cancelled.group_id}`"
             )
         return
-    if not wanted.keys() & {"topic", "group_id", "request_id"}:
-        raise click.UsageError("Add the ID of a notification, or --topic, --group or --request-id.")
+    if not wanted.keys() & {"topic", "group_id", "request_id", "replace_key"}:
+        raise click.UsageError(
+            "Add the ID of a notification, or --topic, --group, --request-id or --replace-key."
+        )
     matching = NotificationFilter(**await _with_user_id(client, wanted))
     if dry_run:
         left = (await client.notifications.cancel_many(NewCancels(filter=matching, dry_run=True))).left

@@ -22,7 +22,7 @@ _LEFT_OUT = {
     "actor": "is the actor",
     "muted": "has muted the topic",
     "repeated": "is in the list more than once",
-    "deduplicated": "already has a notification with this --dedupe-key",
+    "deduplicated": "already has a notification with this --dedupe-key or --replace-key",
     "unknown_user": "is not a stored user",
     "rate_limited": "has reached the limit for one recipient",
 }
@@ -49,7 +49,10 @@ def show_remarks(accepted: Accepted) -> None:
         click.echo(f"{counted(accepted.recipients, 'recipient')}, group {accepted.group_id}", err=True)
     _show_left_out(accepted.left_out, accepted.left_out_count)
     if accepted.deduplicated:
-        click.echo("Nothing new is sent. An earlier notification has the same --dedupe-key.", err=True)
+        message = "Nothing new is sent. An earlier notification has the same --dedupe-key or --replace-key."
+        click.echo(message, err=True)
+    for one in accepted.replaced:
+        click.echo(f"Replaces {one}, which is cancelled.", err=True)
     show_warnings(accepted.warnings)
 
 
@@ -70,6 +73,7 @@ def show_notification(notification: Notification) -> None:
         ("about", notification.topic),
         ("caused by", notification.actor_id),
         ("in the digest", notification.digest_id),
+        ("with the replace key", notification.replace_key),
     ):
         if value:
             out(f"{label} {value}")

@@ -152,6 +152,7 @@ class NotificationsClient(HttpClient):
         broadcast_id: UUID | None = None,
         topic: str | None = None,
         digest_id: UUID | None = None,
+        replace_key: str | None = None,
     ) -> Listing[Notification, Notifications]:
         """Notifications that match all given filters, newest first and without timelines.
 
@@ -183,6 +184,7 @@ class NotificationsClient(HttpClient):
             broadcast_id=broadcast_id,
             topic=topic,
             digest_id=digest_id,
+            replace_key=replace_key,
         )
 
     async def content(self, notification_id: UUID) -> NotificationContent:

@@ -27,6 +27,7 @@ LINKED: Final = {
     "broadcast_id": "of the broadcast",
     "replay_of": "that resend",
     "digest_id": "in the digest",
+    "replace_key": "with the replace key",
 }
 """Filters that are only set by links, and have no field in the form."""
 TIMES: Final = ("since", "until")
@@ -115,5 +116,6 @@ _FIELDS: Final[Mapping[str, tuple[Callable[[str], object], str]]] = {
     "broadcast_id": _ID,
     "replay_of": _ID,
     "digest_id": _ID,
+    "replace_key": (str, ""),
     "topic": (str, ""),
 }

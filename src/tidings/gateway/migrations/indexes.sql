@@ -78,3 +78,6 @@ create index notifications_changed_late on notifications (updated_at)
 -- Notifications that the broker should have, by the time at which a worker should get them (dispatch/overdue_store.py).
 create index notifications_expected on notifications (greatest(updated_at, expected_at))
     where status in ('queued', 'retrying', 'parked') and dispatch_at is null;
+
+-- The notifications that a request with a `replace_key` may replace, and searches by that key.
+create index notifications_by_replace_key on notifications (replace_key, user_id) where replace_key is not null;

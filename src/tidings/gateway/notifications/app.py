@@ -9,6 +9,7 @@ from functools import partial
 from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.codes import Priority
 from tidings.contracts.queues import CALLBACKS_QUEUE
+from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
 from tidings.gateway.notifications.callbacks.changes import UserChangePoller
 from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
@@ -16,6 +17,7 @@ from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispat
 from tidings.gateway.notifications.dispatch.losses import CONFIRM_SECONDS, LossRecovery, QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import NEXT_OVERDUE, OverdueStore
 from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dispatch
+from tidings.gateway.notifications.replacing.store import BlockSends, Replacer
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import AttachmentStore
@@ -35,7 +37,9 @@ class NotificationParts(Parts):
 
 
 @asynccontextmanager
-async def open_notifications(connections: Connections) -> AsyncIterator[NotificationParts]:
+async def open_notifications(
+    connections: Connections, merged_users: MergedUsers, block_sends: BlockSends
+) -> AsyncIterator[NotificationParts]:
     """Set up the storage, dispatch and callbacks of notifications for the duration of the block."""
     settings = connections.settings
     database = connections.database
@@ -51,8 +55,10 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
     async with open_callbacks(settings, database) as callbacks:
         states = NotificationStates(database, callbacks.recorder)
         changes = UserChangePoller(database, callbacks.recorder, ChangeFeed(connections.services()["users"]))
+        replacer = Replacer(states, merged_users, block_sends)
+        lifetime = timedelta(hours=settings.idempotency_hours)
         yield NotificationParts(
-            store=NotificationStore(database, states, lifetime=timedelta(hours=settings.idempotency_hours)),
+            store=NotificationStore(database, states, replacer, lifetime=lifetime),
             states=states,
             dispatcher=dispatcher,
             callbacks=callbacks,

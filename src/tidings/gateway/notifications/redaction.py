@@ -106,7 +106,7 @@ class RedactionStore(SqlStore):
 async def redact(connection: Connection, ids: Sequence[UUID], *, erased: bool) -> None:
     """Redact finished notifications and everything about them, in the transaction of `connection`.
 
-    `erased`: the user was erased, so the user's id is removed too, with the topic and the actor.
+    `erased`: the user was erased, so the user's id is removed too, with the topic, actor and `replace_key`.
     """
     if not ids:
         return
@@ -180,6 +180,8 @@ set message = message - 'key_order'
     topic = case when not $5 then topic end,
     actor_id = case when not $5 then actor_id end,
     digest_key = case when not $5 then digest_key end,
+    replace_key = case when not $5 then replace_key end,
+    replace_fingerprint = case when not $5 then replace_fingerprint end,
     redacted_at = coalesce(redacted_at, $4)
 where id = any($1::uuid[]) and id between $2 and $3
 """

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
 from operator import attrgetter
 from typing import Any
+from uuid import UUID
 
 import asyncpg
 import msgspec
@@ -14,6 +15,8 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.key_order import KEY_ORDER, key_order_of
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import Accepted
+from tidings.gateway.notifications.replacing.rules import ReplaceDecision, ReplacePlan, receipt_of
+from tidings.gateway.notifications.replacing.store import Replacer, find_renewable, lock_keys, read_plan
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import add_files
 from tidings.gateway.notifications.storage.business_keys import (
@@ -36,6 +39,8 @@ from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
 
 ATTACHMENTS_TIMEOUT = 5.0
 """How long a caller may wait for attachments to be stored."""
+REPLACING_TIMEOUT = 4.0
+"""How long a caller may wait for a request with a `replace_key`, which may also have to ask Redis."""
 WITH_FILES_AT_ONCE = 4
 """How many requests with attachments or several recipients share a transaction: up to 40 MiB."""
 LARGE_TIMEOUT = 30.0
@@ -62,14 +67,21 @@ class NotificationStore:
     """Commits new notifications with their idempotency keys, which are remembered for `lifetime`."""
 
     def __init__(
-        self, database: Database, states: NotificationStates, *, lifetime: timedelta = timedelta(hours=24)
+        self,
+        database: Database,
+        states: NotificationStates,
+        replacer: Replacer,
+        *,
+        lifetime: timedelta = timedelta(hours=24),
     ) -> None:
         self._database = database
         self._states = states
+        self._replacer = replacer
         self.barrier = database.barrier
         self.lifetime = lifetime
         self._batchers: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
             DATABASE_TIMEOUT: Batcher(self._commit_batch, isolating=True),
+            REPLACING_TIMEOUT: Batcher(self._commit_batch, isolating=True),
             ATTACHMENTS_TIMEOUT: Batcher(self._commit_batch, max_size=WITH_FILES_AT_ONCE, isolating=True),
             LARGE_TIMEOUT: Batcher(self._commit_batch, max_size=1),
         }
@@ -107,12 +119,9 @@ class NotificationStore:
         """
         is_long = sum(len(one.rows) for one in requests) > ROWS_AT_ONCE
         limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_commit_timeout, requests))
+        await self._replacer.catch_up(requests)
         async with self._states.transaction(limit=limit) as connection:
-            earlier = await self._claim_keys_and_insert(connection, requests)
-            for one in requests:
-                receipt = earlier.get((one.owner, one.key))
-                if receipt is not None and receipt.fingerprint != one.fingerprint:
-                    raise IdempotencyKeyConflict(one.key, receipt)
+            earlier = await self._claim_keys_and_insert(connection, requests, all_or_nothing=True)
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
@@ -132,6 +141,17 @@ class NotificationStore:
         async with self._database.connection(limit=_commit_timeout(request)) as connection:
             return request.holders_in(await find_holders(connection, request.claims))
 
+    async def renewable(self, ids: Sequence[UUID]) -> set[UUID]:
+        """Those notifications whose requests may count as new if they are repeated. The commit decides."""
+        async with self._database.connection(limit=REPLACING_TIMEOUT) as connection:
+            return await find_renewable(connection, ids)
+
+    async def plan_replacement(self, request: ResolvedRequest) -> ReplacePlan:
+        """Read what a request with a `replace_key` would meet, for a dry run."""
+        await self._replacer.catch_up([request])
+        async with self._database.connection(limit=_commit_timeout(request)) as connection:
+            return await read_plan(connection, [request], self.lifetime)
+
     async def _commit_batch(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt | Unavailable]:
         """Commit concurrent requests together; returns a receipt or an error for each."""
         # Two requests with one key may meet in a batch: the first is committed, the others repeat it.
@@ -142,6 +162,7 @@ class NotificationStore:
         earlier: Mapping[tuple[str, str], AcceptReceipt | Unavailable] = {}
         if rest := await self._commit_in_one_statement(ordered):
             try:
+                await self._replacer.catch_up(rest)
                 async with self._states.transaction(limit=max(map(_commit_timeout, rest))) as connection:
                     earlier = await self._claim_keys_and_insert(connection, rest)
             except Unavailable as error:  # the other requests are committed already
@@ -184,17 +205,26 @@ class NotificationStore:
         return [one for one in ordered if one.first.notification_id in refused] if refused else []
 
     async def _claim_keys_and_insert(
-        self, connection: Connection, ordered: Sequence[ResolvedRequest]
+        self, connection: Connection, ordered: Sequence[ResolvedRequest], *, all_or_nothing: bool = False
     ) -> dict[tuple[str, str], AcceptReceipt]:
         """Reserve each request's idempotency key and `dedupe_key`, and insert the requests that are new.
 
         Returns results by owner and idempotency key, but only for requests that repeat an earlier one by
         either key, and for those whose response is stored for later repeats.
+
+        Raises:
+            IdempotencyKeyConflict: only with `all_or_nothing`.
         """
+        if replacing := [one for one in ordered if one.replacement]:
+            await lock_keys(connection, replacing)
         claimed = await connection.fetch(_CLAIM_KEYS, *_key_columns(ordered, self.lifetime))
         fresh = {row["notification_id"] for row in claimed}
         taken = [one for one in ordered if one.first.notification_id not in fresh]
-        new = [one for one in ordered if one.first.notification_id in fresh]
+        earlier = await _read_earlier_receipts(connection, taken, []) if taken else {}
+        for one in taken if all_or_nothing else ():
+            if earlier[one.owner, one.key].fingerprint != one.fingerprint:
+                raise IdempotencyKeyConflict(one.key, earlier[one.owner, one.key])
+        new = [one for one in ordered if one.first.notification_id in fresh and not one.replacement]
         claims = [claim for one in new for claim in one.claims]
         folded = await claim_business_keys(connection, claims) if claims else {}
         created = []
@@ -210,11 +240,43 @@ class NotificationStore:
             if one.keeps_response:
                 kept[one.owner, one.key] = receipt_with_response(one, stored, holders)
         await self._insert_requests(connection, created)
+        if replacing:
+            kept |= await self._replace_and_insert(connection, replacing, earlier)
         if kept:
             await connection.execute(_KEEP_RESPONSES, *_response_columns(kept))
-        if taken or duplicates:
-            return kept | await _read_earlier_receipts(connection, taken, duplicates)
-        return kept
+        if duplicates:
+            earlier |= await _read_earlier_receipts(connection, [], duplicates)
+        return earlier | kept
+
+    async def _replace_and_insert(
+        self,
+        connection: Connection,
+        ordered: Sequence[ResolvedRequest],
+        earlier: Mapping[tuple[str, str], AcceptReceipt],
+    ) -> dict[tuple[str, str], AcceptReceipt]:
+        """Insert requests with a `replace_key`, and cancel what they replace; returns their results.
+
+        `earlier` has the receipts of used idempotency keys. Such a request only has a result here if it
+        counts as new, and it then takes its key over.
+        """
+        plan = await read_plan(connection, ordered, self.lifetime)
+        decided: list[tuple[ResolvedRequest, ReplaceDecision]] = []
+        renewed = []
+        for one in ordered:
+            if receipt := earlier.get((one.owner, one.key)):
+                is_own = receipt.accepted_at == one.first.accepted_at  # its commit is being repeated
+                if is_own or receipt.fingerprint != one.fingerprint or not plan.renews(one):
+                    continue
+                renewed.append(one)
+            decided.append((one, plan.apply(one)))
+        if renewed:
+            await connection.execute(_FREE_KEYS, [one.owner for one in renewed], [one.key for one in renewed])
+            await connection.execute(_CLAIM_KEYS, *_key_columns(renewed, self.lifetime))
+        created = [decision.to_store for _, decision in decided]
+        await self._insert_requests(connection, created)
+        new_ids = {row.message.notification_id for one in created for row in one.rows}
+        cancelled = await self._replacer.store(connection, plan, new_ids)
+        return {(one.owner, one.key): receipt_of(one, decision, cancelled) for one, decision in decided}
 
     async def _insert_requests(self, connection: Connection, created: Sequence[ResolvedRequest]) -> None:
         """Insert the notifications and attachments of new requests."""
@@ -257,7 +319,9 @@ def _commit_timeout(request: ResolvedRequest) -> float:
             return LARGE_TIMEOUT
         if count > FEW_ROWS or size > 64 * 1024:
             return ATTACHMENTS_TIMEOUT
-    return ATTACHMENTS_TIMEOUT if request.files else DATABASE_TIMEOUT
+    if request.files:
+        return ATTACHMENTS_TIMEOUT
+    return REPLACING_TIMEOUT if request.replacement else DATABASE_TIMEOUT
 
 
 async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> None:
@@ -269,8 +333,9 @@ async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> N
 
 
 def _keys_of(request: ResolvedRequest) -> set[str]:
-    """A request's idempotency key and, if it has one, its `dedupe_key`."""
-    return {request.key, request.dedupe_key} if request.dedupe_key else {request.key}
+    """A request's idempotency key and, if it has one, its `dedupe_key` or `replace_key`."""
+    other = request.replacement.key if request.replacement else request.dedupe_key
+    return {request.key, other} if other else {request.key}
 
 
 async def _read_earlier_receipts(
@@ -283,10 +348,11 @@ async def _read_earlier_receipts(
     both = [*taken, *duplicates]
     rows = await connection.fetch(_READ_KEYS, [one.owner for one in both], [one.key for one in both])
     found = _receipts_by_key(rows)
-    # A commit whose response was lost is repeated, and finds its own key. A business key may have left out
-    # some recipients of an event, so the sweeper publishes those requests.
+    # A commit whose response was lost is repeated, and finds its own key. A business key or a `replace_key`
+    # may have left out some recipients, so the sweeper publishes those requests.
     own = [one for one in taken if found[one.owner, one.key].notification_id == one.first.notification_id]
-    fresh = [(one.owner, one.key) for one in (*duplicates, *(one for one in own if not one.dedupe_key))]
+    whole = [one for one in own if not (one.dedupe_key or one.replacement)]
+    fresh = [(one.owner, one.key) for one in (*duplicates, *whole)]
     return found | {key: replace(found[key], fresh=True) for key in fresh}
 
 
@@ -305,6 +371,7 @@ def _receipt_from_row(row: asyncpg.Record) -> AcceptReceipt:
         deduplicated=row["deduplicated"],
         other_recipient=row["other_recipient"],
         response=row["response"] and msgspec.json.decode(row["response"], type=Accepted),
+        cancelled=row["cancelled"],
     )
 
 
@@ -384,6 +451,9 @@ _LINKS = (
     "digest_key",
     "message.topic",
     "message.actor_id",
+    "replace_key",
+    "replace_fingerprint",
+    "written_at",
 )
 
 
@@ -402,7 +472,11 @@ on conflict (owner, key) do update
 returning notification_id
 """
 _CLAIM_KEYS = _CLAIM.format(*(f"${number}" for number in range(1, 8)))
-_READ_KEYS = "select * from receipts_of($1, $2)"
+_READ_KEYS = "select *, is_cancelled(notification_id) as cancelled from receipts_of($1, $2)"
+_FREE_KEYS = """
+update idempotency_keys k set expires_at = '-infinity' from unnest($1::text[], $2::text[]) as used (owner, key)
+where (k.owner, k.key) = (used.owner, used.key)
+"""
 # The first recipients of an event may have been duplicates, so its key may have to name another notification.
 _KEEP_RESPONSES = """
 with kept as (
@@ -420,29 +494,32 @@ insert into notifications
     (id, owner, request_id, channel, user_id, template_id, message, headers,
      accepted_at, updated_at, status, dispatch_at,
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
-     broadcast_id, shared_part, digest_key, topic, actor_id)
+     broadcast_id, shared_part, digest_key, topic, actor_id,
+     replace_key, replace_fingerprint, written_at)
 select id, owner, request_id, channel, user_id, template_id, message::jsonb, headers::jsonb,
      accepted_at, accepted_at, case when send_at is null then 'accepted' else 'scheduled' end,
      coalesce(send_at, accepted_at + $10::interval),
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
-     broadcast_id, shared_part, digest_key, topic, actor_id
+     broadcast_id, shared_part, digest_key, topic, actor_id, replace_key, replace_fingerprint, written_at
 from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[],
             $8::text[], $9::timestamptz[],
             $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[], $16::uuid[], $17::uuid[],
-            $18::uuid[], $19::bigint[], $20::bytea[], $21::text[], $22::text[])
+            $18::uuid[], $19::bigint[], $20::bytea[], $21::text[], $22::text[],
+            $23::text[], $24::bytea[], $25::timestamptz[])
     as incoming (id, owner, request_id, channel, user_id, template_id, message, headers, accepted_at,
                  replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id,
-                 schedule_id, broadcast_id, shared_part, digest_key, topic, actor_id)
+                 schedule_id, broadcast_id, shared_part, digest_key, topic, actor_id,
+                 replace_key, replace_fingerprint, written_at)
 """
 # Both in one statement, which spares the accept path three round trips. Of a request for several channels,
 # the rows share the claim of the first. The result lists the first rows whose keys were taken.
 _CLAIM_AND_INSERT = f"""
-with claimed as ({_CLAIM.format("$2", "$23", "$24", "$1", "$9", "$3", "$25")}), added as (
+with claimed as ({_CLAIM.format("$2", "$26", "$27", "$1", "$9", "$3", "$28")}), added as (
     {_INSERT_NOTIFICATIONS}
     where coalesce(group_id, id) in (select notification_id from claimed)
 )
 select array(
-    select id from unnest(($1::uuid[])[:cardinality($23::text[])]) as id
+    select id from unnest(($1::uuid[])[:cardinality($26::text[])]) as id
     where id not in (select notification_id from claimed)
 )
 """

@@ -7,7 +7,7 @@ _IN_EVERY_RELEASE = {"user_id", "channel", "template_id", "reason", "since", "un
 
 
 async def refuse_null_filters(request: AuthenticatedRequest) -> None:
-    """Reject a bulk cancel or replay whose filter has a null id or topic, which would match too much.
+    """Reject a bulk cancel or replay whose filter has a null id, key or topic, which would match too much.
 
     Such a null can come from a failed look-up in the caller's code. But some serialisers write null for every
     unset field, so nulls are allowed if the filter lists all the basic fields.
@@ -16,7 +16,11 @@ async def refuse_null_filters(request: AuthenticatedRequest) -> None:
         Unprocessable: `invalid_request`.
     """
     fields = (await request.json())["filter"]
-    ids = [name for name in fields if name.endswith("_id") or name in {"ids", "group", "replay_of", "topic"}]
+    ids = [
+        name
+        for name in fields
+        if name.endswith(("_id", "_key")) or name in {"ids", "group", "replay_of", "topic"}
+    ]
     message = "This filter has no value. Give it one, or leave it out"
     faults = [FieldFault(field=f"$.filter.{name}", message=message) for name in ids if fields[name] is None]
     if faults and not _IN_EVERY_RELEASE.issubset(fields):

@@ -75,6 +75,8 @@ class OutboxEmailBackend(TidingsBackend):
     def _rows(self, message: mail.EmailMessage, email: NewNotification) -> "list[WaitingEmail]":
         if (alias := getattr(self, "alias", None)) not in {None, "default"}:
             email["metadata"] = {**email["metadata"], MAILER: str(alias)}
+        if email.get("replace_key"):  # a row that has waited must not replace a newer one
+            email.setdefault("written_at", datetime.now(UTC))
         has_key = bool(options_of(message, self.options).get("request_id"))
         return [_new_row(part, has_key=has_key) for part in parts.parts_of(email)]
 
@@ -143,7 +145,10 @@ def _send(
 
 def _send_once(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> UUID | None:
     # A process may have died between the gateway's response and the deletion of the row, however long ago.
-    if timezone.now() - email.created_at > KEY_IS_KEPT and _was_accepted(email, part, tidings):
+    # With a `replace_key` and the application's own key, an earlier email may have been replaced since.
+    is_old = timezone.now() - email.created_at > KEY_IS_KEPT
+    may_return = bool(part.get("replace_key")) and _has_key(email, part)
+    if is_old and not may_return and _was_accepted(email, part, tidings):
         return None
     try:
         return parts.send(part, tidings)

@@ -50,7 +50,8 @@ class RelayEmailBackend(TidingsBackend):
 def _requests(email: NewNotification, key: str | None) -> list[str]:
     # The relay cannot reject another email with a used `Idempotency-Key`, so that email gets another key.
     texts = [email.get(name) for name in ("subject", "text", "html")]
-    content = as_row([texts, email["email"]["attachments"]]) if KEY_FOR_EACH in email["metadata"] else None
+    needs_key = KEY_FOR_EACH in email["metadata"] and not email.get("replace_key")
+    content = as_row([texts, email["email"]["attachments"]]) if needs_key else None
     requests = []
     for part in parts_of(email):
         for own in notifications_of(part):

@@ -122,6 +122,9 @@ class NotificationQuery:
     ] = None
     topic: TopicName = None
     digest_id: DigestId = None
+    replace_key: Annotated[
+        str | None, QueryParameter(pattern=TEXT, description="Only notifications with this `replace_key`")
+    ] = None
 
 
 async def filter_in_query(

@@ -38,6 +38,7 @@ _CONDITIONS: Final = {
     "broadcast_id": "broadcast_id = {}",
     "topic": "topic = {}",
     "digest_id": "digest_id = {}",
+    "replace_key": "replace_key = {}",
 }
 # `0` is the character after `/`, and topics are sorted by their bytes.
 _BELOW: Final = "topic >= {0} and topic < left({0}, -1) || '0'"
@@ -72,7 +73,8 @@ class SearchQueryBuilder:
     """A search for notifications: the parts of its statement, and their `values`.
 
     `before`: the id at which the previous page ended. `only_tests`: include only notifications sent with test
-    keys, whatever the filter says. `other_ids`: further ids of the filter's user, from merges.
+    keys, whatever the filter says. `other_ids`: further ids of the filter's user, from merges. `owner`:
+    include only the notifications of this API key.
     """
 
     def __init__(
@@ -83,10 +85,12 @@ class SearchQueryBuilder:
         only_tests: bool,
         limit: int,
         other_ids: Sequence[str],
+        owner: str | None = None,
     ) -> None:
         self.values: list[object] = []
         self._wanted = wanted
         self._other_ids = other_ids
+        self._owner = owner
         self._user_ids = [*stored_forms(wanted.user_id or ""), *other_ids]
         self._tests = only_tests or wanted.sandbox is True
         self._limit = limit
@@ -129,8 +133,9 @@ class SearchQueryBuilder:
         given = {name for name in _CONDITIONS if getattr(self._wanted, name) is not None} - _TIMES
         is_open = self._choose_index() is None and (self._tests or not given <= {"request_id"})
         planning = "set local plan_cache_mode = force_custom_plan" if is_open else PLAN_ONCE
-        # No index has the notifications of a prefix or a group in order, so those have to be sorted.
-        is_sorted = self._choose_index() is None and (self._wanted.topic or self._wanted.group_id)
+        # No index has the notifications of a prefix, a group or a key in order, so those have to be sorted.
+        wanted = self._wanted
+        is_sorted = self._choose_index() is None and (wanted.topic or wanted.group_id or wanted.replace_key)
         return planning if is_sorted else f"{planning}; {ONLY_BY_INDEX}"
 
     @property
@@ -153,6 +158,7 @@ class SearchQueryBuilder:
         texts += [f"user_id = any({self._bind_parameter(forms)}::text[])"] if several else []
         if "channel" not in without and not self._wanted.channel:  # a newer release may have others
             texts.append(f"channel = any({self._bind_parameter(list(Channel))}::text[])")
+        texts += [f"owner = {self._bind_parameter(self._owner)}"] if self._owner else []
         texts += [_TESTS] if self._tests else []
         texts += [f"not coalesce({_TESTS}, false)"] if self._wanted.sandbox is False else []
         return texts
@@ -161,7 +167,7 @@ class SearchQueryBuilder:
         """The index that fits the filter; None to let PostgreSQL choose."""
         wanted = self._wanted
         links = (wanted.replay_of, wanted.schedule_id, wanted.group_id, wanted.digest_id)
-        if wanted.request_id or wanted.topic or any(links):
+        if wanted.request_id or wanted.topic or wanted.replace_key or any(links):
             return None
         given = [wanted.user_id, wanted.template_id, wanted.channel, wanted.reason]
         several = len(given) - given.count(None) + self._tests > 1

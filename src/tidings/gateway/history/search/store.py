@@ -149,6 +149,7 @@ def _notification_from_row(
         topic=row["topic"],
         actor_id=row["actor_id"],
         digest_id=row["digest_id"],
+        replace_key=row["replace_key"] or msgspec.UNSET,
         redacted_at=row["redacted_at"],
         note=message.note,
         subject=row["subject"],
@@ -187,7 +188,7 @@ def _timeline_sort_key(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> t
 # Only the shown parts of a message, because its variables can have megabytes.
 _SHOWN = f"""
 id, request_id, status, reason, accepted_at, queued_at, updated_at, replay_of, send_at, schedule_id,
-broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, redacted_at,
+broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, replace_key, redacted_at,
 {WHOLE_MESSAGE.format(row="page")} - '{{variables, key_order, email}}'::text[] as message,
 {RECIPIENT.format(row="page")} as recipient,
 (

@@ -43,6 +43,8 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
 
     `shared_part` is the id of the message fields that a broadcast stores once; `body` then omits them. Rows
     with the same `digest_key` wait to be combined into one digest.
+
+    The commit sets `replace_key`, `replace_fingerprint` and `written_at` (replacing/rules.py).
     """
 
     message: DeliveryMessage
@@ -59,6 +61,9 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
     broadcast_id: UUID | None = None
     shared_part: int | None = None
     digest_key: bytes | None = None
+    replace_key: str | None = None
+    replace_fingerprint: bytes | None = None
+    written_at: datetime | None = None
 
     def all_headers(self) -> dict[str, str]:
         """The message's broker headers, plus a hash of its channel, API key, template and sender.
@@ -104,6 +109,20 @@ def leave_out(
     return staying, left_out
 
 
+class Replacement(msgspec.Struct, frozen=True, kw_only=True):
+    """The `replace_key` of a request, with the facts by which it is compared with earlier requests.
+
+    `fingerprint` leaves out the idempotency key and the recipients. `has_time`: the request names its time of
+    sending. `batch_keys` are the idempotency keys of its batch.
+    """
+
+    key: str
+    fingerprint: bytes
+    written_at: datetime | None
+    has_time: bool
+    batch_keys: frozenset[str]
+
+
 class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A validated send request with its recipients, channels, content and times, ready to be committed.
 
@@ -118,6 +137,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
     fingerprint: bytes
     recipients: Sequence[ResolvedRecipient]
     dedupe_key: str | None = None
+    replacement: Replacement | None = None
     files: tuple[AttachmentFile, ...] = ()
     warnings: Sequence[RequestWarning] = ()
     keeps_response: bool = False
@@ -194,7 +214,8 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
     `fresh`: no earlier request had this idempotency key. `deduplicated`: another request had the same
     `dedupe_key`, and the notification is that request's. `other_recipient`: it went to another user or
     address. `response` is the API response that is stored for retries. `stored` is set for a new request with
-    a recipient list, topic or actor: the request as committed, without deduplicated recipients.
+    a recipient list, topic or actor: the request as committed, without deduplicated recipients. `cancelled`:
+    the notification has been cancelled since.
     """
 
     notification_id: UUID
@@ -207,6 +228,7 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
     other_recipient: bool = False
     response: Accepted | None = None
     stored: ResolvedRequest | None = None
+    cancelled: bool = False
 
     @property
     def made(self) -> bool:

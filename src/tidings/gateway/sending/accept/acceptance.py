@@ -5,7 +5,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
 from time import monotonic
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 from prometheus_client import Counter
@@ -52,8 +52,29 @@ LOOK_UP_WAIT_SECONDS = 0.05
 RANKS: Mapping[str, int] = {Priority.CRITICAL: URGENT, Priority.NORMAL: 0, Priority.BULK: 1}
 """The rank of each priority's traffic classes. Background work has 0."""
 
-Outcome = tuple[Accepted, bool] | Exception
-"""The response to a request and whether it repeats an earlier one, or the error."""
+
+class Acceptance(NamedTuple):
+    """The response to a request. `replayed`: it is that of an earlier request with the same key.
+
+    `cancelled`: the notification that it names has been cancelled.
+    """
+
+    response: Accepted
+    replayed: bool
+    cancelled: bool
+
+    def header_warnings(self, path: str = "$") -> list[RequestWarning]:
+        """The warnings that the response cannot contain, because a repeated one never changes."""
+        if not (self.replayed and self.cancelled):
+            return []
+        message = (
+            f"This request repeats an earlier one, whose notification {self.response.id} has been cancelled. "
+            "Nothing new is sent. To send it again, use a new `request_id`"
+        )
+        return [RequestWarning(code="repeats_cancelled", field=f"{path}.request_id", message=message)]
+
+
+Outcome = Acceptance | Exception
 
 
 @dataclass(slots=True, eq=False)
@@ -159,8 +180,8 @@ class RequestAcceptor:
         """Held by the large batch that is being accepted, so that others wait and small requests do not."""
         self.new_quota = resolver.new_quota
 
-    async def accept(self, submission: Submission) -> tuple[Accepted, bool]:
-        """Commit a notification. The second value tells whether an earlier request had done so.
+    async def accept(self, submission: Submission) -> Acceptance:
+        """Commit a notification, unless an earlier request has done so.
 
         Raises:
             Unprocessable: it could never be delivered, or its key was used for another request.
@@ -252,11 +273,36 @@ class RequestAcceptor:
         """Recognise retried requests by their idempotency keys, before their recipients are looked up.
 
         For a retry, that look-up could recreate a user who was erased since, or fail because a service is
-        down. Requests for a single user id skip this early check.
+        down. Requests for a single user id skip this early check, unless they have a `replace_key`.
         """
-        named = [one for one in submissions if not one.request.is_for_one_id and one.is_pending]
+        named = [
+            one
+            for one in submissions
+            if one.is_pending and (one.request.replace_key or not one.request.is_for_one_id)
+        ]
         if named:
             await self.find_earlier_receipts(named)
+            await self.reopen_replaced(named)
+
+    async def reopen_replaced(self, submissions: Sequence[Submission]) -> None:
+        """Let repeated requests with a `replace_key` continue, if they were replaced or cancelled since."""
+        repeated = {
+            one: one.receipt.notification_id
+            for one in submissions
+            if one.request.replace_key and one.receipt and one.receipt.fingerprint == one.fingerprint
+        }
+        if not repeated:
+            return
+        try:
+            renewable = await self._store.renewable(list(repeated.values()))
+        except Exception as error:  # noqa: BLE001 - it belongs to these requests alone
+            for one in repeated:
+                one.receipt = None
+                one.error = error
+            return
+        for one, notification_id in repeated.items():
+            if notification_id in renewable:
+                one.receipt = None
 
     async def _resolve_request(self, one: Submission) -> None:
         """Build the notifications of a request, unless it is already accepted or rejected."""
@@ -400,12 +446,15 @@ class RequestAcceptor:
             return error
         if not one.receipt.fresh:
             REPLAYED.inc()
-        if one.receipt.response is not None:
-            return one.receipt.response, not one.receipt.fresh
-        warnings = (
-            one.resolved.warnings if one.resolved else await self._resolver.warnings_for_repeat(one.request)
-        )
-        return _build_response(one.request, one.receipt, warnings), not one.receipt.fresh
+        response = one.receipt.response
+        if response is None:
+            warnings = (
+                one.resolved.warnings
+                if one.resolved
+                else await self._resolver.warnings_for_repeat(one.request)
+            )
+            response = _build_response(one.request, one.receipt, warnings)
+        return Acceptance(response, replayed=not one.receipt.fresh, cancelled=one.receipt.cancelled)
 
     def dispatch_rows(self, rows: Sequence[NewRow]) -> None:
         """Pass committed notifications to the dispatcher. Scheduled ones are published when they are due."""

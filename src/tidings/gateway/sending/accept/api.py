@@ -10,11 +10,17 @@ from litestar.params import HeaderParameter, JSONBody, SkipValidation
 
 from tidings.contracts.explaining import DryRun
 from tidings.contracts.notifications import Accepted, NewNotification
+from tidings.contracts.warnings import warning_headers
 from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY, read_key
 from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.history.explain.examples import DRY_RUN_ANSWER
 from tidings.gateway.sending.accept import examples
-from tidings.gateway.sending.accept.acceptance import MAX_BYTES_WITHOUT_THREAD, RequestAcceptor, Submission
+from tidings.gateway.sending.accept.acceptance import (
+    MAX_BYTES_WITHOUT_THREAD,
+    Acceptance,
+    RequestAcceptor,
+    Submission,
+)
 from tidings.gateway.sending.accept.dry_runs import DryRunner
 from tidings.gateway.sending.accept.reading import decode_files, read_notification
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
@@ -101,7 +107,8 @@ async def send_notification(
 
     The response is 202 once the notification is committed; from then on it cannot be lost. It is safe to send
     the same request again: the response is the same, with `Idempotent-Replayed: true`, and nothing is sent
-    twice. Another request with the same key is rejected with 422.
+    twice. Another request with the same key is rejected with 422. If the notification of a repeated request
+    has been cancelled, the header `Tidings-Warning` says so. With a `replace_key`, it then counts as new.
     """
     await decode_files([data])
     notification = read_notification(data)
@@ -114,8 +121,8 @@ async def send_notification(
     if dry_run or is_dry_run(request):
         current_traffic_class.set(one.traffic_class)
         return Response(await dry_runs.run(notification, key, request.user, usage), status_code=200)
-    accepted, replayed = await acceptance.accept(one)
-    return Response(accepted, status_code=202, headers=accepted_headers(accepted, replayed=replayed))
+    accepted = await acceptance.accept(one)
+    return Response(accepted.response, status_code=202, headers=accepted_headers(accepted))
 
 
 routes.add_dry_run(
@@ -127,9 +134,10 @@ routes.add_dry_run(
 )
 
 
-def accepted_headers(accepted: Accepted, *, replayed: bool) -> dict[str, str]:
+def accepted_headers(accepted: Acceptance) -> dict[str, str]:
     """The headers of the response to an accepted request."""
-    headers = {"location": f"{PATH}/{accepted.id}"}
-    if replayed:
+    headers = {"location": f"{PATH}/{accepted.response.id}"}
+    if accepted.replayed:
+        headers |= warning_headers(accepted.header_warnings())
         headers["idempotent-replayed"] = "true"
     return headers

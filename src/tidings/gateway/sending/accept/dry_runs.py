@@ -16,6 +16,7 @@ from tidings.contracts.notifications import MAX_IN_LIST, NewNotification
 from tidings.contracts.users import Contact
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
+from tidings.gateway.notifications.replacing.rules import NEWER_EXISTS
 from tidings.gateway.notifications.storage.resolved import (
     AcceptReceipt,
     NewRow,
@@ -142,7 +143,7 @@ class DryRunner:
         """Predict the outcome with the steps of `RequestAcceptor`, in the same order."""
         fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
         earlier = await self.keys.receipt(caller.owner, key)
-        if earlier is not None:
+        if earlier is not None and not await self._may_count_as_new(request, earlier, fingerprint):
             return _dry_run_for_used_key(earlier, fingerprint)
         steps.append(ExplainedStep(step=Step.IDEMPOTENCY, verdict=Verdict.PASSED))
         named = request.user_id if request.is_explicit else None
@@ -176,6 +177,47 @@ class DryRunner:
             ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED),
             _template_check_step(resolved.first),
         ]
+        return await self._simulate_replacement(resolved, earlier, steps, max_checked)
+
+    async def _may_count_as_new(
+        self, request: NewNotification, earlier: AcceptReceipt, fingerprint: bytes
+    ) -> bool:
+        """Whether a repeated request has a `replace_key`, and was replaced or cancelled since."""
+        is_repeat = request.replace_key is not None and earlier.fingerprint == fingerprint
+        return is_repeat and bool(await self.keys.renewable([earlier.notification_id]))
+
+    async def _simulate_replacement(
+        self,
+        resolved: ResolvedRequest,
+        earlier: AcceptReceipt | None,
+        steps: list[ExplainedStep],
+        max_checked: int,
+    ) -> DryRun:
+        """Predict what a request's `replace_key` does, if it has one, and then the delivery."""
+        if not (resolved.replacement and resolved.recipients):
+            return await self._simulate_delivery(resolved, steps, max_checked)
+        plan = await self.keys.plan_replacement(resolved)
+        if earlier is not None and not plan.renews(resolved):
+            return _dry_run_for_used_key(earlier, resolved.fingerprint)
+        decision = plan.apply(resolved)
+        resolved = decision.to_store
+        if not resolved.recipients:
+            same = next(iter(decision.duplicates.values())).notification_id
+            detail = f"The latest request with this `replace_key` is the same: {same}"
+            stopped = _stopped_dry_run(steps, Step.DEDUPE, detail, replay_of=same)
+            return _with_warnings_and_recipients(stopped, resolved)
+        if decision.outdated:
+            outdated = set(decision.outdated)
+            staying = [
+                one for one in resolved.recipients if one.rows[0].message.notification_id not in outdated
+            ]
+            warnings = [*resolved.warnings, NEWER_EXISTS]
+            resolved = msgspec.structs.replace(resolved, recipients=staying, warnings=warnings)
+            if not staying:
+                stopped = _stopped_dry_run(steps, Step.DEDUPE, NEWER_EXISTS.message)
+                return _with_warnings_and_recipients(stopped, resolved)
+        detail = f"Waiting notifications that its `replace_key` would cancel: {len(decision.replaced):,}"
+        steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED, detail=detail))
         return await self._simulate_delivery(resolved, steps, max_checked)
 
     async def _simulate_delivery(

@@ -17,10 +17,9 @@ from litestar import Request
 from litestar.types import HTTPScope
 
 from tidings.contracts.codes import Priority
-from tidings.contracts.notifications import Accepted
 from tidings.gateway.access.limits.middleware import rate_limit_headers
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
-from tidings.gateway.sending.accept.acceptance import Outcome, RequestAcceptor, Submission
+from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, RequestAcceptor, Submission
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.reading import BaseNotification
 from tidings.kit.concurrency.batching import Batcher
@@ -147,12 +146,11 @@ class AcceptFastPath:
         return Submission(notification, None, caller, usage, request.log_ids, body=body)
 
 
-def _accepted_response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) -> FastPathResponse:
-    accepted, replayed = outcome
-    content = msgspec.json.encode(accepted)
+def _accepted_response(accepted: Acceptance, usage: RateLimitUsage) -> FastPathResponse:
+    content = msgspec.json.encode(accepted.response)
     headers = [(b"content-type", b"application/json"), (b"content-length", b"%d" % len(content))]
-    for name, value in accepted_headers(accepted, replayed=replayed).items():
-        headers.append((name.encode(), value.encode()))
+    for name, value in accepted_headers(accepted).items():
+        headers.append((name.lower().encode(), value.encode()))
     return FastPathResponse(202, headers + rate_limit_headers(usage), content)
 
 

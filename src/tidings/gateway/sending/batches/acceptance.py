@@ -14,6 +14,7 @@ import msgspec
 from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailOptions
+from tidings.contracts.warnings import warning_headers
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Outcome, RequestAcceptor, Submission
 from tidings.gateway.sending.accept.email_options import resolve_email_options
@@ -40,7 +41,7 @@ AcceptPart = Callable[[range], Coroutine[Any, Any, list[Outcome]]]
 
 async def accept_batch(
     acceptor: RequestAcceptor, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
-) -> BatchAnswer:
+) -> list[Outcome]:
     """Accept each notification that is valid, and return the outcome of every one.
 
     `size` is the size of the request in bytes. Batches of more than 2 MiB are accepted one after the other,
@@ -74,7 +75,7 @@ async def accept_batch(
             else:
                 outcomes = await _accept_in_parts(partial(_accept_concurrently, accept), items, count)
     _raise_outage(outcomes)
-    return build_batch_response(outcomes)
+    return outcomes
 
 
 def build_batch_response(outcomes: Sequence[Outcome]) -> BatchAnswer:
@@ -82,6 +83,16 @@ def build_batch_response(outcomes: Sequence[Outcome]) -> BatchAnswer:
     results = [_build_item_result(index, outcome) for index, outcome in enumerate(outcomes)]
     accepted = sum(result.problem is None for result in results)
     return BatchAnswer(accepted=accepted, refused=len(results) - accepted, items=results)
+
+
+def build_batch_headers(outcomes: Sequence[Outcome]) -> dict[str, str]:
+    """The headers of the response to a batch whose notifications have these outcomes."""
+    return warning_headers(
+        warning
+        for index, outcome in enumerate(outcomes)
+        if not isinstance(outcome, Exception)
+        for warning in outcome.header_warnings(f"$.notifications[{index}]")
+    )
 
 
 async def _accept_concurrently(accept: AcceptPart, items: range) -> list[Outcome]:
@@ -128,8 +139,7 @@ def _build_item_result(index: int, outcome: Outcome) -> BatchItem:
         return BatchItem(index=index, problem=_to_batch_problem(outcome))
     if isinstance(outcome, Exception):
         raise outcome
-    accepted, replayed = outcome
-    return BatchItem(index=index, replayed=replayed, **msgspec.structs.asdict(accepted))
+    return BatchItem(index=index, replayed=outcome.replayed, **msgspec.structs.asdict(outcome.response))
 
 
 def _to_batch_problem(error: ProblemError) -> BatchProblem:
@@ -146,7 +156,7 @@ def _to_batch_problem(error: ProblemError) -> BatchProblem:
 
 async def accept_all_or_nothing(
     acceptor: RequestAcceptor, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
-) -> BatchAnswer:
+) -> list[Outcome]:
     """Commit all notifications in one transaction. Those of earlier requests get their first response.
 
     `size` is the size of the request in bytes. Large batches are accepted one after the other.
@@ -158,6 +168,7 @@ async def accept_all_or_nothing(
     async with acceptor.large_batch if size > PART_BYTES else nullcontext():
         submissions = await asyncio.to_thread(_read_submissions, batch, caller, usage)
         await acceptor.find_earlier_receipts(submissions)
+        await acceptor.reopen_replaced(submissions)
         _raise_first_error(acceptor, submissions)
         if new := [one for one in submissions if one.is_pending]:
             _share_email_options(batch.email, new)
@@ -168,7 +179,7 @@ async def accept_all_or_nothing(
                 _raise_first_error(acceptor, submissions)
                 await acceptor.commit(new, all_or_nothing=True)
             _raise_first_error(acceptor, submissions)
-    return build_batch_response(await asyncio.gather(*map(acceptor.build_outcome, submissions)))
+    return await asyncio.gather(*map(acceptor.build_outcome, submissions))
 
 
 def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) -> list[Submission]:

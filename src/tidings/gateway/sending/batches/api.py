@@ -14,7 +14,12 @@ from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.api import BUSY, MAX_BODY_BYTES
 from tidings.gateway.sending.batches import examples
-from tidings.gateway.sending.batches.acceptance import accept_all_or_nothing, accept_batch
+from tidings.gateway.sending.batches.acceptance import (
+    accept_all_or_nothing,
+    accept_batch,
+    build_batch_headers,
+    build_batch_response,
+)
 from tidings.gateway.sending.batches.dry_runs import BatchDryRunner
 from tidings.gateway.sending.batches.rules import read_batch
 from tidings.kit.concurrency.fair_queuing import current_traffic_class
@@ -93,7 +98,8 @@ async def send_batch(
         return Response(await dry_batches.run(batch, request.user, usage), status_code=200)
     size = len(await request.body())
     accept = accept_all_or_nothing if batch.all_or_nothing else accept_batch
-    return Response(await accept(acceptance, batch, request.user, usage, size=size), status_code=202)
+    outcomes = await accept(acceptance, batch, request.user, usage, size=size)
+    return Response(build_batch_response(outcomes), status_code=202, headers=build_batch_headers(outcomes))
 
 
 routes.add_dry_run(

@@ -73,7 +73,8 @@ class Batch:
     def order_matters(self) -> bool:
         """Whether the items depend on each other, and so must be accepted in order instead of concurrently.
 
-        They do if two share a `request_id` or `dedupe_key`, or name a user whom an item may create or update.
+        They do if two share a `request_id`, `dedupe_key` or `replace_key`, or name a user whom an item may
+        create or update.
         """
         names: Counter[tuple[str, str]] = Counter()
         stored = set()
@@ -84,6 +85,7 @@ class Batch:
                 stored |= {str(one.get("external_id")) for one in users if isinstance(one, dict)}
                 own = [("user", one.get("external_id") if isinstance(one, dict) else one) for one in users]
                 own += [(kind, item.get(kind)) for kind in ("request_id", "dedupe_key")]
+                own.append(("replace_key", item.get("replace_key", self.defaults.get("replace_key"))))
                 names.update({(kind, str(name)) for kind, name in own if isinstance(name, str | int)})
         return any(count > 1 and (kind != "user" or name in stored) for (kind, name), count in names.items())
 

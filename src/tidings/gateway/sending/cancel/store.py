@@ -56,8 +56,9 @@ async def _select_by_filter(
     max_count = MAX_CANCELS + MAX_LEFT
     waiting = msgspec.structs.replace(wanted, status=statuses)
     other_ids = await read_other_ids(connection, wanted.user_id)
+    owner = owner_filter_for(caller) if wanted.replace_key else None  # such keys belong to an API key
     search = SearchQueryBuilder(
-        waiting, before=before, only_tests=caller.sandbox, limit=max_count, other_ids=other_ids
+        waiting, before=before, only_tests=caller.sandbox, limit=max_count, other_ids=other_ids, owner=owner
     )
     await connection.execute(search.settings)
     statement = f"select id from {search.source} order by id desc limit {max_count:d}"

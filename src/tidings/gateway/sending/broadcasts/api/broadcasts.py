@@ -205,8 +205,8 @@ async def test_broadcast(
 ) -> Accepted:
     """Sends the notification of a broadcast to one recipient, immediately."""
     wanted, warnings = await broadcast_planner.plan_test(data, request.user)
-    accepted, _ = await acceptance.accept(Submission(wanted, None, request.user, usage_of(request)))
-    return msgspec.structs.replace(accepted, warnings=warnings)
+    accepted = await acceptance.accept(Submission(wanted, None, request.user, usage_of(request)))
+    return msgspec.structs.replace(accepted.response, warnings=warnings)
 
 
 @routes.get(

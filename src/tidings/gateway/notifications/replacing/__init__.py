@@ -1,0 +1,1 @@
+"""Requests with a `replace_key`, which cancel the earlier notifications with that key."""

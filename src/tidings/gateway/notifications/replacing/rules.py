@@ -1,0 +1,230 @@
+"""Decides what a request with a `replace_key` does for each recipient (docs/reference/replacing.md)."""
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from hashlib import sha256
+from operator import attrgetter
+from typing import Final, NamedTuple
+from uuid import UUID
+
+import msgspec
+from msgspec.structs import replace
+
+from tidings.contracts.codes import Status
+from tidings.contracts.notifications import MAX_IN_LIST
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.notifications.storage.business_keys import DedupeHolder
+from tidings.gateway.notifications.storage.resolved import (
+    AcceptReceipt,
+    NewRow,
+    Replacement,
+    ResolvedRecipient,
+    ResolvedRequest,
+    receipt_with_response,
+)
+
+NEWER_EXISTS: Final = RequestWarning(
+    code="newer_request_exists",
+    field="$.written_at",
+    message="A request that was written later has the same `replace_key` and recipient. It stays, and this "
+    "notification is cancelled",
+)
+NOT_CANCELLED: Final = RequestWarning(
+    code="earlier_not_cancelled",
+    field="$.replace_key",
+    message="An earlier notification with this key may still arrive. A worker has begun to send it, or it is "
+    "due and Redis is not responding",
+)
+
+
+class Slot(NamedTuple):
+    """The scope in which requests replace each other. `person` is the least id of a merged user."""
+
+    owner: str
+    sandbox: bool
+    key: str
+    person: str
+
+
+@dataclass(slots=True, eq=False)
+class LatestRequest:
+    """A recipient's notifications from their latest request with a key. The main one is first in `ids`."""
+
+    ids: list[UUID]
+    request_id: str
+    fingerprint: bytes
+    accepted_at: datetime
+    written_at: datetime
+    is_cancelled: bool = False
+
+
+@dataclass(slots=True)
+class KeyHistory:
+    """The latest request of a slot, and its waiting notifications. After a merge, each id has a latest."""
+
+    latest: list[LatestRequest] = field(default_factory=list)
+    waiting: list[UUID] = field(default_factory=list)
+
+    @property
+    def newest(self) -> LatestRequest | None:
+        return max(self.latest, key=attrgetter("written_at"), default=None)
+
+
+@dataclass(slots=True)
+class ReplaceDecision:
+    """What a request does.
+
+    `to_store` is the request without the `duplicates`, the users whose latest request is the same. `outdated`
+    are its own notifications that a newer request cancels, and `replaced` the earlier ones that it cancels.
+    """
+
+    to_store: ResolvedRequest
+    duplicates: dict[str, DedupeHolder] = field(default_factory=dict)
+    outdated: list[UUID] = field(default_factory=list)
+    replaced: list[UUID] = field(default_factory=list)
+
+
+class ReplacePlan:
+    """Applies requests to the histories of their keys, in order, and collects the changes to store.
+
+    `persons` maps the ids of merged users to the `person` of their slots. A finished request without a time
+    counts as the same for `lifetime`.
+    """
+
+    def __init__(
+        self, histories: Mapping[Slot, KeyHistory], persons: Mapping[str, str], lifetime: timedelta
+    ) -> None:
+        self._histories = defaultdict(KeyHistory, histories)
+        self._persons = persons
+        self._lifetime = lifetime
+        self.successors: dict[UUID, UUID] = {}
+        """The notifications to cancel, each with the one that replaces it."""
+        self.superseded: list[UUID] = []
+        """The notifications that no longer belong to a latest request."""
+        self.confirmed: dict[UUID, datetime] = {}
+        """The notifications of latest requests that were sent again, with their new `written_at`."""
+
+    def renews(self, request: ResolvedRequest) -> bool:
+        """Whether a request with a used idempotency key counts as new: it was replaced or cancelled."""
+        wanted = _replacement_of(request)
+        for recipient in request.recipients:
+            history = self._history_of(request, recipient)
+            newest = history.newest
+            if newest is None or self._find_same(wanted, recipient, history):
+                continue
+            is_of_same_batch = newest.request_id != request.first.request_id and (
+                newest.request_id in wanted.batch_keys
+            )
+            is_late = wanted.written_at is not None and wanted.written_at <= newest.written_at
+            if not (is_of_same_batch or is_late):
+                return True
+        return False
+
+    def apply(self, request: ResolvedRequest) -> ReplaceDecision:
+        """Decide about a new request. Later requests see its effect."""
+        decision = ReplaceDecision(request)
+        recipients = [
+            replace(one, rows=self._apply_to_recipient(request, one, decision)) for one in request.recipients
+        ]
+        decision.to_store = replace(request, recipients=recipients).without(
+            decision.duplicates, "deduplicated"
+        )
+        return decision
+
+    def _apply_to_recipient(
+        self, request: ResolvedRequest, recipient: ResolvedRecipient, decision: ReplaceDecision
+    ) -> Sequence[NewRow]:
+        """Add one recipient's result to `decision`; returns their rows with the columns of the key."""
+        wanted = _replacement_of(request)
+        history = self._history_of(request, recipient)
+        newest = history.newest
+        first = recipient.rows[0].message
+        ids = [row.message.notification_id for row in recipient.rows]
+        own_time = min(wanted.written_at or first.accepted_at, first.accepted_at)
+        # Without a time of its own, it wins even if another gateway's clock is ahead.
+        written_at = max(own_time, newest.written_at) if newest else own_time
+        if same := self._find_same(wanted, recipient, history):
+            same.written_at = written_at
+            self.confirmed |= dict.fromkeys(same.ids, written_at)
+            decision.duplicates[recipient.user_id] = DedupeHolder(same.ids[0], other_recipient=False)
+            decision.replaced += self._keep_only(same, history)
+            return recipient.rows
+        if newest and wanted.written_at and wanted.written_at < newest.written_at:
+            self.successors |= dict.fromkeys(ids, newest.ids[0])
+            decision.outdated += ids
+            return [replace(row, replace_key=wanted.key, written_at=own_time) for row in recipient.rows]
+        fingerprint = _fingerprint_for(wanted, recipient)
+        latest = LatestRequest(ids, first.request_id, fingerprint, first.accepted_at, written_at)
+        history.waiting += ids
+        decision.replaced += self._keep_only(latest, history)
+        return [
+            replace(row, replace_key=wanted.key, replace_fingerprint=fingerprint, written_at=written_at)
+            for row in recipient.rows
+        ]
+
+    def _keep_only(self, latest: LatestRequest, history: KeyHistory) -> list[UUID]:
+        """Make a request the only one that counts in a history; returns the notifications to cancel."""
+        replaced = [one for one in history.waiting if one not in latest.ids]
+        self.successors |= dict.fromkeys(replaced, latest.ids[0])
+        self.superseded += [one for other in history.latest if other is not latest for one in other.ids]
+        history.latest = [latest]
+        history.waiting = [one for one in history.waiting if one in latest.ids]
+        return replaced
+
+    def _find_same(
+        self, wanted: Replacement, recipient: ResolvedRecipient, history: KeyHistory
+    ) -> LatestRequest | None:
+        """The latest request, if the new one would only send it a second time."""
+        fingerprint = _fingerprint_for(wanted, recipient)
+        oldest = recipient.rows[0].message.accepted_at - self._lifetime
+        for one in history.latest:
+            still_counts = wanted.has_time or one.accepted_at > oldest or one.ids[0] in history.waiting
+            if one.fingerprint == fingerprint and still_counts and not one.is_cancelled:
+                return one
+        return None
+
+    def _history_of(self, request: ResolvedRequest, recipient: ResolvedRecipient) -> KeyHistory:
+        person = self._persons.get(recipient.user_id, recipient.user_id)
+        key = _replacement_of(request).key
+        return self._histories[Slot(request.owner, request.first.sandbox, key, person)]
+
+
+def receipt_of(
+    request: ResolvedRequest, decision: ReplaceDecision, cancelled: Collection[UUID]
+) -> AcceptReceipt:
+    """The result of a request, after the transaction has `cancelled` those notifications that it could."""
+    stored = decision.to_store
+    receipt = receipt_with_response(request, stored, decision.duplicates)
+    response = receipt.response
+    assert response is not None  # noqa: S101 - it was just built
+    replaced = [one for one in decision.replaced if one in cancelled]
+    warnings = [*response.warnings]
+    warnings += [NEWER_EXISTS] if decision.outdated else []
+    warnings += [NOT_CANCELLED] if len(replaced) < len(decision.replaced) else []
+    response = replace(response, replaced=replaced[:MAX_IN_LIST], warnings=warnings)
+    if response.id in decision.outdated:
+        others = [replace(one, status=Status.CANCELLED) for one in response.others]
+        response = replace(response, status=Status.CANCELLED, others=others)
+    elif response.deduplicated and request.first_row.send_at:
+        response = replace(response, status=Status.SCHEDULED)
+    # Notifications that were cancelled in their own transaction must not be published.
+    staying = [one for one in stored.recipients if one.rows[0].message.notification_id not in cancelled]
+    return replace(
+        receipt,
+        response=response,
+        stored=replace(stored, recipients=staying),
+        cancelled=response.id in cancelled,
+    )
+
+
+def _replacement_of(request: ResolvedRequest) -> Replacement:
+    assert request.replacement is not None  # noqa: S101 - only such requests get here
+    return request.replacement
+
+
+def _fingerprint_for(wanted: Replacement, recipient: ResolvedRecipient) -> bytes:
+    """The hash of a request together with the addresses that it names for one recipient."""
+    addresses = [row.message.address for row in recipient.rows]
+    return sha256(wanted.fingerprint + msgspec.json.encode(addresses)).digest()

@@ -1,0 +1,289 @@
+"""`replace_key`: for each recipient, only the latest request with the key counts."""
+
+import asyncio
+import json
+from datetime import timedelta
+from uuid import UUID, uuid4
+
+import pytest
+
+from gateway.conftest import TEST_API_KEY
+from gateway.keys import add_key
+from gateway.sending.cancel.conftest import in_a_while, report
+from support.polling import eventually
+from support.world import fresh_address
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.messages import StatusEvent
+from tidings.delivery.ledger.entries import Claim
+from tidings.kit.ids import now
+
+pytestmark = pytest.mark.background_jobs
+
+PATH = "/v1/notifications"
+
+
+class Booking:
+    """A booking whose reminder has its own `replace_key`. Hours count from its creation."""
+
+    def __init__(self, caller, user_id):
+        self.caller = caller
+        self.user_id = user_id
+        self.key = f"table-{uuid4()}"
+        self.created = now()
+
+    def body(self, hour, **changed):
+        """The request for a reminder at this hour; with None, for one that is sent immediately."""
+        send_at = hour and (self.created + timedelta(hours=hour)).isoformat()
+        own = {"user_id": self.user_id, "replace_key": self.key, "send_at": send_at}
+        return self.caller.new_body(**own | changed)
+
+    def named(self, hour, **changed):
+        """The request with a `request_id` that is named after the booking and the time."""
+        return self.body(hour, request_id=f"{self.key}-{hour}", **changed)
+
+    def written(self, minutes_ago):
+        """A value for `written_at`."""
+        return (self.created - timedelta(minutes=minutes_ago)).isoformat()
+
+    async def post(self, body, path="", key=None):
+        """Send a request that succeeds; returns the body of the response."""
+        headers = {"Authorization": f"Bearer {key}"} if key else {}
+        response = await self.caller.http.post(PATH + path, json=body, headers=headers)
+        assert response.is_success, response.text
+        return response.json()
+
+    async def waiting(self):
+        """The ids of the notifications with the key that are not finished."""
+        page = await self.caller.http.get(PATH, params={"replace_key": self.key})
+        return {one["id"] for one in page.raise_for_status().json()["notifications"] if not one["settled"]}
+
+    async def end(self, broker, notification_id, status, reason=None):
+        """Report a state as a worker does, and wait for it."""
+        known = UUID(notification_id)
+        await report(
+            broker, StatusEvent(notification_id=known, status=status, attempt=1, reason=reason, at=now())
+        )
+        await self.caller.wait_for(known, status)
+
+
+@pytest.fixture
+async def booking(caller, world):
+    return Booking(caller, await world.add_user(email=fresh_address()))
+
+
+def codes(accepted):
+    return [one["code"] for one in accepted.get("warnings", ())]
+
+
+async def test_reminder_moves_with_all_its_channels(booking, caller):
+    """The response names the cancelled notifications, and their timelines name the new one."""
+    fallback = {"channel": "push", "after_seconds": 600}
+    first = await booking.post(booking.body(19, fallback=fallback, variables={"name": "Ada", "link": "/"}))
+    second = await booking.post(booking.body(20))
+    assert "replaced" not in first
+    assert sorted(second["replaced"]) == sorted([first["id"], first["others"][0]["id"]])
+    assert await booking.waiting() == {second["id"]}
+    old = await caller.read(first["id"])
+    assert (old["status"], old["replace_key"]) == ("cancelled", booking.key)
+    assert second["id"] in old["timeline"][-1]["detail"]
+    assert "replace_key" not in await caller.read(await caller.send())
+
+
+@pytest.mark.parametrize("is_named", [True, False])
+@pytest.mark.parametrize("by_address", [True, False])
+async def test_reminder_moves_back(booking, is_named, by_address):
+    """After 19:00, 20:00 and 19:00, one reminder waits, and a retry of the last request changes nothing."""
+    to = {"user_id": None, "to": fresh_address()} if by_address else {}
+    bodies = [(booking.named if is_named else booking.body)(hour, **to) for hour in (19, 20, 19)]
+    first, second, third = [await booking.post(body) for body in bodies]
+    assert third["id"] != first["id"]
+    assert third["replaced"] == [second["id"]]
+    assert await booking.post(bodies[-1]) == third
+    assert await booking.waiting() == {third["id"]}
+
+
+async def test_job_runs_twice(booking, broker):
+    """The same request with a new `request_id` stores nothing, before the reminder is sent and after."""
+    first = await booking.post(booking.body(-1))
+    again = await booking.post(booking.body(-1))
+    await booking.end(broker, first["id"], Status.SENT)
+    late = await booking.post(booking.body(-1))
+    assert [(one["id"], one["deduplicated"]) for one in (again, late)] == [(first["id"], True)] * 2
+    assert not await booking.waiting()
+
+
+@pytest.mark.parametrize(("hour", "is_duplicate"), [(-1, True), (None, False)])
+async def test_same_request_days_later(booking, broker, admin, hour, is_duplicate):
+    """Only a request that names its time is still a duplicate."""
+    first = await booking.post(booking.body(hour))
+    await booking.end(broker, first["id"], Status.SENT)
+    await admin.execute(
+        "update notifications set accepted_at = accepted_at - interval '2 days' where id = $1", first["id"]
+    )
+    assert (await booking.post(booking.body(hour))).get("deduplicated", False) == is_duplicate
+
+
+async def test_racing_requests(booking, other_caller):
+    """Of many requests at two gateways, all are accepted and exactly one remains."""
+    gateways = [booking.caller.http, other_caller.http]
+    posts = [gateways[hour % 2].post(PATH, json=booking.body(hour)) for hour in range(1, 21)]
+    responses = [one.raise_for_status().json() for one in await asyncio.gather(*posts)]
+    replaced = [one for response in responses for one in response.get("replaced", ())]
+    assert len(replaced) == 19
+    assert await booking.waiting() == {one["id"] for one in responses} - set(replaced)
+
+
+async def test_held_notification_is_replaced(booking, broker, ledger):
+    """No worker can claim a notification that was replaced while quiet hours held it."""
+    first = await booking.post(booking.body(None))
+    await booking.end(broker, first["id"], Status.PARKED, Reason.QUIET_HOURS)
+    assert (await booking.post(booking.body(20)))["replaced"] == [first["id"]]
+    assert await ledger.claim(UUID(first["id"]), "email", "smtp") is Claim.CANCELLED
+
+
+async def test_notification_that_is_being_sent(booking, ledger):
+    """The new request is accepted, with a warning that the earlier one may arrive."""
+    first = await booking.post(booking.body(None))
+    assert await ledger.claim(UUID(first["id"]), "email", "smtp") is Claim.GRANTED
+    second = await booking.post(booking.body(20))
+    assert (codes(second), second.get("replaced")) == (["earlier_not_cancelled"], None)
+
+
+async def test_written_at_orders_requests(booking):
+    """A request that was written before the latest is stored as cancelled, and a late retry is a replay."""
+    early = booking.named(19, written_at=booking.written(9))
+    first = await booking.post(early)
+    second = await booking.post(booking.body(20, written_at=booking.written(7)))
+    assert await booking.post(early) == first
+    await booking.post(booking.body(20, written_at=booking.written(3)))
+    late = await booking.post(booking.body(None, written_at=booking.written(5)))
+    assert (late["status"], codes(late)) == ("cancelled", ["newer_request_exists"])
+    assert await booking.waiting() == {second["id"]}
+
+
+@pytest.mark.parametrize(
+    ("changed", "field"),
+    [
+        ({"replace_key": ""}, "$.replace_key"),
+        ({"replace_key": "k" * 256}, "$.replace_key"),
+        ({"replace_key": "a\0"}, "$.replace_key"),
+        ({"replace_key": ["a"]}, "$.replace_key"),
+        ({"dedupe_key": "a"}, "$.replace_key"),
+        ({"written_at": "0001-01-01T00:00:00+14:00"}, "$.written_at"),
+        ({"template_id": "missing"}, "$.template_id"),
+    ],
+)
+async def test_rejected_request_cancels_nothing(booking, changed, field):
+    """The error names the field, and the earlier reminder stays."""
+    first = await booking.post(booking.body(19))
+    response = await booking.caller.http.post(PATH, json=booking.body(20, **changed))
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, field)
+    assert await booking.waiting() == {first["id"]}
+
+
+async def test_key_belongs_to_api_key_and_recipient(booking, admin, world):
+    """Other API keys, test keys and requests to other users replace nothing. A key cancels only its own."""
+    other_key = await add_key(admin, "notifications:write")
+    first = await booking.post(booking.body(19))
+    foreign = await booking.post(booking.body(20), key=other_key)
+    test = await booking.post(booking.body(21), key=TEST_API_KEY)
+    other = await booking.post(booking.body(22, user_id=await world.add_user(email=fresh_address())))
+    assert await booking.waiting() == {one["id"] for one in (first, foreign, test, other)}
+    cancelled = await booking.post({"filter": {"replace_key": booking.key}}, "/cancel", other_key)
+    assert [one["id"] for one in cancelled["items"]] == [foreign["id"]]
+
+
+async def test_booking_is_called_off_and_made_again(booking):
+    """The same request schedules a cancelled reminder again, but a retry from before the cancel does not."""
+    first = await booking.post(booking.named(19))
+    assert (await booking.post({"filter": {"replace_key": booking.key}}, "/cancel"))["cancelled"] == 1
+    assert await booking.post(booking.named(19, written_at=booking.written(1))) == first
+    assert not await booking.waiting()
+    again = await booking.post(booking.named(19))
+    assert await booking.waiting() == {again["id"]}
+
+
+async def test_list_of_recipients(booking):
+    """Each user of a list is replaced, left out as a duplicate, or kept, by their own latest request."""
+    ada, bo, cy = (fresh_address() for _ in range(3))
+    named = booking.named(19, user_id=None, to=[ada, bo])
+    await booking.post(named)
+    wider = await booking.post(booking.body(19, user_id=None, to=[bo, cy]))
+    assert (wider["recipients"], [one["reason"] for one in wider["left_out"]]) == (1, ["deduplicated"])
+    moved = await booking.post(booking.body(20, user_id=None, to=[bo, cy]))
+    assert len(moved["replaced"]) == 2
+    back = await booking.post(named)
+    assert (back["recipients"], len(back["replaced"])) == (1, 1)
+    assert len(await booking.waiting()) == 3
+
+
+async def test_merged_user(booking, world):
+    """A request to the remaining user replaces the reminder of a user who was merged."""
+    first = await booking.post(booking.body(19))
+    remaining = await world.add_user(external_id=f"own-{uuid4()}")
+    merge = await booking.caller.http.post(f"/v1/users/{remaining}/merge", json={"from": booking.user_id})
+    merge.raise_for_status()
+    assert (await booking.post(booking.body(20, user_id=remaining)))["replaced"] == [first["id"]]
+
+
+async def test_erased_user(booking, admin):
+    """An erasure removes the key, and a retry does not store the user again."""
+    body = booking.body(19, user_id=None, to=fresh_address())
+    first = await booking.post(body)
+    user_id = (await booking.caller.read(first["id"]))["user_id"]
+    (await booking.caller.http.delete(f"/v1/users/{user_id}")).raise_for_status()
+
+    async def is_erased():
+        query = "select replace_key is null and replace_fingerprint is null from notifications where id = $1"
+        return await admin.fetchval(query, first["id"])
+
+    await eventually(is_erased)
+    assert await booking.post(body) == first
+
+
+@pytest.mark.parametrize("all_or_nothing", [True, False])
+async def test_batch_applies_in_order(booking, all_or_nothing):
+    """The last item remains, also if the batch is sent again."""
+    batch = {
+        "notifications": [booking.body(hour) for hour in (None, 20, 19)],
+        "all_or_nothing": all_or_nothing,
+    }
+    items = (await booking.post(batch, "/batch"))["items"]
+    assert [one.get("replaced") for one in items] == [None, [items[0]["id"]], [items[1]["id"]]]
+    assert all(one["replayed"] for one in (await booking.post(batch, "/batch"))["items"])
+    assert await booking.waiting() == {items[2]["id"]}
+
+
+async def test_dry_run(booking):
+    """It predicts a duplicate, a replacement and a move back, and cancels nothing."""
+    await booking.post(booking.named(19))
+    second = await booking.post(booking.named(20))
+    bodies = (
+        booking.body(20),
+        booking.named(20),
+        booking.named(19),
+        booking.body(21, written_at=booking.written(5)),
+    )
+    same, repeated, back, late = [await booking.post(body, "/dry-run") for body in bodies]
+    assert [(one["would"], one["replay_of"]) for one in (same, repeated)] == [("not_send", second["id"])] * 2
+    assert any("would cancel: 1" in step.get("detail", "") for step in back["steps"])
+    assert (late["would"], codes(late)) == ("not_send", ["newer_request_exists"])
+    assert await booking.waiting() == {second["id"]}
+
+
+async def test_repeat_of_cancelled_notification_warns(caller):
+    """Without a key, the response stays the same, and a header says that the notification is cancelled."""
+    body = caller.new_body(send_at=in_a_while())
+    first = await caller.http.post(PATH, json=body)
+    assert "tidings-warning" not in (await caller.http.post(PATH, json=body)).headers
+    await caller.cancel(first.json()["id"])
+    single = await caller.http.post(PATH, json=body)
+    batch = await caller.http.post(f"{PATH}/batch", json={"notifications": [caller.new_body(), body]})
+    assert single.content == first.content
+    warnings = [
+        one for response in (single, batch) for one in json.loads(response.headers["tidings-warning"])
+    ]
+    assert [(one["code"], one["field"]) for one in warnings] == [
+        ("repeats_cancelled", "$.request_id"),
+        ("repeats_cancelled", "$.notifications[1].request_id"),
+    ]

@@ -1,0 +1,39 @@
+"""Rows with a `replace_key`."""
+
+from datetime import timedelta
+
+import pytest
+
+from outbox.conftest import welcome
+from support.world import fresh_address
+from tidings.kit.ids import now
+
+
+@pytest.mark.parametrize("first_is_late", [False, True])
+async def test_newest_row_wins(outbox, installation, first_is_late):
+    """Rows with `send_at` in the request are passed on now, and count in the order of their creation."""
+    common = {"to": fresh_address(), "replace_key": "table-17"}
+    times = [(now() + timedelta(hours=hour)).isoformat() for hour in (19, 20)]
+    rows = [await outbox.add(welcome(**common, send_at=at)) for at in times]
+    if first_is_late:
+        await outbox.value("update {} set check_at = now() + interval '1 hour' where id = $1", rows[0])
+        await outbox.run("send")
+        await outbox.value("update {} set check_at = now() where id = $1", rows[0])
+    await outbox.run("send")
+    query = "select status from notifications where request_id = $1"
+    assert [await installation.admin.fetchval(query, f"outbox-{row}") for row in rows] == [
+        "cancelled",
+        "scheduled",
+    ]
+
+
+async def test_newer_row_waits_in_the_table(outbox, installation):
+    """A due row is cancelled if a newer one waits for the same recipient. Another recipient's row is sent."""
+    ada = welcome(replace_key="table-17")
+    old = await outbox.add(ada, due_in="-1 minute")
+    other = await outbox.add(welcome(replace_key="table-17"), due_in="-1 minute")
+    new = await outbox.add(ada, due_in="1 hour")
+    await outbox.run("send")
+    assert [(await outbox.state(row))[0] for row in (old, other, new)] == ["cancelled", "accepted", "waiting"]
+    assert (await outbox.row(old))["finished_at"]
+    assert not await installation.notifications(old)
