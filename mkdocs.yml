@@ -150,6 +150,7 @@ nav:
           - Idempotency: reference/idempotency.md
           - Batches: reference/batches.md
           - Cancelling: reference/cancelling.md
+          - Replacing: reference/replacing.md
           - Managing templates: reference/templates.md
           - Template language: reference/template-language.md
           - Schedules: reference/scheduling.md

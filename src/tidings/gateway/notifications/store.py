@@ -500,7 +500,8 @@ select id, owner, request_id, channel, user_id, template_id, message::jsonb, hea
      accepted_at, accepted_at, case when send_at is null then 'accepted' else 'scheduled' end,
      coalesce(send_at, accepted_at + $10::interval),
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
-     broadcast_id, shared_part, digest_key, topic, actor_id, replace_key, replace_fingerprint, written_at
+     broadcast_id, shared_part, digest_key, topic, actor_id,
+     replace_key, replace_fingerprint, written_at
 from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[],
             $8::text[], $9::timestamptz[],
             $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[], $16::uuid[], $17::uuid[],
