@@ -230,6 +230,17 @@ async def test_send_once_with_a_business_key(stack: Stack) -> None:
     assert "Nothing new is sent" in shown
 
 
+async def test_move_and_cancel_by_replace_key(stack: Stack) -> None:
+    """The second reminder names the one that it replaces, and `cancel` finds it by the key."""
+    key = ("--replace-key", "table-17")
+    command = _send(stack, "email", *VALUES, *key, "--send-at")
+    _, first = await run_command(*command, (now() + timedelta(hours=1)).isoformat())
+    _, second = await run_command(*command, (now() + timedelta(hours=2)).isoformat())
+    assert f"Replaces {first.strip()}" in second
+    code, shown = await run_command("cancel", *key, "--dry-run", "--home", str(stack.home))
+    assert (code, shown.strip()) == (0, "1 notification would be cancelled")
+
+
 async def test_dry_run(stack: Stack) -> None:
     """Every decision is shown and nothing is sent; exit code 1 and why, where it would not be."""
     more = ("--fallback", "push", "--request-id", "never", "--dry-run")

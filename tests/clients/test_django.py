@@ -716,3 +716,14 @@ def test_erasure_after_an_email_of_another_backend(caplog: pytest.LogCaptureFixt
         tidings.erase(7, after=1)
     assert fake.calls[0].body == {"external_id": "7"}
     assert "cannot wait" in caplog.text
+
+
+async def test_outbox_keeps_the_time_of_a_replacing_email(remote: Remote) -> None:
+    """An email with a `replace_key` says when it was written, so that it never undoes a newer one."""
+    message = mail.EmailMessage("Soon", "Soon", to=["ada@example.com"])
+    message.tidings = {"replace_key": "table-17"}
+    remote.replies(problem(401, "unauthenticated"), ACCEPTED)
+    await send(OutboxEmailBackend, message)
+    await send_waiting()
+    first, second = (asked.body for asked in remote.asked)
+    assert (second["replace_key"], second["written_at"]) == ("table-17", first["written_at"])

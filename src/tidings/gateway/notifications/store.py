@@ -474,7 +474,8 @@ returning notification_id
 _CLAIM_KEYS = _CLAIM.format(*(f"${number}" for number in range(1, 8)))
 _READ_KEYS = "select *, is_cancelled(notification_id) as cancelled from receipts_of($1, $2)"
 _FREE_KEYS = """
-update idempotency_keys k set expires_at = '-infinity' from unnest($1::text[], $2::text[]) as used (owner, key)
+update idempotency_keys k set expires_at = '-infinity'
+from unnest($1::text[], $2::text[]) as used (owner, key)
 where (k.owner, k.key) = (used.owner, used.key)
 """
 # The first recipients of an event may have been duplicates, so its key may have to name another notification.
