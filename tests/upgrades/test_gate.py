@@ -28,6 +28,7 @@ KEY = {"name": "Gitea", "scopes": ["notifications:write"], "smtp_confidential": 
 NEW_FEATURES = [
     ("POST", "notifications", NEWS | {"to": {"followers": True}, "topic": "issue:1"}),
     ("POST", "notifications", NEWS | {"to": "ada@example.com", "written_at": "2020-01-31T09:00:00Z"}),
+    ("POST", "notifications", NEWS | {"to": "ada@example.com", "replace_key": "table-17"}),
     ("POST", "notifications", NEWS | {"user_id": "ada"}),
     ("POST", "notifications", NEWS | {"to": "ada"}),
     ("POST", "tokens/inbox", {"recipient": "ada"}),

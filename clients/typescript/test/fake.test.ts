@@ -195,3 +195,13 @@ withFake("The fake deduplicates, counts recipients, and suppresses an empty list
     assert.deepEqual(items.map((one) => !!one.deduplicated), expected);
   }
 });
+
+withFake("The fake moves a reminder, moves it back, and cancels it by its key", async (fake) => {
+  const today = Date.now();
+  const remind = (hour: number, request_id?: string) =>
+    tidings.send(ADA, "t", {}, { replace_key: "table-17", send_at: new Date(today + hour * 3_600_000), request_id });
+  const [first, second, third] = [await remind(19, "19"), await remind(20, "20"), await remind(19, "19")];
+  assert.deepEqual([first.replaced, second.replaced, third.replaced], [undefined, [first.id], [second.id]]);
+  assert.deepEqual([(await remind(19)).id, (await remind(19, "19")).id, fake.sent.length], [third.id, third.id, 3]);
+  assert.equal((await tidings.cancelMany({ filter: { replace_key: "table-17" } })).cancelled, 1);
+});

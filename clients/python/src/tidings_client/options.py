@@ -173,6 +173,7 @@ class Options(TypedDict, total=False):
     fallback: Fallback
     dedupe_key: str
     dedupe_seconds: int
+    replace_key: str
     request_id: str
     written_at: datetime
 

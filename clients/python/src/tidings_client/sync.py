@@ -529,6 +529,7 @@ class Tidings:
                 found = read_answer(self._target, answer, kind)
             except Unavailable as trouble:
                 pause = attempts.pause_after(trouble)
+                call = call.for_retry()
             else:
                 self._outage.over()
                 log_warnings(answer)

@@ -285,6 +285,11 @@ _ONCE = [
         metavar="SECONDS",
         help="How long that key applies. [default: 3600]",
     ),
+    click.option(
+        "--replace-key",
+        metavar="KEY",
+        help="Cancel the user's waiting notifications with this key, such as table-17-reminder.",
+    ),
 ]
 _RECURRENCE = [
     click.option(

@@ -25,6 +25,11 @@ _OBSTACLES: Final = {
         + (select count(*) from schedules where notification #>> '{fallback,unless}' = 'reached')""",
         "The previous release cannot read them. Wait for the fallbacks, and delete the schedules",
     ),
+    "waiting notifications with a `replace_key`": (
+        """select count(*) from notifications where replace_key is not null
+            and status in ('accepted', 'scheduled', 'queued', 'retrying', 'parked')""",
+        "They are sent, but requests with the key are rejected. You can only cancel them in other ways",
+    ),
 }
 """For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""
 

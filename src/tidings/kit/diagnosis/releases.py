@@ -21,6 +21,8 @@ FORMAT_WITH_PROVIDER_TESTS: Final = 6
 """The first data format in which a message can name its provider."""
 FORMAT_WITH_REACHED: Final = 6
 """The first data format in which a fallback's `unless` can be `reached`."""
+FORMAT_WITH_REPLACE_KEYS: Final = 6
+"""The first data format in which notifications have a `replace_key`, which an erasure must remove."""
 
 POLL_SECONDS: Final = 2.0
 OUTAGE_POLLS: Final = 3

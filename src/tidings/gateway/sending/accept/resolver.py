@@ -32,9 +32,11 @@ from tidings.gateway.sending.accept.inline_content import check_content, content
 from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.reading import ToFollowers
 from tidings.gateway.sending.accept.recipients import RecipientFinder
+from tidings.gateway.sending.accept.replacements import resolve_replacement
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.sending.accept.timing import resolve_send_time
+from tidings.gateway.sending.accept.variable_times import warn_of_naive_times
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
     UNKNOWN_ACTOR,
@@ -138,6 +140,7 @@ class RequestResolver:
             self.recipients.gate.require("`written_at`", since=FORMAT_OF_1_0)
         if isinstance(request, ToFollowers):
             self.recipients.gate.require("`followers` in `to`", since=FORMAT_OF_1_0)
+        replacement = await resolve_replacement(request, batch_keys, self.recipients.gate)
         request = request.with_content_channel()
         version = None
         if request.channel is None and request.template_id is not None:
@@ -165,9 +168,10 @@ class RequestResolver:
                 fingerprint=fingerprint,
                 recipients=recipients,
                 dedupe_key=request.dedupe_key,
+                replacement=replacement,
                 files=content.email.files,
                 warnings=warnings + delivery_warnings,
-                keeps_response=bool(delivery_warnings)
+                keeps_response=bool(delivery_warnings or replacement)
                 or (len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows))),
             )
         # The time of acceptance comes before the followers are read. So the removal of a follower finds the
@@ -188,6 +192,7 @@ class RequestResolver:
             fingerprint=fingerprint,
             recipients=recipients,
             dedupe_key=request.dedupe_key,
+            replacement=replacement,
             files=content.email.files,
             warnings=warnings + await self._find_delivery_warnings(request, content, policy, recipients),
             keeps_response=True,
@@ -321,6 +326,7 @@ class RequestResolver:
         """
         skips = policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts)
         delivery_warnings = [SKIPS_DIGEST] if skips else []
+        delivery_warnings += warn_of_naive_times(request.variables, content.template.compiled)
         if request.to is not None or request.fallback is not None:
             delivery_warnings += await channel_warnings(
                 request, recipients, self.recipients, by_template=content.by_template
