@@ -26,6 +26,11 @@ HIDDEN_BODIES = {
     "/recipients": {"recipients": [{"to": "new@example.com", "actor": "tests"}]},
     "/destination-changes/gone": {"user_id": NOBODYS, "id": NOBODYS, "reason": "gone"},
     "/destination-changes/moved": {"user_id": NOBODYS, "id": NOBODYS, "address": "17"},
+    "/suppression-causes/reports": {
+        "entry": {"email": "gone@example.com", "reason": "hard_bounce"},
+        "cause": {},
+    },
+    "/suppression-causes/tries": {"email": "gone@example.com", "notification_id": NOBODYS},
     "/reply-changes/received": {
         "event_id": "1",
         "at": now().isoformat(),

@@ -8,6 +8,8 @@ from msgspec import Meta
 
 from tidings.contracts.base import Outgoing
 
+SENT_CATEGORIES_PATH: Final = "/internal/sent-categories"
+
 
 class MailboxProvider(StrEnum):
     """The operator of a mailbox, by the domain of its address. Companies' own domains are `other`."""
@@ -131,3 +133,9 @@ class Results(Outgoing, frozen=True, kw_only=True):
     split: ResultSplit | None = None
     groups: list[ResultGroup] = []
     more: bool = False
+
+
+class SentCategory(Outgoing, frozen=True, kw_only=True):
+    """The category in which a notification was sent; None until its worker's report is stored."""
+
+    category: str | None = None

@@ -2,9 +2,11 @@
 
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
+import aiohttp
 from litestar import Litestar
 
 from tidings.client.http import ServiceHttp
@@ -13,6 +15,7 @@ from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.contracts.users import SuppressionReason
 from tidings.delivery import worker
 from tidings.delivery.receipts.api import take_webhook
+from tidings.delivery.receipts.causes import CauseFinder
 from tidings.delivery.receipts.publisher import receipts_publisher
 from tidings.delivery.receipts.sns import simulated_hosts
 from tidings.delivery.receipts.suppressions import SuppressionRules
@@ -46,7 +49,7 @@ API = worker.channel_api("email", [send_test_email, list_sending_domains, take_w
 
 
 def _counted_as(receipt: Receipt) -> str:
-    if receipt.kind is not ReceiptKind.SOFT_BOUNCE or receipt.address is not None:
+    if receipt.kind is not ReceiptKind.SOFT_BOUNCE or receipt.address is not None or receipt.is_drop:
         return receipt.kind
     cause = cause_of(receipt.detail or "")
     return SENDER_REFUSED if cause and cause.blame.owner is ErrorOwner.CREDENTIAL else receipt.kind
@@ -55,11 +58,25 @@ def _counted_as(receipt: Receipt) -> str:
 EMAIL_RECEIPTS: Final = ReceiptRules(
     channel=Channel.EMAIL,
     suppressions=SuppressionRules(
-        "email", opt_out=SuppressionReason.UNSUBSCRIBE, has_subscriptions=True, soft_bounces_count=True
+        "email",
+        opt_out=SuppressionReason.UNSUBSCRIBE,
+        has_subscriptions=True,
+        soft_bounces_count=True,
+        causes=CauseFinder(),
     ),
     counted_as=_counted_as,
     further_kinds=(SENDER_REFUSED,),
 )
+
+
+def _receipt_rules(settings: EmailSettings, session: aiohttp.ClientSession) -> ReceiptRules:
+    """The rules for receipts, with the gateway that knows the categories of complaints."""
+    if settings.gateway_url is None:
+        return EMAIL_RECEIPTS
+    sign = partial(ServiceTokens("email", *settings.service_secrets).sign, "gateway")
+    gateway = ServiceHttp(session, settings.gateway_url, sign, seconds=settings.look_up_seconds)
+    suppressions = replace(EMAIL_RECEIPTS.suppressions, causes=CauseFinder(gateway))
+    return replace(EMAIL_RECEIPTS, suppressions=suppressions)
 
 
 @asynccontextmanager
@@ -114,7 +131,7 @@ async def open_app(settings: EmailSettings) -> AsyncIterator[Litestar]:
             runtime,
             API,
             domain_checks(settings),
-            receipts=EMAIL_RECEIPTS,
+            receipts=_receipt_rules(settings, runtime.collaborators.session),
             webhooks=webhooks,
             has_bounce_mailbox=bool(settings.bounce_port and _bounce_domains(senders)),
             provides=[senders],

@@ -1,7 +1,8 @@
 """The email channel, as the pipeline uses it."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 
 import msgspec
 
@@ -15,12 +16,19 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.contracts.users.consent import find_refusal
+from tidings.contracts.users.suppressions import SecurityTry, SuppressionCause
 from tidings.delivery.channel import AddedValues, DeliveryChannel
-from tidings.delivery.outcome import Failed, Refused, Retry
+from tidings.delivery.outcome import Failed, Refused, Retry, Suppressed
 from tidings.delivery.preparation.consent import REASON_BY_OBSTACLE, sender_of
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.email.attachments import Attachments
-from tidings.email.composed_email import LARGE_BYTES, ComposedEmail, OutboundEmail, reader_of
+from tidings.email.composed_email import (
+    LARGE_BYTES,
+    ComposedEmail,
+    OutboundEmail,
+    overridden_suppressions,
+    reader_of,
+)
 from tidings.email.mailbox_providers import mailbox_provider_of
 from tidings.email.mime.builder import headers_of
 from tidings.email.mime.entities import as_read
@@ -114,8 +122,10 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             return outbound
         inert = replace(content, email=with_inert_links(content.email))
         is_personal = outbound.unsubscribe_url or parts.unsubscribe_headers or inert.email != content.email
+        # A provider that is told to ignore its own suppression list does so for all recipients of a request.
+        needs_own_request = is_personal or overridden_suppressions(outbound)
         # The sandbox sends nothing, and would report the events of the notification again for each copy.
-        is_separate = is_personal and not outbound.message.sandbox and not is_magic(outbound.target)
+        is_separate = needs_own_request and not outbound.message.sandbox and not is_magic(outbound.target)
         # Workers of release 0.1 can neither continue such copies nor read their bounces.
         is_separate = is_separate and not self.upgrade_gate.is_closed_for(FORMAT_OF_1_0)
         copies: dict[str, OutboundEmail | Failed] = {}
@@ -131,6 +141,22 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
                 apart.append(key)
         return replace(outbound, copies=copies, apart=tuple(apart))
 
+    async def check_limits(
+        self, outbound_messages: Mapping[str, OutboundEmail], _at: datetime, /, *, counts: bool
+    ) -> Suppressed | Retry | None:
+        """Claim the one security email that a bounced address gets in 24 hours, which workers compete for."""
+        (outbound,) = outbound_messages.values()
+        message = outbound.message
+        is_try = SuppressionReason.HARD_BOUNCE in overridden_suppressions(outbound)
+        if not is_try or not counts or message.sandbox:
+            return None
+        wanted = SecurityTry(email=outbound.target, notification_id=message.notification_id)
+        try:
+            obstacle = await self.users.claim_security_try(wanted)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return retry_for_service_outage("users", error)
+        return Suppressed(Reason.ADDRESS_SUPPRESSED, obstacle.message) if obstacle else None
+
     async def recipient_refused(self, outbound: OutboundEmail, refused: Refused) -> None:
         """Add the address to the suppression list, if the server is sure that it no longer exists."""
         if refused.dead:
@@ -140,6 +166,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
                 reason=SuppressionReason.HARD_BOUNCE,
                 source=source,
                 notification_id=outbound.message.notification_id,
+                cause=SuppressionCause(),
             )
 
     async def _with_text(self, email: RenderedEmail | None) -> RenderedEmail | None:

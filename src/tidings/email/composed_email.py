@@ -8,7 +8,10 @@ from typing import Final, TypeVar
 
 from msgspec import structs
 
+from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailParts, RenderedEmail
+from tidings.contracts.users import SuppressionReason
+from tidings.contracts.users.consent import SECURITY
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import Failed
 from tidings.email.senders.sender import EmailSender
@@ -100,6 +103,13 @@ def copies_of(outbound: OutboundEmail) -> dict[str, str]:
     left_out = outbound.content.left_out
     apart = outbound.apart
     return {key: one for key, one in parts.copies.items() if one not in left_out and key not in apart}
+
+
+def overridden_suppressions(outbound: OutboundEmail) -> set[SuppressionReason]:
+    """The reasons of the entries in spite of which this security email is sent. A copy overrides none."""
+    if outbound.only_copy is not None or outbound.content.category != SECURITY.id:
+        return set()
+    return {one.reason for one in outbound.contact.suppression_terms_on(Channel.EMAIL) if one.allows}
 
 
 def reader_of(outbound: OutboundEmail) -> str:

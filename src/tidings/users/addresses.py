@@ -98,6 +98,9 @@ def naming_columns(people: Sequence[NewUser]) -> list[list[object]]:
     return [[getattr(one, name) for one in people] for name in NAMING_TYPES]
 
 
+_NO_CAUSE: Final = "null::text as allows, null::text as category, null::timestamptz as next_try_at"
+
+
 def _entries(table: str) -> str:
     own = [kind.name for kind in ADDRESS_KINDS if kind.suppression_table == table]
     names = ", ".join(
@@ -105,7 +108,9 @@ def _entries(table: str) -> str:
     )
     digest = "token_sha256" if "token" in own else "null::bytea as token_sha256"
     key = "key" if "destination" in own else "null::text as key"
-    return f"select id, {names}, {digest}, {key}, reason, source, created_at, expires_at from {table}"  # noqa: S608 - constants of ours
+    cause = "allows, category, next_try_at" if "email" in own else _NO_CAUSE
+    columns = f"id, {names}, {digest}, {key}, reason, source, created_at, expires_at, {cause}"
+    return f"select {columns} from {table}"  # noqa: S608 - constants of ours
 
 
 SUPPRESSIONS: Final = f"({' union all '.join(map(_entries, SUPPRESSION_TABLES))}) as entries"

@@ -52,6 +52,7 @@ from tidings.users.routes import API
 from tidings.users.senders.store import SenderStore
 from tidings.users.settings import UsersSettings
 from tidings.users.subscriptions.store import SubscriptionStore
+from tidings.users.suppressions.causes_store import CauseStore
 from tidings.users.suppressions.store import SuppressionStore
 from tidings.users.topics.api import whole_topics
 from tidings.users.topics.store import FollowerStore, MuteStore
@@ -77,12 +78,13 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         confirmer = Confirmer(forget, opt_outs, merger, upgrade_gate)
         replies = ReplyStore(database, settings.retention_days)
         destinations = DestinationStore(database, forget, settings.service_secrets)
-        preferences = PreferencesStore(database, forget, opt_outs)
+        stop_security = settings.suppressions_stop_security
+        preferences = PreferencesStore(database, forget, opt_outs, stop_security=stop_security)
         categories = CategoryStore(database, contact_cache.forget_all)
         senders = SenderStore(database)
-        contacts = ContactStore(database, opt_outs)
+        contacts = ContactStore(database, opt_outs, stop_security=stop_security)
         audiences = AudienceStore(database)
-        suppressions = SuppressionStore(database, forget)
+        suppressions = SuppressionStore(database, forget, stop_security=stop_security)
         devices = DeviceStore(database, forget, most=settings.max_devices)
         mutes = MuteStore(database, forget)
         gateway = settings.gateway_url and ServiceHttp(
@@ -138,7 +140,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                         people,
                         confirmer,
                         takeovers,
-                        ListChecker(ContactStore(database, opt_outs).read, categories_by_id),
+                        ListChecker(contacts.read, categories_by_id),
                     ),
                     eraser,
                     mutes,
@@ -152,6 +154,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     AudienceMembers(database, audiences, people),
                     AudienceSlices(database, audiences, categories, contacts),
                     suppressions,
+                    CauseStore(database, suppressions),
                     opt_outs,
                     devices,
                     AuditLog(database),

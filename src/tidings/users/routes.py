@@ -22,6 +22,7 @@ from tidings.users.replies import api as replies
 from tidings.users.senders import api as senders
 from tidings.users.subscriptions import api as subscriptions
 from tidings.users.suppressions import api as suppressions
+from tidings.users.suppressions import causes_api as suppression_causes
 from tidings.users.topics import api as topics
 from tidings.users.unsubscribe import api as unsubscribe
 from tidings.users.unsubscribe import choices
@@ -59,6 +60,7 @@ API = HttpApi(
         *topics.routes,
         *topics.internal_routes,
         *suppressions.routes,
+        *suppression_causes.routes,
         *replies.routes,
         *replies.internal_routes,
         *changes.routes,

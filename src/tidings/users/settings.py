@@ -40,6 +40,13 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "false",
         ),
     ] = None
+    suppressions_stop_security: Annotated[
+        bool,
+        about(
+            "whether every bounce and complaint also stops emails of the category `security`",
+            "true",
+        ),
+    ] = False
     max_devices: Annotated[
         int,
         about(

@@ -8,7 +8,7 @@ from typing import Final, Literal
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Category, Contact, SuppressionReason, User
-from tidings.contracts.users.consent import ObstacleReason, find_obstacle
+from tidings.contracts.users.consent import SECURITY, ObstacleReason, find_obstacle
 
 MAX_SHOWN: Final = 3
 """How many categories are named before the others are only counted."""
@@ -22,12 +22,13 @@ Why = Literal["absent", "refused", "off", "suppressed"]
 class UnreachableChannel:
     """The reason why a person gets nothing on a channel. `since` is the day on which they opted out.
 
-    `reason` is why their address is suppressed.
+    `reason` is why their address is suppressed. `gets_security`: a security email would be sent anyway.
     """
 
     why: Why
     since: datetime | None = None
     reason: SuppressionReason | None = None
+    gets_security: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +73,9 @@ def _lack(user: User, contact: Contact | None, channel: Channel) -> UnreachableC
     if obstacle.reason == ObstacleReason.CHANNEL_SWITCHED_OFF:
         since = _refused_since(user, None, channel)
         return UnreachableChannel("refused" if since else "off", since)
-    return UnreachableChannel("suppressed", reason=contact.suppression_on(channel))
+    gets_security = find_obstacle(contact, SECURITY, channel, ANY_SENDER) is None
+    reason = contact.suppression_on(channel)
+    return UnreachableChannel("suppressed", reason=reason, gets_security=gets_security)
 
 
 def _switched_off(

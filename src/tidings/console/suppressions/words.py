@@ -6,6 +6,7 @@ from typing import Final
 from uuid import UUID
 
 from tidings.contracts.users import Suppression, SuppressionReason
+from tidings.contracts.users.suppressions import AllowedEmails
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +43,11 @@ STANDINGS: Final = {
         "The provider says that it is invalid", "If it is still invalid, the next notification fails."
     ),
 }
+EXCEPTIONS: Final = {
+    AllowedEmails.SECURITY: "Security emails, such as password resets, are still sent",
+    AllowedEmails.ONE_SECURITY_A_DAY: "One security email, such as a password reset, is tried in 24 hours",
+}
+"""The emails that an entry does not stop."""
 _ABOUT = re.compile(r" \(notification ([0-9a-f-]{36})\)$")
 
 

@@ -1,13 +1,22 @@
 """Decides whether a user gets a category on a channel, and why not."""
 
+from collections.abc import Iterable
+from datetime import datetime
 from enum import StrEnum
+from typing import Final
+from uuid import UUID
 
 from tidings.contracts.base import Outgoing
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users.categories import Category
 from tidings.contracts.users.people import Contact
-from tidings.contracts.users.suppressions import SuppressionReason
+from tidings.contracts.users.suppressions import AllowedEmails, SuppressionReason, SuppressionTerms
+from tidings.kit.formats.datetimes import format_time
+from tidings.kit.ids import now
+
+SECURITY: Final = Category(id="security", name="Security", required=True)
+"""The built-in category of codes and password resets, without which users are locked out."""
 
 
 class ObstacleReason(StrEnum):
@@ -33,6 +42,12 @@ class Obstacle(Outgoing, frozen=True, kw_only=True):
         return self.reason in tuple(SuppressionReason)
 
 
+class SecurityTryResult(Outgoing, frozen=True, kw_only=True):
+    """The response to a `SecurityTry`. Without an obstacle, the email may be sent."""
+
+    obstacle: Obstacle | None = None
+
+
 def find_obstacle(
     contact: Contact, category: Category | None, channel: Channel, sender: str, topic: str | None = None
 ) -> Obstacle | None:
@@ -49,18 +64,23 @@ def find_obstacle(
 
 
 def find_refusal(
-    contact: Contact, category: Category | None, channel: Channel, sender: str, topic: str | None = None
+    contact: Contact,
+    category: Category | None,
+    channel: Channel,
+    sender: str,
+    topic: str | None = None,
+    *,
+    at: datetime | None = None,
+    notification_id: UUID | None = None,
 ) -> Obstacle | None:
     """The first obstacle other than a missing address, which any request can bring.
 
-    A required category ignores preferences, mutes and an unsubscription. A dead address or a complaint stops
-    everything. So does the reply STOP, because providers and carriers then block the number anyway.
+    A required category ignores preferences and mutes. The last two arguments are for `find_suppression`.
     """
-    is_required = category is not None and category.required
-    listed = contact.suppression_on(channel)
-    if listed and not (is_required and listed is SuppressionReason.UNSUBSCRIBE):
-        return Obstacle(reason=listed, message=f"The address is on the suppression list: {listed}")
-    if is_required:
+    entries = contact.suppression_terms_on(channel)
+    if listed := find_suppression(entries, category, at=at, notification_id=notification_id):
+        return listed
+    if category is not None and category.required:
         return None
     if not getattr(contact.preferences, channel):
         reason = ObstacleReason.CHANNEL_SWITCHED_OFF
@@ -77,3 +97,38 @@ def find_refusal(
     else:
         return None
     return Obstacle(reason=reason, message=message)
+
+
+def find_suppression(
+    entries: Iterable[SuppressionTerms],
+    category: Category | None,
+    *,
+    at: datetime | None = None,
+    notification_id: UUID | None = None,
+) -> Obstacle | None:
+    """The first of an address's entries that stops a notification `at` that time, by default now.
+
+    An unsubscription does not stop required categories. The reply STOP does, because providers and carriers
+    then block the number anyway. Without a `notification_id`, the answer is for a new notification.
+    """
+    is_required = category is not None and category.required
+    is_security = category is not None and category.id == SECURITY.id
+    for entry in entries:
+        if is_required and entry.reason is SuppressionReason.UNSUBSCRIBE:
+            continue
+        message = f"The address is on the suppression list: {entry.reason}"
+        if not (is_security and entry.allows):
+            return Obstacle(reason=entry.reason, message=message)
+        if until := _find_end_of_other_try(entry, at or now(), notification_id):
+            message += f". One security email is tried in 24 hours, the next from {format_time(until)}"
+            return Obstacle(reason=entry.reason, message=message)
+    return None
+
+
+def _find_end_of_other_try(
+    entry: SuppressionTerms, at: datetime, notification_id: UUID | None
+) -> datetime | None:
+    """The time until which another notification has the address's one try; None if none has."""
+    if entry.allows is not AllowedEmails.ONE_SECURITY_A_DAY or entry.tried_by == notification_id:
+        return None
+    return entry.next_try_at if entry.next_try_at and entry.next_try_at > at else None

@@ -18,7 +18,7 @@ from tidings.contracts.users.destinations import Destination, RemovedDestination
 from tidings.contracts.users.devices import PushToken
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
 from tidings.contracts.users.preferences import OptOut, Preferences
-from tidings.contracts.users.suppressions import Suppression, SuppressionReason
+from tidings.contracts.users.suppressions import Suppression, SuppressionReason, SuppressionTerms
 from tidings.kit.ids import first_id_at
 
 
@@ -154,6 +154,8 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     is_other_address: bool | UnsetType = UNSET
     """The address is not the account's own, so the message's links must not open the account."""
     last_notifications: list[UUID] | UnsetType = UNSET
+    email_suppressions: list[SuppressionTerms] | UnsetType = UNSET
+    """All entries of the email address, if any of them allows security emails."""
 
     def is_blocked_by_erasure(self, notification_id: UUID) -> bool:
         """Whether the user's erasure only waits for other notifications, so this one must not be sent."""
@@ -173,6 +175,13 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     def suppression_on(self, channel: Channel) -> SuppressionReason | None:
         """The reason why the single address for a channel is suppressed; None if it is not."""
         return getattr(self, f"{kind.name}_suppressed") if (kind := CHANNELS[channel].single_kind) else None
+
+    def suppression_terms_on(self, channel: Channel) -> list[SuppressionTerms]:
+        """The terms under which the single address for a channel is suppressed, the strongest first."""
+        if channel is Channel.EMAIL and self.email_suppressions:
+            return self.email_suppressions
+        reason = self.suppression_on(channel)
+        return [SuppressionTerms(reason=reason)] if reason else []
 
 
 class ContactQuery(Incoming, frozen=True, kw_only=True):

@@ -2,16 +2,18 @@
 
 from datetime import datetime
 from enum import StrEnum
-from typing import Annotated
+from typing import Annotated, Final
 from uuid import UUID
 
-from msgspec import Meta
+from msgspec import UNSET, Meta, UnsetType
 
-from tidings.contracts.base import Incoming, Outgoing
+from tidings.contracts.base import Incoming, Outgoing, Slug
 from tidings.contracts.channels import WithAddresses
 from tidings.contracts.users.destinations import WrittenDestination
 from tidings.contracts.users.fields import EmailAddress, PhoneNumber
 from tidings.contracts.users.preferences import OptOut
+
+CAUSES_PATH: Final = "/suppression-causes"
 
 
 class SuppressionReason(StrEnum):
@@ -23,6 +25,13 @@ class SuppressionReason(StrEnum):
     MANUAL = "manual"
     INVALID = "invalid"
     STOPPED = "stopped"
+
+
+class AllowedEmails(StrEnum):
+    """The emails of the category `security` that an entry does not stop: all, or one in 24 hours."""
+
+    SECURITY = "security"
+    ONE_SECURITY_A_DAY = "one_security_a_day"
 
 
 class NewSuppression(Incoming, frozen=True, kw_only=True):
@@ -54,6 +63,44 @@ class Suppression(Outgoing, WithAddresses, frozen=True, kw_only=True):
     source: str
     created_at: datetime
     expires_at: datetime | None = None
+    allows: AllowedEmails | UnsetType = UNSET
+    category: str | UnsetType = UNSET
+    next_try_at: datetime | UnsetType = UNSET
+
+
+class SuppressionTerms(Outgoing, frozen=True, kw_only=True):
+    """The parts of an entry that decide whether it stops a notification."""
+
+    reason: SuppressionReason
+    allows: AllowedEmails | None = None
+    tried_by: UUID | None = None
+    next_try_at: datetime | None = None
+
+
+class SuppressionCause(Incoming, frozen=True, kw_only=True):
+    """The facts about a bounce or a complaint that decide what its entry stops."""
+
+    category: str | None = None
+    """The category of the email that the recipient complained about, if it is known."""
+    is_category_pending: bool = False
+    """The category cannot be read yet. Another report follows."""
+    is_drop: bool = False
+    """The provider did not send an email, because its own list has the address."""
+
+
+class SuppressionReport(Incoming, frozen=True, kw_only=True):
+    """A worker's report of a bounce or a complaint."""
+
+    entry: NewSuppression
+    cause: SuppressionCause
+
+
+class SecurityTry(Incoming, frozen=True, kw_only=True):
+    """A worker's request to send a security email to an address that has bounced."""
+
+    email: str
+    """The address as the user's contact has it."""
+    notification_id: UUID
 
 
 class Suppressions(Outgoing, frozen=True, kw_only=True):
@@ -75,6 +122,7 @@ class SuppressionCheck(Incoming, frozen=True, kw_only=True):
 
     emails: Annotated[list[EmailAddress], Meta(max_length=100)] = []
     phones: Annotated[list[PhoneNumber], Meta(max_length=100)] = []
+    category: Slug | UnsetType = UNSET
 
 
 class SuppressionFindings(Outgoing, frozen=True, kw_only=True, omit_defaults=True):

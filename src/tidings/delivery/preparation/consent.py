@@ -11,6 +11,7 @@ from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import NO_CATEGORY, Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.contracts.users.consent import Obstacle, ObstacleReason, find_refusal
+from tidings.contracts.users.suppressions import AllowedEmails
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
 from tidings.delivery.preparation.visibility import SHOWS_NOTHING
 from tidings.kit.formats.datetimes import format_time
@@ -22,6 +23,10 @@ _SKIPPED_IF_REQUIRED = [
     Decision(step, Verdict.SKIPPED, REQUIRED)
     for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS)
 ]
+_EXCEPTIONS = {
+    AllowedEmails.SECURITY: "a complaint about an optional category does not stop security emails",
+    AllowedEmails.ONE_SECURITY_A_DAY: "after a bounce, one security email is tried in 24 hours",
+}
 REASON_BY_OBSTACLE: dict[str, Reason] = {
     **{listed.value: Reason.ADDRESS_SUPPRESSED for listed in SuppressionReason},
     ObstacleReason.CHANNEL_SWITCHED_OFF: Reason.CHANNEL_SWITCHED_OFF,
@@ -62,12 +67,15 @@ def check_consent(
     if gone := _check_user_remains(message, contact, channel, trace):
         return gone
     sender = sender_of(message, category).id
-    obstacle = find_refusal(contact, category, channel, sender, message.topic)
+    obstacle = find_refusal(
+        contact, category, channel, sender, message.topic, at=at, notification_id=message.notification_id
+    )
     if obstacle and obstacle.is_suppression:
         trace.note(Step.SUPPRESSION, Verdict.STOPPED, obstacle.reason)
         return _suppress(obstacle, category)
-    if contact.suppression_on(channel):
-        trace.note(Step.SUPPRESSION, Verdict.SKIPPED, REQUIRED)
+    if entries := contact.suppression_terms_on(channel):
+        exceptions = [_EXCEPTIONS[one.allows] for one in entries if one.allows]
+        trace.note(Step.SUPPRESSION, Verdict.SKIPPED, "; ".join(exceptions) or REQUIRED)
     elif CHANNELS[channel].single_kind:
         trace.note(Step.SUPPRESSION, Verdict.PASSED)
     if category.required:

@@ -12,6 +12,7 @@ from tidings.contracts.messages import (
     ReceiptKind,
     SubscriptionChange,
 )
+from tidings.contracts.tracing import ON_PROVIDERS_LIST
 from tidings.delivery.receipts.webhook import ReadEvent, Unmatched, clamp_to_now, join_detail
 from tidings.email.receipts import verdicts
 from tidings.email.receipts.bounce_words import reply_in
@@ -74,6 +75,8 @@ class EmailEvent:
     description: str | None = None
     """The provider's own words. They are shown, but only a reply that they quote is interpreted."""
     subscription: str = ALL_EMAILS
+    drop_remedy: str = "Remove it from that list at the provider."
+    """How to reach the address again, if the provider's own suppression list has blocked the email."""
 
 
 _FIXED_VERDICTS: Final = {
@@ -97,6 +100,13 @@ _BOUNCE_VERDICTS: Final = {
 """The verdicts that apply if the server gives no known reason."""
 _NEVER_HARD: Final = frozenset(
     {EventClass.SOFT_BOUNCE, EventClass.SOFT_BOUNCE_OR_AUTO_REPLY, EventClass.BLOCKED}
+)
+_LIST_DROPS: Final = frozenset(
+    {
+        EventClass.DROPPED_AFTER_BOUNCE,
+        EventClass.DROPPED_AFTER_COMPLAINT,
+        EventClass.DROPPED_AFTER_UNSUBSCRIBE,
+    }
 )
 _SUBSCRIPTION_CHANGES: Final = frozenset(
     {EventClass.UNSUBSCRIBED, EventClass.RESUBSCRIBED, EventClass.DROPPED_AFTER_UNSUBSCRIBE}
@@ -146,6 +156,8 @@ def _build_receipt(
 ) -> AnyReceipt | Unmatched:
     """Identify the email by its reference, otherwise by its Message-ID, otherwise only by its address."""
     certain_address = address if _is_address_certain(event, address, reference) else None
+    is_drop = event.event_class in _LIST_DROPS
+    explanation = f"{ON_PROVIDERS_LIST} {event.drop_remedy}" if is_drop else None
     receipt = AddressReceipt(
         event_id=event.event_id,
         kind=verdict.kind,
@@ -155,8 +167,9 @@ def _build_receipt(
         notification_id=read_message_id(event.message_id),
         provider_ref=event.provider_ref or None,
         address=certain_address if verdict.blames_mailbox else None,
-        detail=join_detail(event.description, event.reply),
+        detail=join_detail(explanation, event.description, event.reply),
         complainant=certain_address if event.event_class is EventClass.DROPPED_AFTER_COMPLAINT else None,
+        is_drop=is_drop,
     )
     if reference:
         is_copy = reference.is_copy(address)

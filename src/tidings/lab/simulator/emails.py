@@ -21,6 +21,7 @@ from tidings.lab.simulator.journal import Journal
 _FOLD = re.compile(r"\r?\n(?=[ \t])")
 
 MailProvider = Literal["smtp", "sendgrid", "ses", "postmark", "mailgun", "resend"]
+SuppressionList = Literal["bounce", "complaint"]
 
 
 class ArrivedEmail(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -28,7 +29,7 @@ class ArrivedEmail(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
     `provider` is the server or API that received it. The other fields are only for HTTP APIs: the API's id
     for the message (`reference`), the sender's own data that its events return, and the labels that group
-    messages.
+    messages. `bypassed` are the provider's own suppression lists that the request asked it to skip.
     """
 
     received_at: datetime = msgspec.field(default_factory=now)
@@ -39,6 +40,7 @@ class ArrivedEmail(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     reference: str | None = None
     custom: Mapping[str, str] = {}
     tags: tuple[str, ...] = ()
+    bypassed: tuple[SuppressionList, ...] = ()
 
     def went_to(self, address: str) -> bool:
         """Whether `address` is an envelope recipient, ignoring case."""

@@ -1,6 +1,6 @@
 """SQL for contacts, many in one statement."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 from uuid import UUID
 
@@ -22,13 +22,12 @@ from tidings.users.people.destinations import SEALED_AS_JSON
 from tidings.users.people.last_use import IS_USE_DUE, note_uses
 from tidings.users.people.store import DEVICE_AS_JSON
 from tidings.users.people.topics import mutes_as_json
+from tidings.users.suppressions.rules import STRONGEST_FIRST
+from tidings.users.suppressions.terms import read_terms
 
-# If several reasons apply, the first one in this list is reported.
-_STRONGEST = """
+_STRONGEST = f"""
     (expires_at is null or expires_at > now())
-    order by array_position(
-        array['stopped', 'complaint', 'hard_bounce', 'invalid', 'manual', 'unsubscribe'], reason
-    )
+    order by array_position(array{list(STRONGEST_FIRST)}, reason)
     limit 1
 """
 _ADDRESSES = ", ".join(
@@ -109,17 +108,21 @@ _DETAILS = f"select asked_id::text, {DETAILS} from {_ASKED}, lateral (select * {
 
 
 class ContactStore:
-    """Reads contacts. Under the id of a merged user, it returns the contact of the remaining user."""
+    """Reads contacts. Under the id of a merged user, it returns the contact of the remaining user.
 
-    def __init__(self, database: Database, opt_outs: OptOuts) -> None:
+    With `stop_security`, suppressions allow no security emails, whatever their cause.
+    """
+
+    def __init__(self, database: Database, opt_outs: OptOuts, *, stop_security: bool = False) -> None:
         self._database = database
         self._opt_outs = opt_outs
+        self._stop_security = stop_security
 
     async def contacts(self, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of those users that exist and are not erased, in one statement."""
         async with self._database.connection(by_key=True) as connection:
             rows = await connection.fetch(SELECT_CONTACTS, list(user_ids), self._opt_outs.keys)
-            found = {row["asked_id"]: _contact(row) for row in rows}
+            found = await self._to_contacts(connection, rows)
             await note_uses(connection, [row["user_id"] for row in rows if row["is_use_due"]])
             await end_placeholders(connection, [one for one, its in found.items() if not its.addresses])
         return found
@@ -127,10 +130,9 @@ class ContactStore:
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """A user's contact with another address, and with the suppressions and opt-outs of that address."""
         addresses = [getattr(query, name) for name in SINGLE_FIELDS]
-        row = await self._database.fetchrow(
-            SELECT_ADDRESSED, [query.user_id], self._opt_outs.keys, *addresses
-        )
-        return None if row is None else _contact(row)
+        async with self._database.connection() as connection:
+            rows = await connection.fetch(SELECT_ADDRESSED, [query.user_id], self._opt_outs.keys, *addresses)
+            return (await self._to_contacts(connection, rows)).get(query.user_id)
 
     async def details(self, user_ids: Collection[UUID]) -> dict[str, dict[str, Any]]:
         """The details for templates of those users that exist and are not erased."""
@@ -139,7 +141,21 @@ class ContactStore:
     async def read(self, connection: Connection, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of users, inside a transaction."""
         rows = await connection.fetch(SELECT_CONTACTS, list(user_ids), self._opt_outs.keys)
-        return {row["asked_id"]: _contact(row) for row in rows}
+        return await self._to_contacts(connection, rows)
+
+    async def _to_contacts(
+        self, connection: Connection, rows: Sequence[asyncpg.Record]
+    ) -> dict[UUID, Contact]:
+        """The contacts by the requested ids. Only suppressed email addresses cost a further statement."""
+        contacts = {row["asked_id"]: _contact(row) for row in rows}
+        suppressed = {key: one.email for key, one in contacts.items() if one.email and one.email_suppressed}
+        if self._stop_security or not suppressed:
+            return contacts
+        terms = await read_terms(connection, suppressed.values())
+        for key, email in suppressed.items():
+            if any(one.allows for one in terms.get(email, ())):
+                contacts[key] = msgspec.structs.replace(contacts[key], email_suppressions=terms[email])
+        return contacts
 
 
 def _contact(row: asyncpg.Record) -> Contact:

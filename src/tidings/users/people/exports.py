@@ -14,6 +14,7 @@ from tidings.users.older_calls.pairs import related_to
 from tidings.users.people.store import SELECT_LISTS, SELECT_MUTES, UserStore
 from tidings.users.people.topics import topics_of
 from tidings.users.replies.store import replies_of
+from tidings.users.suppressions.store import SuppressionStore
 
 _REMOVED_DEVICES = """
     select id, provider, token, platform, reason, created_at, removed_at
@@ -37,7 +38,9 @@ _MERGED_EXTERNAL_IDS = (
 )
 
 
-async def read_export(users: UserStore, user_id: UUID, *, with_replies: bool = True) -> UserExport:
+async def read_export(
+    users: UserStore, suppression_store: SuppressionStore, user_id: UUID, *, with_replies: bool = True
+) -> UserExport:
     """All data about a user, with that of all merged users.
 
     Raises:
@@ -65,7 +68,7 @@ async def read_export(users: UserStore, user_id: UUID, *, with_replies: bool = T
         "related": related,
         "removed_tokens": removed,
         "removed_destinations": [dict(row) for row in destinations],
-        "suppressions": [dict(row) for row in suppressions],
+        "suppressions": [suppression_store.to_entry(row) for row in suppressions],
         "replies": replies,
         "audiences": [row["id"] for row in lists],
         "topics": topics,

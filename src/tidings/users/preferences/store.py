@@ -46,11 +46,13 @@ class PreferencesStore:
     Opt-outs that recipients chose themselves are included, and callers cannot change those.
     """
 
-    def __init__(self, database: Database, forget: Forget, opt_outs: OptOuts) -> None:
+    def __init__(
+        self, database: Database, forget: Forget, opt_outs: OptOuts, *, stop_security: bool = False
+    ) -> None:
         self._database = database
         self._forget = forget
         self._opt_outs = opt_outs
-        self._contacts = ContactStore(database, opt_outs)
+        self._contacts = ContactStore(database, opt_outs, stop_security=stop_security)
         self._suppressions = SuppressionStore(database, forget)
 
     async def read_contact(self, user_id: UUID) -> Contact:

@@ -30,6 +30,7 @@ from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.users.categories.store import CategoryStore
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.suppressions.rules import checked_suppression, with_normal_address
@@ -89,20 +90,28 @@ routes = Routes(
     opt=READS_ONLY,
 )
 async def check_suppressions(
+    *,
     data: JSONBody[SuppressionCheck],
     suppression_store: Store,
     opt_outs: NamedDependency[OptOuts],
     database: NamedDependency[Database],
     phone_numbers: Phones,
+    category_store: NamedDependency[CategoryStore],
 ) -> SuppressionFindings:
-    """Returns the suppressed addresses and phone numbers, as you wrote them. Case does not matter."""
+    """Returns the suppressed addresses and phone numbers, as you wrote them. Case does not matter.
+
+    With a `category`, it only returns those whose entries would stop a notification of that category now.
+    """
     refuse(unstorable(data))
+    category = (await category_store.all()).get(data.category) if data.category else None
+    if data.category and category is None:
+        raise invalid_field("$.category", f"There is no category {data.category}")
     written: dict[str, str | None] = dict.fromkeys(data.emails)
     for phone in data.phones:
         with suppress(ValueError):  # an invalid number is not on the list
             written[phone] = phone_numbers.normal(phone)
     return SuppressionFindings(
-        suppressed=await suppression_store.among(written),
+        suppressed=await suppression_store.among(written, category),
         opt_outs=await opt_outs.at_addresses(database, data.emails),
     )
 
@@ -151,7 +160,10 @@ async def add_suppression(
     phone_numbers: Phones,
     request: AuthenticatedRequest,
 ) -> Response[Suppression]:
-    """Adds an address to the suppression list. From the next notification on, it gets nothing."""
+    """Adds an address to the suppression list. From the next notification on, it gets nothing.
+
+    This also applies if the address has an entry with the same reason that allowed security emails.
+    """
     new = checked_suppression(data, phone_numbers)
     suppression, is_new = await suppression_store.add(new, actor=request.user.owner)
     if not request.user.may(Scope.USERS_READ):

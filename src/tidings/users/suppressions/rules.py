@@ -8,6 +8,7 @@ import msgspec
 
 from tidings.contracts.channels import ADDRESS_KINDS
 from tidings.contracts.users import NewSuppression, SuppressionReason
+from tidings.contracts.users.suppressions import AllowedEmails, SuppressionCause
 from tidings.kit.errors import FieldFault
 from tidings.kit.ids import now
 from tidings.users.destinations.rules import normal_address
@@ -21,6 +22,10 @@ PRESUMED_DEAD = (SuppressionReason.HARD_BOUNCE, SuppressionReason.INVALID)
 PRESUMED_DEAD_LIFETIME = timedelta(days=30)
 """Such entries expire, because mailboxes are repaired and addresses are reused."""
 LONGEST = timedelta(days=36_500)
+TRY_INTERVAL = timedelta(hours=24)
+"""After a bounce, one security email is tried in this time."""
+STRONGEST_FIRST = ("stopped", "complaint", "hard_bounce", "invalid", "manual", "unsubscribe")
+"""If several reasons apply, the first one in this list is reported."""
 
 
 def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppression:
@@ -44,6 +49,21 @@ def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppres
     refuse([*unstorable(new), *faults])
     default_expiry = now() + PRESUMED_DEAD_LIFETIME if new.reason in PRESUMED_DEAD else None
     return msgspec.structs.replace(fitted, expires_at=new.expires_at or default_expiry)
+
+
+def allowed_after(
+    reason: SuppressionReason, cause: SuppressionCause, *, is_required: bool
+) -> AllowedEmails | None:
+    """The security emails that a reported entry allows. `is_required` is about the category of the cause.
+
+    An entry never allows more later, so a complaint allows them while its category is still being read.
+    """
+    if reason is SuppressionReason.HARD_BOUNCE:
+        return AllowedEmails.ONE_SECURITY_A_DAY
+    is_optional = cause.category is not None and not is_required
+    if reason is SuppressionReason.COMPLAINT and (is_optional or cause.is_category_pending):
+        return AllowedEmails.SECURITY
+    return None
 
 
 def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:

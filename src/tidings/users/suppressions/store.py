@@ -10,7 +10,9 @@ import msgspec
 from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.push import DEVICE
-from tidings.contracts.users import NewSuppression, Suppression, SuppressionReason
+from tidings.contracts.users import Category, NewSuppression, Suppression, SuppressionReason
+from tidings.contracts.users.consent import find_suppression
+from tidings.contracts.users.suppressions import SuppressionTerms
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
 from tidings.kit.ids import new_id, now
@@ -26,6 +28,7 @@ BATCH_SECONDS = 10.0
 
 # A new entry replaces an expired one. Of two valid entries, the one with the later expiry counts, even within
 # a request. Entries are added in the same order everywhere, so that two requests cannot deadlock.
+# Assigning `source` fires a trigger that clears the cause of a reported entry, which then stops every email.
 _ADD = """
     insert into {table} as held (id, reason, source, created_at, expires_at, {address})
     select distinct on ({unique}) * from unnest(
@@ -57,14 +60,13 @@ _ADDS = {
 _PAGE = f"select * from {SUPPRESSIONS} where %s order by id desc limit $1"
 _READ = f"select * from {SUPPRESSIONS} where id = $1"
 _AMONG = """
-    select given.written from unnest($1::text[], $2::text[]) as given (written, phone)
-    where exists (
-        select from suppressions
-        where lower(email) = lower(given.written) and (expires_at is null or expires_at > $3)
-    ) or exists (
-        select from suppressed_phones
-        where suppressed_phones.phone = given.phone and (expires_at is null or expires_at > $3)
-    )
+    select given.written, entries.* from unnest($1::text[], $2::text[]) as given (written, phone), lateral (
+        select reason, expires_at, allows, tried_by, next_try_at from suppressions
+        where lower(email) = lower(given.written)
+        union all select reason, expires_at, null, null, null from suppressed_phones
+        where suppressed_phones.phone = given.phone
+    ) as entries
+    where expires_at is null or expires_at > $3
 """
 _USERS_BY_ADDRESS = " union ".join(
     f"""
@@ -96,12 +98,13 @@ class SuppressionStore:
     """Suppressed addresses.
 
     Code that changes the list must call `forget` with the affected users just before it commits, so that no
-    cached contact is outdated.
+    cached contact is outdated. With `stop_security`, entries allow no security emails, whatever their cause.
     """
 
-    def __init__(self, database: Database, forget: Forget) -> None:
+    def __init__(self, database: Database, forget: Forget, *, stop_security: bool = False) -> None:
         self._database = database
         self._forget = forget
+        self._stop_security = stop_security
 
     async def add(self, new: NewSuppression, *, actor: str) -> tuple[Suppression, bool]:
         """Add a checked entry; returns whether it is new.
@@ -110,9 +113,15 @@ class SuppressionStore:
         """
         async with self._database.transaction() as connection:
             ((row, is_new),) = await self.add_all(connection, [new])
-            action = "suppression.added" if is_new else "suppression.extended"
-            await record_all(connection, actor, [_audited(action, row)])
-        return _suppression(row), is_new
+            await self.record_addition(connection, row, actor, is_new=is_new)
+        return self.to_entry(row), is_new
+
+    async def record_addition(
+        self, connection: Connection, row: asyncpg.Record, actor: str, *, is_new: bool
+    ) -> None:
+        """Write to the audit log that an entry was added, or added again."""
+        action = "suppression.added" if is_new else "suppression.extended"
+        await record_all(connection, actor, [_audited(action, row)])
 
     async def import_all(self, new: Sequence[NewSuppression], *, import_id: UUID, actor: str) -> int:
         """Add checked entries, all or none; returns how many are new. The audit log gets one entry."""
@@ -144,7 +153,7 @@ class SuppressionStore:
                     keys = [await destination_key(connection, one) for one in addresses]
                     columns += [[shown(one) for one in addresses], keys]
                 added += await connection.fetch(statement, *columns)
-        await self._forget_owners(connection, added)
+        await self.forget_owners(connection, added)
         return [(row, row["id"] in proposed) for row in added]
 
     async def page(
@@ -163,20 +172,39 @@ class SuppressionStore:
         given = {condition: value for condition, value in asked.items() if value is not None}
         conditions = [condition.format(f"${number}") for number, condition in enumerate(given, start=2)]
         rows = await self._database.fetch(_PAGE % " and ".join(["true", *conditions]), limit, *given.values())
-        return [_suppression(row) for row in rows]
+        return [self.to_entry(row) for row in rows]
 
     async def read(self, suppression_id: UUID) -> Suppression | None:
         """An entry, even if it has expired."""
         row = await self._database.fetchrow(_READ, suppression_id)
-        return None if row is None else _suppression(row)
+        return None if row is None else self.to_entry(row)
 
-    async def among(self, written: Mapping[str, str | None]) -> list[str]:
+    def to_entry(self, row: asyncpg.Record) -> Suppression:
+        """A row as the API shows it. The parts of its cause are left out unless they apply now."""
+        fields = dict(row)
+        allows = fields.pop("allows", None)
+        next_try_at = fields.pop("next_try_at", None)
+        if category := fields.pop("category", None):
+            fields["category"] = category
+        if allows and not self._stop_security:
+            fields["allows"] = allows
+            if next_try_at and next_try_at > now():
+                fields["next_try_at"] = next_try_at
+        return msgspec.convert(fields, Suppression)
+
+    async def among(self, written: Mapping[str, str | None], category: Category | None = None) -> list[str]:
         """The addresses and phone numbers that are on the list, as the caller wrote them.
 
-        `written` contains each with the stored form of its phone number, if it is one.
+        `written` contains each with the stored form of its phone number, if it is one. With a `category`,
+        only those entries count that would stop a new notification of it.
         """
         rows = await self._database.fetch(_AMONG, list(written), list(written.values()), now())
-        return [row["written"] for row in rows]
+        stopped = {row["written"] for row in rows if find_suppression([self._to_terms(row)], category)}
+        return [one for one in written if one in stopped]
+
+    def _to_terms(self, row: asyncpg.Record) -> SuppressionTerms:
+        terms = msgspec.convert(dict(row), SuppressionTerms)
+        return SuppressionTerms(reason=terms.reason) if self._stop_security else terms
 
     async def remove(self, suppression_id: UUID, *, why: str | None = None, actor: str) -> None:
         """Delete an entry. Deleting it twice is not an error."""
@@ -207,9 +235,10 @@ class SuppressionStore:
     ) -> None:
         if gone:
             await record_all(connection, actor, [_audited("suppression.removed", row, why) for row in gone])
-            await self._forget_owners(connection, gone)
+            await self.forget_owners(connection, gone)
 
-    async def _forget_owners(self, connection: Connection, entries: Sequence[asyncpg.Record]) -> None:
+    async def forget_owners(self, connection: Connection, entries: Sequence[asyncpg.Record]) -> None:
+        """Discard the cached contacts at these entries, in a transaction that is about to end."""
         held = [[row.get(name) for row in entries] for name in ("token_sha256", "key", *SINGLE_FIELDS)]
         await self._forget(connection, [row["id"] for row in await connection.fetch(_USERS_OF, *held)])
 
@@ -223,7 +252,3 @@ def _audited(action: str, row: asyncpg.Record, why: str | None = None) -> Audite
     if why is not None:
         detail["why"] = why
     return AuditedAction(action=action, subject=str(row["id"]), detail=detail)
-
-
-def _suppression(row: asyncpg.Record) -> Suppression:
-    return msgspec.convert(dict(row), Suppression)

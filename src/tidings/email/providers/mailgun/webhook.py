@@ -137,6 +137,7 @@ def _extract_event(token: str, event: _Event) -> EmailEvent:
         reply=status.message,
         status=status.enhanced_code,
         description=webhook.join_detail(_describe_status(status), event.reject.reason),
+        drop_remedy="Remove it from the Suppressions of your domain at Mailgun.",
     )
 
 

@@ -13,6 +13,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.tracing import ON_PROVIDERS_LIST
 from tidings.delivery.outcome import Evidence
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
@@ -28,7 +29,6 @@ _BY_CODE = {
     400: ErrorOwner.CREDENTIAL,  # sender signature not found
     401: ErrorOwner.CREDENTIAL,  # sender signature not confirmed
     405: ErrorOwner.CREDENTIAL,  # not allowed to send: out of credits
-    406: ErrorOwner.RECIPIENT,  # inactive recipient
     412: ErrorOwner.CREDENTIAL,  # account is pending
     413: ErrorOwner.CREDENTIAL,  # account may not send
     429: ErrorOwner.THROTTLE,  # rate limit exceeded
@@ -37,6 +37,11 @@ _BY_CODE = {
 }
 _EVIDENCE = {400: Evidence.SENDER, 401: Evidence.SENDER, 412: Evidence.UNCLEAR}
 """The other codes are about the account. Until it is approved (412), it still reaches the sender's domain."""
+_INACTIVE_RECIPIENT = 406
+_INACTIVE = (
+    f"{ON_PROVIDERS_LIST} Reactivate it in the Suppressions of the message stream, or ask Postmark's support "
+    "after a spam complaint."
+)
 _INVALID_REQUEST = 300
 # "Invalid 'To' address: ..." and "Error parsing 'To': Illegal email domain ...":
 # https://postmarkapp.com/support/article/1180-what-does-errorcode-300-mean
@@ -104,6 +109,8 @@ class PostmarkProvider(BatchEmailProvider):
             if found[1].lower() == "to":
                 return RejectedMessage(ErrorOwner.RECIPIENT, text)
             return RejectedMessage(ErrorOwner.CREDENTIAL, text, evidence=Evidence.SENDER)
+        if code == _INACTIVE_RECIPIENT:
+            return RejectedMessage(ErrorOwner.RECIPIENT, f"{_INACTIVE} {text}", evidence=Evidence.PROVIDER)
         owner = _BY_CODE.get(code, ErrorOwner.CONTENT)
         return RejectedMessage(owner, text, evidence=_EVIDENCE.get(code, Evidence.PROVIDER))
 
@@ -147,5 +154,5 @@ def _unless_left_out(
     rejected = tuple(key for key, one in copies.items() if ascii_address(one).casefold() in left_out)
     if left_out and recipients(outbound).to.address.casefold() in left_out:
         accepted = tuple(key for key in copies if key not in rejected)
-        return RejectedMessage(ErrorOwner.RECIPIENT, text, accepted_copies=accepted)
+        return RejectedMessage(ErrorOwner.RECIPIENT, f"{_INACTIVE} {text}", accepted_copies=accepted)
     return AcceptedMessage(ref, text, rejected) if ref else None

@@ -141,6 +141,7 @@ def _extract_event(event_id: str, event: _Event) -> EmailEvent:
         may_mean_copy=True,
         reply=reply,
         description=None if reply else data.bounce.message or data.failed.reason or data.suppressed.message,
+        drop_remedy="Remove it from the suppression list in Resend's dashboard.",
     )
 
 

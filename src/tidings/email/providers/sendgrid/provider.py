@@ -11,6 +11,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.users import SuppressionReason
 from tidings.delivery.outcome import Evidence
 from tidings.delivery.providers.http import (
     JSON,
@@ -21,7 +22,7 @@ from tidings.delivery.providers.http import (
     text_of,
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.email.composed_email import AttachedFile, OutboundEmail
+from tidings.email.composed_email import AttachedFile, OutboundEmail, overridden_suppressions
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import EmailFields, reference_of
 from tidings.email.providers.resources import EmailResources
@@ -30,6 +31,11 @@ from tidings.kit.mail.addresses import NamedAddress, ascii_address
 _NAMES_THE_PERSON = re.compile(r"personalizations\.0\.to\b")
 _NAMING_FIELDS = {HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN}
 _CALENDAR_METHOD = re.compile(r"text/calendar;.*\bmethod=\"?([a-z]+)", re.IGNORECASE)
+_BYPASS_FILTERS = {
+    SuppressionReason.COMPLAINT: "bypass_spam_management",
+    SuppressionReason.HARD_BOUNCE: "bypass_bounce_management",
+}
+"""The `mail_settings` that each skip one of SendGrid's own lists. Its other lists still apply."""
 
 
 class SendGridConfig(ProviderConfig, frozen=True, kw_only=True, tag="sendgrid"):
@@ -105,6 +111,8 @@ class SendGridProvider(HttpEmailProvider):
             body["reply_to_list"] = [{"email": ascii_address(address)} for address in email.replies]
         if outbound.content.files:
             body["attachments"] = [_attachment(file) for file in outbound.content.files]
+        if overridden := overridden_suppressions(outbound):
+            body["mail_settings"] = {_BYPASS_FILTERS[reason]: {"enable": True} for reason in overridden}
         return body
 
 

@@ -124,6 +124,7 @@ def _extract_event(event: _Event) -> EmailEvent:
         reply=event.reason or event.response,
         status=event.status,
         subscription=ALL_EMAILS if event.asm_group_id is None else f"group {event.asm_group_id}",
+        drop_remedy="Remove it under Suppressions at SendGrid.",
     )
 
 

@@ -168,6 +168,7 @@ def _extract_events(event_id: str, event: _Event) -> Iterator[EmailEvent]:
         reference=next(iter(mail.tags.get("notification_id", [])), None),
         message_id=next((one.value for one in mail.headers if one.name.lower() == "message-id"), None),
         provider_ref=mail.message_id,
+        drop_remedy="Remove it from the account-level suppression list of SES, if it is there.",
     )
     match event.event_type or event.notification_type:
         case "Send":

@@ -95,6 +95,12 @@ def life_of(address: str) -> tuple[EventKind, ...]:
     return next((life for start, life in _LIVES if local.startswith(start)), _DELIVERED)
 
 
+def _life_with_bypass(recipient: str, stored: ArrivedEmail) -> tuple[EventKind, ...]:
+    """The events for a recipient. An email that skips the list which would drop it is delivered."""
+    life = life_of(recipient)
+    return _DELIVERED if any(f"dropped_{one}" in life for one in stored.bypassed) else life
+
+
 def events_of(provider: WebhookProvider, stored: ArrivedEmail) -> list[Event]:
     """All events of an email that a provider accepted. They are a millisecond apart."""
     named = {header.name.lower(): header.value for header in reversed(headers_of(stored))}
@@ -121,7 +127,7 @@ def events_of(provider: WebhookProvider, stored: ArrivedEmail) -> list[Event]:
             email=email,
         )
         for recipient in stored.recipients
-        for step, kind in enumerate(life_of(recipient))
+        for step, kind in enumerate(_life_with_bypass(recipient, stored))
         if kind not in _UNREPORTED.get(provider, ())
     ]
 

@@ -122,6 +122,7 @@ def _email(asked: SendGridRequest, personalization: Personalization, message_id:
         reference=message_id,
         custom=asked.custom_args | personalization.custom_args,
         tags=tuple(asked.categories),
+        bypassed=asked.bypassed,
     )
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from tidings.lab.simulator.emails import SuppressionList
 from tidings.lab.simulator.providers.requests import HEADER_NAME, is_address, read_base64
 
 MAX_PEOPLE = 1000
@@ -33,6 +34,12 @@ RESERVED = frozenset(
 )
 # https://github.com/sendgrid/sendgrid-go/issues/450, https://github.com/anymail/django-anymail/issues/150
 _BARE_TYPE = re.compile(r"[^;\r\n]*|text/calendar; ?method=\w+")
+_BYPASS_ALL = "bypass_list_management"
+_BYPASS_ONE: dict[str, tuple[SuppressionList, ...]] = {
+    "bypass_bounce_management": ("bounce",),
+    "bypass_spam_management": ("complaint",),
+    "bypass_unsubscribe_management": (),
+}
 _HELP = "http://sendgrid.com/docs/API_Reference/Web_API_v3/Mail/errors.html"
 
 
@@ -106,7 +113,20 @@ class SendGridRequest(_Shape, frozen=True):
     @property
     def is_sandboxed(self) -> bool:
         """Sandbox mode: the request is checked, but no email is sent."""
-        return (self.mail_settings.get("sandbox_mode") or {}).get("enable") is True
+        return self.enables("sandbox_mode")
+
+    @property
+    def bypassed(self) -> tuple[SuppressionList, ...]:
+        """The suppression lists that SendGrid does not check for this email."""
+        skips_all = self.enables(_BYPASS_ALL)
+        return tuple(
+            one for name, lists in _BYPASS_ONE.items() if skips_all or self.enables(name) for one in lists
+        )
+
+    def enables(self, setting: str) -> bool:
+        """Whether one of the `mail_settings` is turned on."""
+        value = self.mail_settings.get(setting)
+        return isinstance(value, dict) and value.get("enable") is True
 
 
 class SendGridViolation(msgspec.Struct, frozen=True):
@@ -138,6 +158,9 @@ def violations(asked: SendGridRequest) -> Iterator[SendGridViolation]:
             yield _invalid_address(f"reply_to_list.{index}.email", "reply_to_list")
     if asked.reply_to is not None and not is_address(asked.reply_to.email):
         yield _invalid_address("reply_to.email", "reply_to")
+    if asked.enables(_BYPASS_ALL) and any(map(asked.enables, _BYPASS_ONE)):
+        message = f"The filter {_BYPASS_ALL} cannot be combined with other bypass filters."
+        yield SendGridViolation(message, f"mail_settings.{_BYPASS_ALL}")
     yield from _violations_of_content(asked)
     yield from _violations_of_labels(asked)
 

@@ -1,0 +1,80 @@
+"""SQL for the causes of suppressed email addresses, which decide whether security emails are still sent."""
+
+from typing import Final
+
+from tidings.contracts.users import NewSuppression
+from tidings.contracts.users.consent import SECURITY, Obstacle, find_suppression
+from tidings.contracts.users.suppressions import SecurityTry, SuppressionCause
+from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import Database
+from tidings.users.suppressions.rules import TRY_INTERVAL, allowed_after
+from tidings.users.suppressions.store import SuppressionStore
+from tidings.users.suppressions.terms import read_terms
+
+_AT_ADDRESS: Final = "lower(email) = lower($1)"
+_DELETE_EXPIRED = f"delete from suppressions where {_AT_ADDRESS} and reason = $2 and expires_at <= $3"
+_ALLOWS_ANY = f"""
+    select exists (
+        select from suppressions
+        where {_AT_ADDRESS} and allows is not null and (expires_at is null or expires_at > $2)
+    )
+"""
+_IS_REQUIRED = "select exists (select from categories where id = $1 and required)"
+# An entry keeps the cause that stops most. Assigning `source` would fire the trigger that clears the cause.
+_ADD = """
+    insert into suppressions as held (id, email, reason, source, created_at, expires_at, allows, category)
+    values ($1, $2, $3, $4, $5, $6, $7, $8)
+    on conflict (lower(email), reason) do update set
+        allows = case when held.allows is not null then excluded.allows end,
+        category = case
+            when held.allows is null then held.category
+            when excluded.allows is null then excluded.category
+            else coalesce(held.category, excluded.category)
+        end,
+        expires_at = case
+            when held.expires_at is null or excluded.expires_at is null then null
+            else greatest(held.expires_at, excluded.expires_at)
+        end
+    returning *
+"""
+_CLAIM_TRY = f"""
+    update suppressions set tried_by = $2, next_try_at = $4
+    where {_AT_ADDRESS} and allows = 'one_security_a_day' and (next_try_at is null or next_try_at <= $3)
+    returning *
+"""
+
+
+class CauseStore:
+    """Adds the entries that email workers report, and decides which security email is tried."""
+
+    def __init__(self, database: Database, suppressions: SuppressionStore) -> None:
+        self._database = database
+        self._suppressions = suppressions
+
+    async def add(self, new: NewSuppression, cause: SuppressionCause, *, actor: str) -> None:
+        """Add a checked entry with its cause. An existing entry may stop more afterwards, but never less."""
+        at = now()
+        entry_id = new_id()
+        async with self._database.transaction() as connection:
+            # A provider drops the very emails that an entry allows, which is no news about the address.
+            if cause.is_drop and await connection.fetchval(_ALLOWS_ANY, new.email, at):
+                return
+            is_required = await connection.fetchval(_IS_REQUIRED, cause.category)
+            allows = allowed_after(new.reason, cause, is_required=is_required)
+            await connection.execute(_DELETE_EXPIRED, new.email, new.reason, at)
+            (row,) = await connection.fetch(
+                _ADD, entry_id, new.email, new.reason, new.source, at, new.expires_at, allows, cause.category
+            )
+            await self._suppressions.record_addition(connection, row, actor, is_new=row["id"] == entry_id)
+            await self._suppressions.forget_owners(connection, [row])
+
+    async def claim_try(self, wanted: SecurityTry) -> Obstacle | None:
+        """Give a notification the address's try, if it is free. Returns None if the email may be sent."""
+        at = now()
+        notification_id = wanted.notification_id
+        async with self._database.transaction() as connection:
+            claimed = await connection.fetch(_CLAIM_TRY, wanted.email, notification_id, at, at + TRY_INTERVAL)
+            terms = await read_terms(connection, [wanted.email])
+            if claimed:
+                await self._suppressions.forget_owners(connection, claimed)
+        return find_suppression(terms.get(wanted.email, ()), SECURITY, at=at, notification_id=notification_id)

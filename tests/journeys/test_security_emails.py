@@ -1,0 +1,154 @@
+"""A bounce or a complaint about a newsletter does not lock a user out."""
+
+import asyncio
+import secrets
+
+import pytest
+
+from support.email_world import API_KINDS, POSTMARK_LOGIN, stranger
+from support.polling import eventually
+
+pytestmark = pytest.mark.journey
+
+DELIVERED = ("delivered", None)
+SUPPRESSED = ("suppressed", "address_suppressed")
+OWN_LIST = "because the address is on its own suppression list"
+
+
+@pytest.fixture(scope="module")
+async def world(shared_email_world):
+    """The system, with another provider in each lane, and their reports."""
+    world = shared_email_world
+    await world.lead(critical="sendgrid", normal="postmark", bulk="mailgun")
+
+    async def all_ready():
+        await world.report_to(f"{world.stack.gateway}/webhooks")
+        return all(receiver["ready"] for receiver in (await world.receivers())["receivers"])
+
+    await eventually(all_ready)
+    return world
+
+
+def someone(life):
+    return f"{life}-{secrets.token_hex(4)}@example.com"
+
+
+def request(address, category, **fields):
+    content = {"email": {"subject": "Hello", "text": "Hello"}}
+    return {
+        "request_id": secrets.token_hex(8),
+        "channel": "email",
+        "to": address,
+        "category": category,
+        "content": content,
+        **fields,
+    }
+
+
+async def send(world, address, category, **fields):
+    body = request(address, category, **fields)
+    response = await world.stack.http.post(f"{world.stack.gateway}/v1/notifications", json=body)
+    return response.raise_for_status().json()["id"]
+
+
+async def dry_run(world, address):
+    url = f"{world.stack.gateway}/v1/notifications/dry-run"
+    return (await world.stack.http.post(url, json=request(address, "security"))).json()["would"]
+
+
+async def entry_of(world, address):
+    response = await world.stack.http.get(f"{world.stack.gateway}/v1/suppressions", params={"email": address})
+    (entry,) = response.json()["suppressions"]
+    return entry
+
+
+async def complain_about_newsletter(world, address):
+    """Post Postmark's complaint about a new newsletter. The address selects other simulated events."""
+    event = {
+        "RecordType": "SpamComplaint",
+        "MessageID": secrets.token_hex(8),
+        "Email": address,
+        "Metadata": {"notification_id": await send(world, address, "marketing")},
+    }
+    login = (POSTMARK_LOGIN["username"], POSTMARK_LOGIN["password"])
+    async with stranger() as postmark:
+        await postmark.post(f"{world.stack.gateway}/webhooks/postmark", json=event, auth=login)
+
+    async def is_stored():
+        return await world.suppressed(address) and "category" in await entry_of(world, address)
+
+    await eventually(is_stored)
+
+
+async def test_complaint_about_newsletter_stops_all_but_security(world):
+    """A complaint about the security email itself then stops these too."""
+    address = someone("complained")
+    await world.until(await send(world, address, "marketing"), ("delivered", "complained"))
+    entry = await entry_of(world, address)
+    assert (entry["allows"], entry["category"]) == ("security", "marketing")
+    for category in ("marketing", "transactional"):
+        await world.until(await send(world, address, category), SUPPRESSED)
+    assert await dry_run(world, address) == "send"
+    await world.until(await send(world, address, "security"), DELIVERED, ("delivered", "complained"))
+    await world.until(await send(world, address, "security"), SUPPRESSED)
+
+
+async def test_one_security_email_is_tried_after_bounce(world):
+    """Of simultaneous ones, one is sent. Dry runs agree, and use up nothing."""
+    address = someone("bounced")
+    await world.until(await send(world, address, "general"), ("bounced", "hard_bounce"))
+    assert [await dry_run(world, address) for _ in range(2)] == ["send", "send"]
+    ids = await asyncio.gather(*(send(world, address, "security") for _ in range(6)))
+    states = [(await world.stack.wait_settled(one))["status"] for one in ids]
+    assert states.count("suppressed") == 5
+    assert len(await world.stack.inbox(to=address)) == 2
+    assert await dry_run(world, address) == "not_send"
+
+
+async def test_try_bypasses_sendgrids_list_and_its_delivery_ends_the_entry(world):
+    """The copies do not get the bypass."""
+    address, copy = someone("dropped-bounce"), someone("dropped-complaint")
+    await world.until(await send(world, address, "general", priority="critical"), ("bounced", "hard_bounce"))
+    tried = await send(world, address, "security", priority="critical", email={"cc": [copy]})
+    await world.until(tried, DELIVERED)
+    assert await world.suppressed(address) == []
+
+    async def is_copy_dropped():
+        return await world.suppressed(copy) == ["complaint"]
+
+    await eventually(is_copy_dropped)
+
+
+async def test_copy_of_security_email_gets_no_exception(world):
+    """The copy does not use up the try of its address."""
+    address, copy = someone("delivered"), someone("bounced")
+    await world.until(await send(world, copy, "general"), ("bounced", "hard_bounce"))
+    await world.until(await send(world, address, "security", email={"cc": [copy]}), DELIVERED)
+    assert len(await world.stack.inbox(to=copy)) == 1
+    assert "next_try_at" not in await entry_of(world, copy)
+
+
+async def test_complaint_bypasses_sendgrids_list(world):
+    """The entry stays, although the email is delivered."""
+    address = someone("dropped-complaint")
+    await complain_about_newsletter(world, address)
+    await world.until(await send(world, address, "security", priority="critical"), DELIVERED)
+    assert (await entry_of(world, address))["allows"] == "security"
+
+
+@pytest.mark.parametrize("kind", [one for one in API_KINDS if one != "sendgrid"])
+async def test_providers_own_list_is_explained_and_widens_nothing(world, kind):
+    """The timeline and the advice name the remedy, and the next security email is tried too."""
+    await world.lead(critical="sendgrid", normal="postmark", bulk=kind)
+    address = someone("inactive" if kind == "postmark" else "dropped-complaint")
+    await complain_about_newsletter(world, address)
+    step = ("failed", "recipient_refused") if kind == "postmark" else ("bounced", "soft_bounce")
+    for _ in range(2):
+        sent = await send(world, address, "security", priority="bulk")
+        found = await world.until(sent, step)
+        (detail,) = (one["detail"] for one in found["timeline"] if one["status"] == step[0])
+        assert OWN_LIST in detail
+        assert kind in detail.lower()
+    explained = await world.stack.http.get(f"{world.stack.gateway}/v1/notifications/{sent}/explain")
+    assert "provider's own suppression list" in explained.text
+    assert (await entry_of(world, address))["allows"] == "security"

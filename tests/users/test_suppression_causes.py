@@ -1,0 +1,209 @@
+"""The cause of a suppression decides whether security emails are still sent."""
+
+import asyncio
+from datetime import timedelta
+from functools import partial
+from uuid import uuid4
+
+import asyncpg
+import msgspec
+import pytest
+
+from support.servers import client_of
+from support.world import fresh_address
+from tidings.kit.ids import now
+from tidings.users.app import open_app
+from users.conftest import fresh_phone
+
+OPTIONAL = {"category": "marketing"}
+REQUIRED = {"category": "transactional"}
+DROP = {"is_drop": True}
+CATEGORIES = ("security", "transactional", "marketing")
+ALL_BUT_SECURITY = ["transactional", "marketing"]
+
+
+async def report(users, address, reason, **cause):
+    body = {"entry": {"email": address, "reason": reason, "source": "a provider"}, "cause": cause}
+    (await users.post("/suppression-causes/reports", json=body)).raise_for_status()
+
+
+async def entries(users, address):
+    return (await users.get("/suppressions", params={"email": address})).json()["suppressions"]
+
+
+async def try_email(users, address, notification_id=None):
+    """The obstacle to a security email; None if it is the one that is tried."""
+    body = {"email": address, "notification_id": str(notification_id or uuid4())}
+    return (await users.post("/suppression-causes/tries", json=body)).raise_for_status().json()["obstacle"]
+
+
+async def stopped(users, address):
+    """The categories that do not reach an address. The check and a user's obstacles must agree."""
+    checked = []
+    for category in CATEGORIES:
+        found = await users.post("/suppressions/check", json={"emails": [address], "category": category})
+        if found.json()["suppressed"]:
+            checked.append(category)
+    user = (await users.post("/users/identify", json={"external_id": address, "email": address})).json()
+    choices = await users.get(f"/users/{user['id']}/choices", params={"include_obstacles": True})
+    obstacles = {one["category"] for one in choices.json()["obstacles"] if one["channel"] == "email"}
+    assert obstacles & set(CATEGORIES) == set(checked)
+    return checked
+
+
+@pytest.fixture
+def address():
+    return fresh_address()
+
+
+@pytest.fixture
+async def backdate(users_settings, address):
+    """Lets a time of the address's entries pass."""
+
+    async def change(column):
+        connection = await asyncpg.connect(users_settings.database_url)
+        statement = f"update users.suppressions set {column} = $2 where email = $1"  # noqa: S608
+        await connection.execute(statement, address, now() - timedelta(seconds=1))
+        await connection.close()
+
+    return change
+
+
+@pytest.mark.parametrize(
+    ("causes", "allows", "category"),
+    [
+        ([OPTIONAL], "security", "marketing"),
+        ([{"category": "never-created"}], "security", "never-created"),
+        ([OPTIONAL, {"category": "general"}], "security", "marketing"),
+        ([OPTIONAL, DROP], "security", "marketing"),
+        ([{"is_category_pending": True}, OPTIONAL], "security", "marketing"),
+        ([{"is_category_pending": True}, REQUIRED], None, "transactional"),
+        ([REQUIRED], None, "transactional"),
+        ([OPTIONAL, REQUIRED], None, "transactional"),
+        ([REQUIRED, OPTIONAL], None, "transactional"),
+        ([{}], None, None),
+        ([DROP], None, None),
+        ([OPTIONAL, {}], None, None),
+        ([{}, OPTIONAL], None, None),
+    ],
+)
+async def test_widest_complaint_decides(users, address, causes, allows, category):
+    """Security emails are sent as long as every complaint was about an optional category."""
+    for cause in causes:
+        await report(users, address, "complaint", **cause)
+    (entry,) = await entries(users, address)
+    assert (entry.get("allows"), entry.get("category")) == (allows, category)
+    assert await stopped(users, address) == (ALL_BUT_SECURITY if allows else list(CATEGORIES))
+
+
+@pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
+@pytest.mark.parametrize("way", ["add", "import"])
+@pytest.mark.parametrize("is_first", [True, False])
+async def test_added_and_imported_entries_stop_everything(users, address, reason, way, is_first):
+    """This holds before and after a report. Release 1.0 writes its entries with the same statement."""
+    entry = {"email": address, "reason": reason}
+    if not is_first:
+        await report(users, address, reason, **OPTIONAL)
+        assert await stopped(users, address) == ALL_BUT_SECURITY
+    if way == "add":
+        (await users.post("/suppressions", json=entry)).raise_for_status()
+    else:
+        headers = {"Content-Type": "application/x-ndjson"}
+        await users.post("/suppressions/import", content=msgspec.json.encode(entry), headers=headers)
+    await report(users, address, reason, **OPTIONAL)
+    assert await stopped(users, address) == list(CATEGORIES)
+    assert (await entries(users, address))[0].keys().isdisjoint({"allows", "category", "next_try_at"})
+
+
+async def test_other_entry_still_stops_security_emails(users, address):
+    """The obstacle then names the entry that stops them."""
+    await report(users, address, "complaint", **OPTIONAL)
+    await users.post("/suppressions", json={"email": address, "reason": "manual"})
+    assert await stopped(users, address) == list(CATEGORIES)
+    assert (await try_email(users, address))["reason"] == "manual"
+
+
+@pytest.mark.parametrize(("reason", "drop"), [("complaint", "hard_bounce"), ("hard_bounce", "complaint")])
+async def test_drop_adds_no_second_entry(users, address, reason, drop):
+    """Providers do not always say why their own list has an address."""
+    await report(users, address, reason, **OPTIONAL)
+    before = await entries(users, address)
+    await report(users, address, drop, **DROP)
+    assert await entries(users, address) == before
+
+
+async def test_one_of_simultaneous_security_emails_is_tried(users, address):
+    """Its retry is the same try, checks use up nothing, and another bounce gives no further try."""
+    await report(users, address, "hard_bounce")
+    assert await stopped(users, address) == ALL_BUT_SECURITY
+    ids = [uuid4() for _ in range(10)]
+    obstacles = await asyncio.gather(*(try_email(users, address.upper(), one) for one in ids))
+    assert obstacles.count(None) == 1
+    (before,) = await entries(users, address)
+    assert await try_email(users, address, ids[obstacles.index(None)]) is None
+    await report(users, address, "hard_bounce")
+    assert "One security email is tried in 24 hours" in (await try_email(users, address))["message"]
+    assert await stopped(users, address) == list(CATEGORIES)
+    assert (await entries(users, address))[0]["next_try_at"] == before["next_try_at"]
+
+
+async def test_next_security_email_is_tried_after_a_day(users, address, backdate):
+    """The earlier email then has no try any more."""
+    first = uuid4()
+    await report(users, address, "hard_bounce")
+    assert await try_email(users, address, first) is None
+    await backdate("next_try_at")
+    assert "next_try_at" not in (await entries(users, address))[0]
+    assert await try_email(users, address) is None
+    assert await try_email(users, address, first) is not None
+
+
+async def test_expired_entry_does_not_widen_a_new_one(users, address, backdate):
+    """A new bounce after an imported one has its own cause."""
+    await users.post("/suppressions", json={"email": address, "reason": "hard_bounce"})
+    await backdate("expires_at")
+    await report(users, address, "hard_bounce")
+    assert await stopped(users, address) == ALL_BUT_SECURITY
+
+
+async def test_cause_is_exported_and_outlasts_the_user(users, address, add_user):
+    """After an erasure, a new user at the address still gets security emails only."""
+    user_id = await add_user(email=address)
+    await report(users, address, "complaint", **OPTIONAL)
+    assert (await users.get(f"/users/{user_id}/export")).json()["suppressions"] == await entries(
+        users, address
+    )
+    (await users.delete(f"/users/{user_id}")).raise_for_status()
+    assert await stopped(users, address) == ALL_BUT_SECURITY
+
+
+@pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
+async def test_setting_stops_security_emails(users, users_settings, service_token, address, reason):
+    """It also applies to stored entries, which keep their cause."""
+    await report(users, address, reason, **OPTIONAL)
+    settings = msgspec.structs.replace(users_settings, suppressions_stop_security=True)
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, partial(service_token, "users")) as strict,
+    ):
+        assert await stopped(strict, address) == list(CATEGORIES)
+        assert "allows" not in (await entries(strict, address))[0]
+        assert "email_suppressions" not in (await strict.get(f"/users/{address}/contact")).json()
+    assert await stopped(users, address) == ALL_BUT_SECURITY
+
+
+async def test_check_with_category_follows_the_rule_for_phones(users):
+    """An unsubscribed number gets required categories, and a dead one gets nothing."""
+    unsubscribed, dead = fresh_phone(), fresh_phone()
+    await users.post("/suppressions", json={"phone": unsubscribed, "reason": "unsubscribe"})
+    await users.post("/suppressions", json={"phone": dead, "reason": "hard_bounce"})
+    body = {"phones": [unsubscribed, dead], "category": "security"}
+    assert (await users.post("/suppressions/check", json=body)).json()["suppressed"] == [dead]
+
+
+@pytest.mark.parametrize("category", ["misspelt", "", "Not a slug", 7, None])
+async def test_check_rejects_bad_category(users, address, category):
+    """The error names the field."""
+    response = await users.post("/suppressions/check", json={"emails": [address], "category": category})
+    assert response.status_code == 422
+    assert [one["field"] for one in response.json()["errors"]] == ["$.category"]
