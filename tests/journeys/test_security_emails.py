@@ -105,6 +105,28 @@ async def test_one_security_email_is_tried_after_bounce(world):
     assert await dry_run(world, address) == "not_send"
 
 
+async def test_retry_is_the_same_try_and_test_keys_use_up_nothing(world):
+    """The mail server first defers the email, and then delivers it."""
+    address = someone("delivered")
+    await world.lead(critical="sendgrid", normal="postmark", bulk="relay")
+    fault = {"provider": "smtp", "times": 1, "match": address}
+    await world.stack.faults(fault | {"smtp_code": 550, "text": "5.1.1 no such mailbox"})
+    await world.until(await send(world, address, "general", priority="bulk"), ("failed", "recipient_refused"))
+    test_key = {"Authorization": f"Bearer {world.stack.ready['test_api_key']}"}
+    url = f"{world.stack.gateway}/v1/notifications"
+    trial = (await world.stack.http.post(url, json=request(address, "security"), headers=test_key)).json()
+
+    async def is_trial_delivered():
+        read = await world.stack.http.get(f"{url}/{trial['id']}", headers=test_key)
+        return read.json()["status"] == "delivered"
+
+    await eventually(is_trial_delivered)
+    await world.stack.faults(fault | {"smtp_code": 451, "text": "4.3.0 try again later"})
+    found = await world.until(await send(world, address, "security", priority="bulk"), ("sent", None))
+    assert "retrying" in {one["status"] for one in found["timeline"]}
+    assert "next_try_at" in await entry_of(world, address)
+
+
 async def test_try_bypasses_sendgrids_list_and_its_delivery_ends_the_entry(world):
     """The copies do not get the bypass."""
     address, copy = someone("dropped-bounce"), someone("dropped-complaint")

@@ -62,7 +62,7 @@ async def backdate(users_settings, address):
 
     async def change(column):
         connection = await asyncpg.connect(users_settings.database_url)
-        statement = f"update users.suppressions set {column} = $2 where email = $1"  # noqa: S608
+        statement = f"update users.suppressions set {column} = $2 where email = $1"  # noqa: S608 - ours
         await connection.execute(statement, address, now() - timedelta(seconds=1))
         await connection.close()
 

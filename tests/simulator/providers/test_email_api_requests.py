@@ -29,6 +29,7 @@ PIXEL = base64(b"\x89PNG")
 TWICE = [{"to": [{"email": "a@x.test"}], "cc": [{"email": "A@x.test"}]}]
 CONTENT = {"type": "text/html", "value": "<p>"}
 WITH_CHARSET = {"filename": "a.csv", "content": "YQ==", "type": "text/csv; charset=utf-8"}
+TWO_BYPASSES = {"bypass_list_management": {"enable": True}, "bypass_spam_management": {"enable": True}}
 FILE = {"content": "no base64!", "filename": "a"}
 
 
@@ -51,6 +52,7 @@ FILE = {"content": "no base64!", "filename": "a"}
         ({"attachments": [FILE]}, "attachments.0.content", "base64"),
         ({"attachments": [WITH_CHARSET]}, "attachments.0.type", "cannot contain ';'"),
         ({"categories": ["a", "a"]}, "categories", "only once"),
+        ({"mail_settings": TWO_BYPASSES}, "mail_settings.bypass_list_management", "cannot be combined"),
     ],
 )
 async def test_sendgrid_names_invalid_field(
