@@ -7,6 +7,7 @@ import pytest
 
 from support.email_world import API_KINDS, POSTMARK_LOGIN, stranger
 from support.polling import eventually
+from tidings.kit.ids import now
 
 pytestmark = pytest.mark.journey
 
@@ -131,6 +132,9 @@ async def test_try_bypasses_sendgrids_list_and_its_delivery_ends_the_entry(world
     """The copies do not get the bypass."""
     address, copy = someone("dropped-bounce"), someone("dropped-complaint")
     await world.until(await send(world, address, "general", priority="critical"), ("bounced", "hard_bounce"))
+    dropped_at = int(now().timestamp())
+    # SendGrid's times are whole seconds, and only a later delivery ends an entry.
+    await eventually(lambda: int(now().timestamp()) > dropped_at)
     tried = await send(world, address, "security", priority="critical", email={"cc": [copy]})
     await world.until(tried, DELIVERED)
     assert await world.suppressed(address) == []

@@ -17,6 +17,7 @@ NOT_MOVED = {
     "pending_erasures.erasure_id": "not a user",
     "pending_erasures.notification_ids": "not a user",
     "pending_erasures.user_id": "such a user cannot be merged",
+    "suppressions.tried_by": "not a user",
     "merges.user_id": "history",
     "merges.merged_into": "history",
     "push_tokens.moved_from": "history",

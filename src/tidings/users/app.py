@@ -154,6 +154,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     AudienceMembers(database, audiences, people),
                     AudienceSlices(database, audiences, categories, contacts),
                     suppressions,
+                    suppressions.rows,
                     CauseStore(database, suppressions),
                     opt_outs,
                     devices,

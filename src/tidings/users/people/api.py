@@ -37,7 +37,7 @@ from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.separate_guests import warn_of_separate_guests
-from tidings.users.suppressions.store import SuppressionStore
+from tidings.users.suppression_rows import SuppressionRowReader
 from tidings.users.validation import NO_NUL, checked_identification, checked_user, normal_field, normal_locale
 
 Store = NamedDependency[UserStore]
@@ -255,7 +255,7 @@ async def change_user(
 async def export_user(
     user_id: UserInPath,
     store: Store,
-    suppression_store: NamedDependency[SuppressionStore],
+    suppression_rows: NamedDependency[SuppressionRowReader],
     request: AuthenticatedRequest,
     *,
     include_paired: IncludePaired = False,
@@ -264,7 +264,7 @@ async def export_user(
 
     The notifications also need the scope `notifications:read`; without it, they are left out.
     """
-    export_of = partial(read_export, store, suppression_store, with_replies=not request.user.sandbox)
+    export_of = partial(read_export, store, suppression_rows, with_replies=not request.user.sandbox)
     export = await export_of(await store.named(user_id))
     if include_paired:
         paired = [await export_of(one) for one in export.user.paired_with]

@@ -14,7 +14,7 @@ from tidings.users.older_calls.pairs import related_to
 from tidings.users.people.store import SELECT_LISTS, SELECT_MUTES, UserStore
 from tidings.users.people.topics import topics_of
 from tidings.users.replies.store import replies_of
-from tidings.users.suppressions.store import SuppressionStore
+from tidings.users.suppression_rows import SuppressionRowReader
 
 _REMOVED_DEVICES = """
     select id, provider, token, platform, reason, created_at, removed_at
@@ -39,7 +39,7 @@ _MERGED_EXTERNAL_IDS = (
 
 
 async def read_export(
-    users: UserStore, suppression_store: SuppressionStore, user_id: UUID, *, with_replies: bool = True
+    users: UserStore, suppression_rows: SuppressionRowReader, user_id: UUID, *, with_replies: bool = True
 ) -> UserExport:
     """All data about a user, with that of all merged users.
 
@@ -68,7 +68,7 @@ async def read_export(
         "related": related,
         "removed_tokens": removed,
         "removed_destinations": [dict(row) for row in destinations],
-        "suppressions": [suppression_store.to_entry(row) for row in suppressions],
+        "suppressions": [suppression_rows.to_entry(row) for row in suppressions],
         "replies": replies,
         "audiences": [row["id"] for row in lists],
         "topics": topics,

@@ -12,7 +12,6 @@ from tidings.contracts.definitions import AddressKind
 from tidings.contracts.push import DEVICE
 from tidings.contracts.users import Category, NewSuppression, Suppression, SuppressionReason
 from tidings.contracts.users.consent import find_suppression
-from tidings.contracts.users.suppressions import SuppressionTerms
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
 from tidings.kit.ids import new_id, now
@@ -21,6 +20,7 @@ from tidings.users.addresses import SUPPRESSION_TABLES, SUPPRESSIONS, compared, 
 from tidings.users.destinations.rules import shown
 from tidings.users.people.destinations import destination_key
 from tidings.users.people.store import Forget
+from tidings.users.suppression_rows import SuppressionRowReader
 from tidings.users.suppressions.rules import PRESUMED_DEAD
 
 BATCH_SECONDS = 10.0
@@ -104,7 +104,7 @@ class SuppressionStore:
     def __init__(self, database: Database, forget: Forget, *, stop_security: bool = False) -> None:
         self._database = database
         self._forget = forget
-        self._stop_security = stop_security
+        self.rows = SuppressionRowReader(stop_security)
 
     async def add(self, new: NewSuppression, *, actor: str) -> tuple[Suppression, bool]:
         """Add a checked entry; returns whether it is new.
@@ -114,7 +114,7 @@ class SuppressionStore:
         async with self._database.transaction() as connection:
             ((row, is_new),) = await self.add_all(connection, [new])
             await self.record_addition(connection, row, actor, is_new=is_new)
-        return self.to_entry(row), is_new
+        return self.rows.to_entry(row), is_new
 
     async def record_addition(
         self, connection: Connection, row: asyncpg.Record, actor: str, *, is_new: bool
@@ -172,25 +172,12 @@ class SuppressionStore:
         given = {condition: value for condition, value in asked.items() if value is not None}
         conditions = [condition.format(f"${number}") for number, condition in enumerate(given, start=2)]
         rows = await self._database.fetch(_PAGE % " and ".join(["true", *conditions]), limit, *given.values())
-        return [self.to_entry(row) for row in rows]
+        return [self.rows.to_entry(row) for row in rows]
 
     async def read(self, suppression_id: UUID) -> Suppression | None:
         """An entry, even if it has expired."""
         row = await self._database.fetchrow(_READ, suppression_id)
-        return None if row is None else self.to_entry(row)
-
-    def to_entry(self, row: asyncpg.Record) -> Suppression:
-        """A row as the API shows it. The parts of its cause are left out unless they apply now."""
-        fields = dict(row)
-        allows = fields.pop("allows", None)
-        next_try_at = fields.pop("next_try_at", None)
-        if category := fields.pop("category", None):
-            fields["category"] = category
-        if allows and not self._stop_security:
-            fields["allows"] = allows
-            if next_try_at and next_try_at > now():
-                fields["next_try_at"] = next_try_at
-        return msgspec.convert(fields, Suppression)
+        return None if row is None else self.rows.to_entry(row)
 
     async def among(self, written: Mapping[str, str | None], category: Category | None = None) -> list[str]:
         """The addresses and phone numbers that are on the list, as the caller wrote them.
@@ -199,12 +186,8 @@ class SuppressionStore:
         only those entries count that would stop a new notification of it.
         """
         rows = await self._database.fetch(_AMONG, list(written), list(written.values()), now())
-        stopped = {row["written"] for row in rows if find_suppression([self._to_terms(row)], category)}
+        stopped = {row["written"] for row in rows if find_suppression([self.rows.to_terms(row)], category)}
         return [one for one in written if one in stopped]
-
-    def _to_terms(self, row: asyncpg.Record) -> SuppressionTerms:
-        terms = msgspec.convert(dict(row), SuppressionTerms)
-        return SuppressionTerms(reason=terms.reason) if self._stop_security else terms
 
     async def remove(self, suppression_id: UUID, *, why: str | None = None, actor: str) -> None:
         """Delete an entry. Deleting it twice is not an error."""
