@@ -195,6 +195,7 @@ class Receipt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     `address` is the recipient, if the provider names one. `copy`: the report is about the recipient of a copy
     (cc or bcc), so it does not change the notification. `target` is the copy's key, if it was sent alone.
     `complainant` is the recipient, if the provider dropped the email because of an earlier complaint.
+    `is_drop`: the provider did not send the email, because the address is on its own suppression list.
     """
 
     event_id: str
@@ -208,6 +209,7 @@ class Receipt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     target: str | None = None
     detail: str | None = None
     complainant: str | None = None
+    is_drop: bool = False
 
 
 class AddressReceipt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -227,6 +229,7 @@ class AddressReceipt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     address: str | None = None
     detail: str | None = None
     complainant: str | None = None
+    is_drop: bool = False
 
     def for_notification(self, notification_id: UUID, *, copy: bool, target: str | None = None) -> Receipt:
         """The same report, once its notification is known."""
@@ -242,6 +245,7 @@ class AddressReceipt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
             target=target,
             detail=self.detail,
             complainant=self.complainant,
+            is_drop=self.is_drop,
         )
 
 

@@ -51,7 +51,9 @@ from tidings.contracts.users import (
     Suppressions,
     Users,
 )
+from tidings.contracts.users.consent import Obstacle, SecurityTryResult
 from tidings.contracts.users.merges import Merge, Merges
+from tidings.contracts.users.suppressions import CAUSES_PATH, SecurityTry, SuppressionCause, SuppressionReport
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.breaker import CallBreaker
 from tidings.kit.mail.addresses import normal_email
@@ -228,12 +230,14 @@ class UsersClient:
         reason: SuppressionReason,
         source: str,
         notification_id: UUID | None = None,
+        cause: SuppressionCause | None = None,
         **address: str | None,
     ) -> None:
         """Add one address, such as `email=…` or `token=…`, to the suppression list.
 
         Adding it twice is not an error. The reason decides whether it stays for 30 days or permanently.
-        `source` is shortened if it is too long, and ends with the id of the notification.
+        `source` is shortened if it is too long, and ends with the id of the notification. Only with a
+        `cause` can the entry of an email address allow security emails.
 
         Raises:
             RemoteProblem: the address is not valid.
@@ -243,7 +247,22 @@ class UsersClient:
         # often a provider's error message
         shortened = source.replace("\0", "")[: SOURCE_CHARACTERS - len(about)]
         new = structs.replace(NewSuppression(reason=reason, source=shortened + about), **address)
-        await self._http.call("POST", "/suppressions", body=new, attempts=3)
+        if cause is None or not await self._report_cause(SuppressionReport(entry=new, cause=cause)):
+            await self._http.call("POST", "/suppressions", body=new, attempts=3)
+
+    async def _report_cause(self, report: SuppressionReport) -> bool:
+        """Add an entry with its cause. Returns False if release 1.0 responds, which knows no causes."""
+        try:
+            await self._http.call("POST", f"{CAUSES_PATH}/reports", body=report, attempts=3)
+        except RemoteProblem as refused:
+            if refused.problem.status != HTTPStatus.NOT_FOUND:
+                raise
+            return False
+        return True
+
+    async def claim_security_try(self, wanted: SecurityTry) -> Obstacle | None:
+        """Claim the one security email that a bounced address gets in 24 hours. None means send it."""
+        return (await self._ask(SecurityTryResult, f"{CAUSES_PATH}/tries", wanted)).obstacle
 
     async def end_suppression(
         self,

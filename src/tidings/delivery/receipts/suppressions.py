@@ -4,6 +4,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Literal, TypeVar
 
 import structlog
@@ -13,6 +14,7 @@ from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.messages import AnyReceipt, ReceiptKind, SubscriptionChange
 from tidings.contracts.users import SuppressionReason
+from tidings.delivery.receipts.causes import CauseFinder
 from tidings.delivery.receipts.memory import SOFT_BOUNCE_LIMIT, ReceiptMemory
 from tidings.delivery.receipts.rejections import RejectedWebhooks
 
@@ -33,12 +35,14 @@ class SuppressionRules:
     the provider to stop. `has_subscriptions`: recipients opt out of single subscriptions, such as mailing
     lists, so an opt-in only ends an opt-out from the same one. On any channel, this also applies if the
     provider's report names a subscription. `soft_bounces_count`: repeated soft bounces suppress an address.
+    With `causes`, entries are stored with their cause, which only those of email addresses can have.
     """
 
     address: Literal["email", "phone"]
     opt_out: SuppressionReason
     has_subscriptions: bool
     soft_bounces_count: bool
+    causes: CauseFinder | None = None
 
 
 class SuppressionUpdater:
@@ -114,7 +118,8 @@ class SuppressionUpdater:
                 await self._memory.note_dead(address, latest.at)
                 await self._suppress(latest, SuppressionReason.HARD_BOUNCE, _describe_source(latest))
             case ReceiptKind.COMPLAINT:
-                await self._suppress(latest, SuppressionReason.COMPLAINT, _describe_source(latest))
+                for complaint in receipts:  # each may be about another category
+                    await self._suppress(complaint, SuppressionReason.COMPLAINT, _describe_source(complaint))
             case ReceiptKind.SOFT_BOUNCE if self._rules.soft_bounces_count:
                 await self._count_soft_bounces(address, receipts)
             case ReceiptKind.DELIVERED:
@@ -138,9 +143,15 @@ class SuppressionUpdater:
         notification_id = receipt.notification_id
         try:
             argument = self._address_argument(address or "")
-            await self._users.suppress(
-                **argument, reason=reason, source=source, notification_id=notification_id
+            suppress = partial(
+                self._users.suppress,
+                **argument,
+                reason=reason,
+                source=source,
+                notification_id=notification_id,
             )
+            causes = self._rules.causes
+            await (causes.report(receipt, suppress) if causes else suppress())
         except RemoteProblem as problem:
             # Providers may report addresses that our user service would never have accepted.
             log.warning("suppression_refused", address=address, problem=str(problem))

@@ -6,7 +6,7 @@ from typing import Final
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
-from tidings.contracts.tracing import NO_CATEGORY
+from tidings.contracts.tracing import NO_CATEGORY, ON_PROVIDERS_LIST
 from tidings.gateway.history.explain.summary import is_skipped, left_out, unreached_targets
 
 _REPLAY: Final = "then replay its dead letter"
@@ -120,6 +120,8 @@ def _default_advice(found: Notification, reason: Reason | None) -> str | None:
     stops = (one.detail or "" for one in found.timeline if one.status is Status.SUPPRESSED)
     if name := next(stops, "").partition(NO_CATEGORY)[2]:
         return f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
+    if any(ON_PROVIDERS_LIST in (one.detail or "") for one in found.timeline if one.status is found.status):
+        return "Remove the address from the provider's own suppression list. Then send the email again."
     reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
         return f"{_AUTO_RETRY}."
