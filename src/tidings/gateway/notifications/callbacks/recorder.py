@@ -271,9 +271,10 @@ _OF_BROADCASTS = """
 select id from callback_endpoints
 where owner = $1 and events && $2::text[] and (channels = '{}' or $3 = any(channels))
 """
+# Every role can read users.
 _OF_READERS = """
 select e.id from callback_endpoints e join api_keys k on k.id::text = e.owner
 where e.events && $1::text[] and (e.channels = '{}' or e.channels && $2::text[])
-    and k.scopes && array['*', 'users:read'] and not k.sandbox
+    and (k.scopes && array['*', 'users:read'] or k.role is not null) and not k.sandbox
     and k.revoked_at is null and (k.expires_at is null or k.expires_at > $3)
 """
