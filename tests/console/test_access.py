@@ -1,6 +1,7 @@
 """API keys and people who are signed in, in the console."""
 
 from collections.abc import AsyncIterator
+from datetime import timedelta
 from uuid import UUID, uuid4
 
 import pytest
@@ -9,8 +10,10 @@ from console.conftest import open_context, sign_in
 from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
 from tidings.console.layout.words import ROLES, SCOPES
-from tidings.contracts.keys import NewApiKey
+from tidings.contracts.callbacks import NewCallbackEndpoint
+from tidings.contracts.keys import ApiKeyPatch, NewApiKey
 from tidings.contracts.scopes import Role, Scope
+from tidings.kit.ids import now
 
 
 @pytest.fixture
@@ -57,6 +60,50 @@ async def test_life_of_an_api_key(page, stack, tidings, check):
     await page.get_by_role("navigation").get_by_role("link", name="Access", exact=True).click()
     await page.get_by_role("row").filter(has_text=name).get_by_text("Revoked").wait_for()
     await check()
+
+
+async def test_editing_an_api_key(page, tidings, check):
+    """The form shows the key as it is, notices a colleague's change, and the audit log says what changed."""
+    name = f"billing {uuid4().hex}"
+    until = now() + timedelta(days=30)
+    scopes = [Scope.NOTIFICATIONS_WRITE, Scope.USERS_READ]
+    key = await tidings.api_keys.create(
+        NewApiKey(name=name, scopes=scopes, senders=["default"], expires_at=until)
+    )
+    await page.goto(f"/access/{key.id}")
+    await page.get_by_role("link", name="Edit key").click()
+    await check()
+    await tidings.api_keys.change(key.id, ApiKeyPatch(name=f"{name} 2"))
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("alert").filter(has_text="A colleague has changed this key").wait_for()
+    await page.get_by_label("users:read").uncheck()
+    await page.get_by_label("users:write").check()
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("link", name="Edit key").wait_for()
+    saved = await tidings.api_keys.read(key.id)
+    assert (saved.name, saved.scopes) == (f"{name} 2", ["notifications:write", "users:write"])
+    assert (saved.senders, saved.expires_at) == (["default"], until)
+    await page.get_by_role("link", name="Edit key").click()
+    await page.get_by_label("Sender of emails").select_option(label="Any sender")
+    await page.get_by_label("Expires").fill("")
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("link", name="Change history").click()
+    await page.get_by_text("added scopes: users:write; removed scopes: users:read").wait_for()
+    await page.get_by_text(
+        f"senders: from default to all; expiry: from {until:%Y-%m-%d %H:%M} UTC to never"
+    ).wait_for()
+    await check()
+
+
+async def test_revoking_a_key_disables_its_endpoints(page, tidings, receiver):
+    """The form does so unless the colleague turns it off."""
+    key = await tidings.api_keys.create(NewApiKey(name="leaked", role=Role.DEVELOPER))
+    endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url, owner=key.id))
+    await page.goto(f"/access/{key.id}")
+    await page.get_by_role("button", name="Revoke leaked").click()
+    await page.get_by_text("This key was revoked").wait_for()
+    assert (await tidings.callbacks.read(endpoint.id)).status == "disabled"
+    await tidings.callbacks.delete(endpoint.id)
 
 
 async def test_revoking_the_last_key_that_can_create_keys(page, tidings):

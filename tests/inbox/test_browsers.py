@@ -129,15 +129,18 @@ async def test_expired_token(installation, gateway_settings):
     assert (answer.status_code, answer.json()["code"]) == (httpx.codes.UNAUTHORIZED, "expired_token")
 
 
-async def test_revoked_key(installation):
-    """The tokens of an API key stop working when the key is revoked, and their streams end."""
+@pytest.mark.parametrize(
+    ("method", "body"), [("DELETE", None), ("PATCH", {"scopes": ["notifications:write"]})]
+)
+async def test_revoked_key(installation, method, body):
+    """The tokens of an API key stop working when it is revoked or loses a scope, and their streams end."""
     scopes = ["notifications:read", "notifications:write"]
     key = await installation.api.post("/v1/api-keys", json={"name": "shop", "scopes": scopes})
     headers = {"Authorization": f"Bearer {key.json()['key']}"}
     issued = await installation.api.post("/v1/tokens", json={"recipient": "customer-5"}, headers=headers)
     async with installation.browser(issued.json()["access_token"]) as browser:
         async with browser.stream("GET", "/v1/inbox/stream") as stream:
-            await installation.api.delete(f"/v1/api-keys/{key.json()['id']}")
+            await installation.api.request(method, f"/v1/api-keys/{key.json()['id']}", json=body)
             async for _ in stream.aiter_lines():
                 pass  # until the gateway ends it
         assert (await browser.get("/v1/inbox")).json()["code"] == "invalid_token"

@@ -17,6 +17,17 @@ MAX_TOKEN_SECONDS = 3_600
 MAX_OVERLAP_SECONDS = 7 * 24 * 3_600
 
 Mode = Literal["live", "test"]
+KeyName = Annotated[
+    str,
+    Meta(
+        min_length=1,
+        max_length=100,
+        pattern=r"^[^\x00]*$",
+        description="The colleague or application that will use the key",
+        examples=["billing"],
+    ),
+]
+KeyExpiry = Annotated[datetime, Meta(tz=True, description="Time at which the key stops working")]
 Scopes = Annotated[list[Scope], Meta(min_length=1, max_length=50)]
 SmtpCategory = Annotated[
     Slug,
@@ -56,26 +67,29 @@ class NewApiKey(Incoming, frozen=True, kw_only=True):
     this API.
     """
 
-    name: Annotated[
-        str,
-        Meta(
-            min_length=1,
-            max_length=100,
-            pattern=r"^[^\x00]*$",
-            description="The colleague or application that will use the key",
-            examples=["billing"],
-        ),
-    ]
+    name: KeyName
     scopes: Scopes | None = None
     role: Role | None = None
     mode: Mode = "live"
-    expires_at: (
-        Annotated[datetime, Meta(tz=True, description="Time at which the key stops working")] | None
-    ) = None
+    expires_at: KeyExpiry | None = None
     senders: SenderIds | None = None
     smtp_category: SmtpCategory | None = None
     smtp_priority: SmtpPriority | None = None
     smtp_confidential: SmtpConfidential = False
+
+
+class ApiKeyPatch(Incoming, frozen=True, kw_only=True):
+    """Changes to an API key (RFC 7396). Fields that you leave out do not change, and a list is replaced.
+
+    Either `scopes` or a `role` replaces all permissions. Null in `senders` allows all senders, and null in
+    `expires_at` removes the expiry.
+    """
+
+    name: KeyName | UnsetType = UNSET
+    scopes: Scopes | UnsetType = UNSET
+    role: Role | UnsetType = UNSET
+    senders: SenderIds | UnsetType | None = UNSET
+    expires_at: KeyExpiry | UnsetType | None = UNSET
 
 
 class KeyRotation(Incoming, frozen=True, kw_only=True):

@@ -66,4 +66,4 @@ ROLE_SCOPES: Mapping[Role, frozenset[Scope]] = {
     Role.VIEWER: _VIEWER,
 }
 ONLY_FOR_NEW_KEYS = frozenset({Scope.BROADCASTS_READ})
-"""Scopes that open the data of other keys. A key with a role only has them if it was created with them."""
+"""Scopes that open the data of other keys. A key with a role only has them if it got the role since 1.0."""

@@ -22,7 +22,7 @@ from tidings.contracts.cancels import NewCancels
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch, NewReplayJob
 from tidings.contracts.inboxes import NewInboxToken
-from tidings.contracts.keys import NewApiKey
+from tidings.contracts.keys import ApiKeyPatch, NewApiKey
 from tidings.contracts.lookups import NewLookup
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.schedules import NewSchedule, RecurringNotification
@@ -93,6 +93,7 @@ CALLS: dict[str, Call] = {
     "POST /v1/api-keys": lambda t: t.api_keys.create(NewApiKey(name="billing")),
     "GET /v1/api-keys/current": lambda t: t.api_keys.current(),
     "GET /v1/api-keys/{}": lambda t: t.api_keys.read(ID),
+    "PATCH /v1/api-keys/{}": lambda t: t.api_keys.change(ID, ApiKeyPatch()),
     "DELETE /v1/api-keys/{}": lambda t: t.api_keys.revoke(ID),
     "POST /v1/api-keys/{}/rotate": lambda t: t.api_keys.rotate(ID),
     "POST /v1/sessions": lambda t: t.sessions.start(),

@@ -8,6 +8,7 @@ from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import (
     AccessToken,
     ApiKey,
+    ApiKeyPatch,
     ApiKeys,
     IssuedApiKey,
     KeyRotation,
@@ -44,17 +45,27 @@ class ApiKeysClient(HttpClient):
         """All keys, newest first, including revoked and expired ones."""
         return each(self._http, ApiKeys, API_KEYS, lambda page: page.api_keys)
 
+    async def change(self, key_id: UUID, patch: ApiKeyPatch, *, force: bool = False) -> ApiKey:
+        """Change a key's name, permissions, senders or expiry. Fields that you leave out do not change.
+
+        To take anything from the last key that can create keys, you need `force`.
+        """
+        path = f"{API_KEYS}/{key_id}"
+        return await self._http.repeatable(ApiKey, "PATCH", path, body=patch, params=query(force=force))
+
     async def rotate(self, key_id: UUID, rotation: KeyRotation | None = None) -> IssuedApiKey:
         """Replace a key's secret. The old one works for another day, or as long as `rotation` says."""
         answer = await self._http.once("POST", f"{API_KEYS}/{key_id}/rotate", body=rotation or KeyRotation())
         return answer.read(IssuedApiKey)
 
-    async def revoke(self, key_id: UUID, *, force: bool = False) -> None:
+    async def revoke(self, key_id: UUID, *, force: bool = False, disable_callbacks: bool = False) -> None:
         """Revoke a key; revoking it twice is not an error.
 
-        The last key that can create keys needs `force`.
+        The last key that can create keys needs `force`. Without `disable_callbacks`, the key's callback
+        endpoints still get the events of its notifications.
         """
-        await self._http.call("DELETE", f"{API_KEYS}/{key_id}", params=query(force=force), attempts=REPEATS)
+        params = query(force=force, disable_callbacks=disable_callbacks or None)
+        await self._http.call("DELETE", f"{API_KEYS}/{key_id}", params=params, attempts=REPEATS)
 
 
 class SessionsClient(HttpClient):

@@ -10,15 +10,15 @@ from litestar import Response
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
 
-from tidings.console.layout import datetimes
+from tidings.console.access.forms import SMTP_FIELDS, form_of_key, new_key_in, patch_in, without_use
 from tidings.console.layout.choices import categories_of, senders_of
-from tidings.console.layout.forms import Form
+from tidings.console.layout.forms import Form, is_outdated
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.layout.words import ROLES, SCOPES
 from tidings.contracts.codes import Priority
-from tidings.contracts.keys import KeyRotation, NewApiKey
+from tidings.contracts.keys import ApiKey, KeyRotation
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Scope
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
@@ -30,7 +30,9 @@ OVERLAPS: Final = {
     "0": "stops working immediately, because it has leaked",
 }
 """How many seconds an old secret continues to work."""
-SMTP_FIELDS: Final = ("smtp_category", "smtp_priority", "smtp_confidential")
+OUTDATED: Final = (
+    "A colleague has changed this key meanwhile. The form now shows their version. Make your change again"
+)
 
 routes = Routes("/access")
 
@@ -67,7 +69,7 @@ async def make_key(context: SignedIn) -> Response[str]:
     """Create a key, and show its secret once."""
     form = context.form
     try:
-        made = await submit(context.tidings.api_keys.create(_new_key(form, context)))
+        made = await submit(context.tidings.api_keys.create(new_key_in(form, context.zone)))
     except (msgspec.ValidationError, ValueError) as error:
         return await _form(context, form, fault=str(error))
     if isinstance(made, Rejection):
@@ -79,6 +81,33 @@ async def make_key(context: SignedIn) -> Response[str]:
 async def show_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """One key: its permissions, and how to change or revoke it."""
     return await _key(key_id, context)
+
+
+@routes.get("/{key_id:uuid}/edit")
+async def edit_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]:
+    """The form for the name, permissions, senders and expiry of a key."""
+    context.require(Scope.API_KEYS_WRITE)
+    key = await context.tidings.api_keys.read(key_id)
+    return await _edit_form(context, key, form_of_key(key, context.zone))
+
+
+@routes.post("/{key_id:uuid}/edit")
+async def change_key(key_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
+    """Change a key. To take anything from the last one that can create keys, the form must confirm it."""
+    form = context.form
+    key = await context.tidings.api_keys.read(key_id)
+    if is_outdated(form, without_use(key)):
+        return await _edit_form(context, key, form_of_key(key, context.zone), fault=OUTDATED)
+    try:
+        patch = patch_in(form, key, context.zone)
+    except (msgspec.ValidationError, ValueError) as error:
+        return await _edit_form(context, key, form, fault=str(error))
+    force = form.text("even_last") == "yes"
+    changed = await submit(context.tidings.api_keys.change(key_id, patch, force=force))
+    if isinstance(changed, Rejection):
+        last = changed.code == "last_api_key"
+        return await _edit_form(context, key, form, fault=changed.all_errors, last=last)
+    return redirect(f"/access/{key_id}")
 
 
 @routes.post("/{key_id:uuid}/rotate")
@@ -95,11 +124,16 @@ async def rotate_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]
 @routes.post("/{key_id:uuid}/revoke")
 async def revoke_key(key_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Revoke a key. To revoke the last one that can create keys, the form must confirm it."""
+    force = context.form.text("even_last") == "yes"
+    disable_callbacks = context.form.text("disable_callbacks") == "yes"
     revoked = await submit(
-        context.tidings.api_keys.revoke(key_id, force=context.form.text("even_last") == "yes")
+        context.tidings.api_keys.revoke(key_id, force=force, disable_callbacks=disable_callbacks)
     )
     if isinstance(revoked, Rejection):
-        return await _key(key_id, context, fault=revoked.detail, last=revoked.code == "last_api_key")
+        last = revoked.code == "last_api_key"
+        return await _key(
+            key_id, context, fault=revoked.detail, last=last, disable_callbacks=disable_callbacks
+        )
     return redirect(f"/access/{key_id}")
 
 
@@ -110,41 +144,39 @@ async def end_session(session_id: FromPath[UUID], context: SignedIn) -> Redirect
     return redirect("/access")
 
 
-def _new_key(form: Form, context: RequestContext) -> NewApiKey:
-    fields: dict[str, Any] = {"name": form.text("name").strip(), "mode": form.text("mode") or "live"}
-    if not fields["name"]:
-        raise ValueError("Enter a name for the key")
-    if form.text("may") == "scopes":
-        fields["scopes"] = form.texts("scope")
-        if not fields["scopes"]:
-            raise ValueError("Select at least one scope")
-    else:
-        fields["role"] = form.text("may")
-    if senders := [*filter(None, [form.text("sender")]), *form.texts("senders")]:
-        fields["senders"] = list(dict.fromkeys(senders))
-    fields |= {name: form.text(name) for name in SMTP_FIELDS if form.text(name)}
-    fields["smtp_confidential"] = "smtp_confidential" in fields
-    if until := form.text("until"):
-        fields["expires_at"] = datetimes.typed(until, context.zone)
-    return msgspec.convert(fields, NewApiKey)
-
-
 async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
-    # Only offer scopes that the person has, because others cannot be granted.
-    roles = {one: ROLES[one] for one in ROLES if all(map(context.may, ROLE_SCOPES[one] - ONLY_FOR_NEW_KEYS))}
-    scopes = {scope: text for scope, text in SCOPES.items() if context.may(scope)}
     return context.render_form(
         "access/new.html",
-        typed={name: form.text(name) for name in ("name", "may", "mode", "until", "sender", *SMTP_FIELDS)},
-        chosen=form.texts("scope"),
-        senders=await senders_of(context),
-        chosen_senders=form.texts("senders"),
+        **await _shared_choices(context, form),
         categories=await _categories(context),
         priorities=[one for one in Priority if one is not Priority.NORMAL],
-        roles=roles,
-        scopes=scopes,
         fault=fault,
     )
+
+
+async def _edit_form(
+    context: RequestContext, key: ApiKey, form: Form, *, fault: str = "", last: bool = False
+) -> Response[str]:
+    choices = await _shared_choices(context, form)
+    # If the senders cannot be listed now, saving the form must not lift the key's limit.
+    choices["senders"] |= {one: one for one in key.senders or () if one not in choices["senders"]}
+    return context.render_form(
+        "access/edit.html", **choices, key=key, seen=form.text("seen"), fault=fault, last=last
+    )
+
+
+async def _shared_choices(context: RequestContext, form: Form) -> dict[str, Any]:
+    """The values of `fields.html`: what the person can choose, and what they have chosen."""
+    # Only offer scopes that the person has, because others cannot be granted.
+    roles = {one: ROLES[one] for one in ROLES if all(map(context.may, ROLE_SCOPES[one] - ONLY_FOR_NEW_KEYS))}
+    return {
+        "typed": {name: form.text(name) for name in ("name", "may", "mode", "until", "sender", *SMTP_FIELDS)},
+        "roles": roles,
+        "scopes": {scope: text for scope, text in SCOPES.items() if context.may(scope)},
+        "chosen": form.texts("scope"),
+        "senders": await senders_of(context),
+        "chosen_senders": form.texts("senders"),
+    }
 
 
 async def _categories(context: RequestContext) -> dict[str, str]:
@@ -153,7 +185,12 @@ async def _categories(context: RequestContext) -> dict[str, str]:
 
 
 async def _key(
-    key_id: UUID, context: RequestContext, *, fault: str = "", last: bool = False
+    key_id: UUID,
+    context: RequestContext,
+    *,
+    fault: str = "",
+    last: bool = False,
+    disable_callbacks: bool = True,
 ) -> Response[str]:
     key = await context.tidings.api_keys.read(key_id)
     return context.render_form(
@@ -165,4 +202,5 @@ async def _key(
         overlaps=OVERLAPS,
         fault=fault,
         last=last,
+        disable_callbacks=disable_callbacks,
     )

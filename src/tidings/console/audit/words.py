@@ -22,6 +22,7 @@ class Phrase(NamedTuple):
 
 ACTIONS: Final[Mapping[str, Phrase]] = {
     "api_key.created": Phrase("created the API key", "key"),
+    "api_key.changed": Phrase("changed the API key", "key"),
     "api_key.rotated": Phrase("created a new secret for the API key", "key"),
     "api_key.revoked": Phrase("revoked the API key", "key"),
     "session.started": Phrase("signed in"),
@@ -117,6 +118,13 @@ ACTORS: Final = {"recipient": "A recipient", "tidings": "Tidings", "cli": "The t
 LOGS: Final = {"users": "users, audiences, categories and senders", "templates": "templates and partials"}
 """The changes that these services record. The service of a channel records changes to its messages."""
 SERVICES: Final = frozenset({"gateway", "users", "templates", *Channel})
+_KEY_FIELDS: Final = {
+    "name": ("name", ""),
+    "role": ("role", "none"),
+    "senders": ("senders", "all"),
+    "expires_at": ("expiry", "never"),
+}
+"""The label of each field of an API key, and the word for its null."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,7 +169,11 @@ def line_of(entry: AuditEntry, names: Mapping[str, str]) -> LogLine:
         words=deed.words,
         thing=thing,
         href=page and page + quote(subject, safe=""),
-        detail=_in_words(entry.detail, shown={thing, subject}),
+        detail=(
+            _key_change_in_words(entry.detail["before"], entry.detail["after"])
+            if entry.action == "api_key.changed"
+            else _in_words(entry.detail, shown={thing, subject})
+        ),
     )
 
 
@@ -179,6 +191,29 @@ def _in_words(detail: Mapping[str, Any], *, shown: set[str]) -> str:
     ]
     text = "; ".join(details)
     return text if len(text) <= DETAIL_CHARS else f"{text[:DETAIL_CHARS]}…"
+
+
+def _key_change_in_words(before: Mapping[str, Any], after: Mapping[str, Any]) -> str:
+    """The change of an API key. It is never shortened, because each permission matters."""
+    changes = [
+        f"{label}: from {_key_value(name, before[name]) or unset} to {_key_value(name, after[name]) or unset}"
+        for name, (label, unset) in _KEY_FIELDS.items()
+        if name in after
+    ]
+    had = set(before.get("scopes", ()))
+    has = set(after.get("scopes", ()))
+    for label, scopes in (("added scopes", has - had), ("removed scopes", had - has)):
+        if scopes:
+            changes.append(f"{label}: {', '.join(sorted(scopes))}")
+    return "; ".join(changes)
+
+
+def _key_value(name: str, value: str | list[str] | None) -> str | None:
+    if isinstance(value, list):
+        return ", ".join(value)
+    if value and name == "expires_at":
+        return f"{datetime.fromisoformat(value):%Y-%m-%d %H:%M %Z}"
+    return value
 
 
 def _listed(value: object) -> str:

@@ -36,7 +36,7 @@ SCOPES: Final[Mapping[Scope, str]] = {
     Scope.CALLBACKS_WRITE: "change callback endpoints, and send callbacks again",
     Scope.CALLBACKS_READ: "read callback endpoints",
     Scope.AUDIT_LOG_READ: "read the audit log",
-    Scope.API_KEYS_WRITE: "create, rotate and revoke API keys",
+    Scope.API_KEYS_WRITE: "create, change, rotate and revoke API keys",
     Scope.API_KEYS_READ: "read API keys and see who is signed in",
     Scope.METRICS_READ: "read metrics and the diagnosis",
     Scope.EVERYTHING: "everything, including what later releases add",

@@ -52,11 +52,12 @@ async def test_filters_of_the_feed(follow: Follow, workers: Workers, person: str
         assert states_of(await push.take(1)) == [("suppressed", 1)]
 
 
+@pytest.mark.parametrize("patch", [None, {"scopes": ["users:read"]}], ids=["revoked", "changed"])
 @pytest.mark.parametrize("path", [FEED, "notification"])
 async def test_streams_end_with_their_credential(
-    follow: Follow, workers: Workers, gateway: httpx.AsyncClient, path: str
+    follow: Follow, workers: Workers, gateway: httpx.AsyncClient, path: str, patch: object
 ) -> None:
-    """Revoking an API key ends the streams that were opened with its access tokens."""
+    """Revoking an API key, or removing its scope, ends the streams of its access tokens."""
     key = (await gateway.post("/v1/api-keys", json={"name": "shop", "role": "viewer"})).json()
     shown = {"Authorization": f"Bearer {key['key']}"}
     token = (await gateway.post("/v1/tokens", json={}, headers=shown)).json()["access_token"]
@@ -69,7 +70,8 @@ async def test_streams_end_with_their_credential(
         httpx.AsyncClient(headers=gateway.headers, timeout=TIMEOUT) as client,
     ):
         await reader.next()
-        assert (await client.delete(f"{url}v1/api-keys/{key['id']}")).status_code == 204
+        method = "PATCH" if patch else "DELETE"
+        assert (await client.request(method, f"{url}v1/api-keys/{key['id']}", json=patch)).is_success
         assert (await reader.rest())[-1].data["code"] == "credential_ended"
 
 

@@ -171,6 +171,35 @@ async def test_keys_pass_on_their_limit(brands: Brands) -> None:
     assert [result(response) for response in (foreign, rotated)] == [(403, "cannot_grant")] * 2
 
 
+async def test_removed_sender_stops_working(brands: Brands, news: NewBody) -> None:
+    """A key and its token lose the sender. The token gains none, and stops when it has none left."""
+    key = (await brands.new_key(senders=["shop", "club"])).json()
+    tokens = [
+        (await brands.admin.post("/v1/tokens", json=body, headers=bearer(key["key"]))).json()["access_token"]
+        for body in ({}, {"recipient": "ada"})
+    ]
+
+    async def status_as(sender: str, credential: str) -> int:
+        body = news(email={"sender": sender})
+        return (await brands.admin.post(SEND, json=body, headers=bearer(credential))).status_code
+
+    path = f"/v1/api-keys/{key['id']}"
+    await brands.admin.patch(path, json={"senders": ["shop", "default"]})
+    for credential, statuses in ((key["key"], [202, 403, 202]), (tokens[0], [202, 403, 403])):
+        assert [await status_as(sender, credential) for sender in ("shop", "club", "default")] == statuses
+    await brands.admin.patch(path, json={"senders": ["default"]})
+    assert await status_as("default", tokens[0]) == 401
+    assert (await brands.admin.get("/v1/inbox/preferences", headers=bearer(tokens[1]))).status_code == 401
+
+
+async def test_changed_key_keeps_the_sender_of_its_category(brands: Brands) -> None:
+    """Otherwise, all its emails over SMTP would be rejected."""
+    path = (await brands.new_key(smtp_category="club")).headers["Location"]
+    responses = [await brands.admin.patch(path, json={"senders": [sender]}) for sender in ("shop", "club")]
+    await brands.admin.delete(path)
+    assert [result(response) for response in responses] == [NOT_ALLOWED, (200, None)]
+
+
 async def test_limited_key_cannot_change_senders(brands: Brands) -> None:
     """Otherwise it could give its own sender the address of another. It finds its sender by the address."""
     body = {"address": "club@mail.example.com", "name": "Shop"}

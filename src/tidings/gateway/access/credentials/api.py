@@ -8,12 +8,24 @@ from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
 
-from tidings.contracts.keys import ApiKey, ApiKeys, IssuedApiKey, KeyCheck, KeyOwner, KeyRotation, NewApiKey
+from tidings.contracts.keys import (
+    ApiKey,
+    ApiKeyPatch,
+    ApiKeys,
+    IssuedApiKey,
+    KeyCheck,
+    KeyOwner,
+    KeyRotation,
+    NewApiKey,
+)
 from tidings.contracts.scopes import Scope
+from tidings.contracts.warnings import warning_headers
+from tidings.gateway.access.credentials.endpoints import warn_of_endpoint
 from tidings.gateway.access.credentials.management import ApiKeyManager, with_secret
 from tidings.gateway.access.credentials.sessions.checks import SessionManager
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.upgrades import IntakeGate
+from tidings.kit.diagnosis.releases import FORMAT_WITH_KEY_CHANGES, UpgradeGate
 from tidings.kit.errors import NotFound
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
@@ -31,6 +43,7 @@ CANNOT_GRANT = (
 UNAVAILABLE = "`database_unavailable`"
 
 NEW = NewApiKey(name="billing", scopes=[Scope.NOTIFICATIONS_WRITE, Scope.USERS_READ])
+PATCH = ApiKeyPatch(scopes=[Scope.NOTIFICATIONS_WRITE, Scope.USERS_READ])
 EXAMPLE = ApiKey(
     id=UUID("01990c3e-8a10-7b2f-9c64-2d1e0f3a4b5c"),
     name="billing",
@@ -45,7 +58,11 @@ ISSUED = with_secret(EXAMPLE, "tdg_live_Jx3k and 39 characters more")
 
 Store = NamedDependency[KeyStore]
 Management = NamedDependency[ApiKeyManager]
-Force = Annotated[bool, QueryParameter(description="Revoke the key even if no other key can create keys")]
+Force = Annotated[bool, QueryParameter(description="Do it even if no other key can create keys")]
+DisableCallbacks = Annotated[
+    bool,
+    QueryParameter(description="Also disable the key's callback endpoints, so that they get no more events"),
+]
 
 
 routes = Routes(
@@ -118,6 +135,37 @@ async def read_api_key(
     return await key_management.read(key_id, request.user)
 
 
+@routes.patch(
+    "/{key_id:uuid}",
+    summary="Change an API key",
+    operation_class=example_of(request=PATCH, response_body=EXAMPLE),
+    errors={
+        403: f"{CANNOT_GRANT}. `sender_not_allowed`: The key could not use the sender of its `smtp_category`",
+        409: "`ended_api_key`: The key was revoked or has expired. `last_api_key`: The key would lose "
+        "access, and no other key can create keys",
+        422: f"`unknown_sender`, or {INVALID}",
+        503: f"{UNAVAILABLE}, `users_unavailable` or `upgrade_in_progress`",
+    },
+)
+async def change_api_key(
+    key_id: FromPath[UUID],
+    data: JSONBody[ApiKeyPatch],
+    request: AuthenticatedRequest,
+    key_management: Management,
+    upgrade_gate: NamedDependency[UpgradeGate],
+    *,
+    force: Force = False,
+) -> ApiKey:
+    """Changes the name, permissions, senders or expiry of a key. Its id and its secret stay.
+
+    You need all that the key has, before and after the change. The change applies at gateways within 10 s,
+    and at other services within 40 s.
+    """
+    # A gateway of 1.0 would let access tokens keep the scopes that their key has lost.
+    upgrade_gate.require("changes to API keys", since=FORMAT_WITH_KEY_CHANGES)
+    return await key_management.change(key_id, data, request.user, force=force)
+
+
 @routes.post(
     "/{key_id:uuid}/rotate",
     status_code=200,
@@ -150,13 +198,22 @@ async def rotate_api_key(
     },
 )
 async def revoke_api_key(
-    key_id: FromPath[UUID], request: AuthenticatedRequest, key_management: Management, *, force: Force = False
-) -> None:
+    key_id: FromPath[UUID],
+    request: AuthenticatedRequest,
+    key_management: Management,
+    *,
+    force: Force = False,
+    disable_callbacks: DisableCallbacks = False,
+) -> Response[None]:
     """The key stops working at gateways within 10 s, and at other services within 40 s.
 
-    Revoking a key twice is not an error.
+    Without `disable_callbacks`, its callback endpoints still get the events of its notifications, and the
+    header `Tidings-Warning` names them. Revoking a key twice is not an error.
     """
-    await key_management.revoke(key_id, request.user, force=force)
+    continuing = await key_management.revoke(
+        key_id, request.user, force=force, disable_callbacks=disable_callbacks
+    )
+    return Response(None, headers=warning_headers(map(warn_of_endpoint, continuing)))
 
 
 internal_routes = Routes(

@@ -1,26 +1,35 @@
-"""Creates, rotates and revokes API keys, and checks the caller's permission."""
+"""Creates, changes, rotates and revokes API keys, and checks the caller's permission."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from datetime import datetime, timedelta
+from datetime import timedelta
 from uuid import UUID
 
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.keys import ApiKey, IssuedApiKey, KeyRotation, NewApiKey
-from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES
+from tidings.contracts.keys import ApiKey, ApiKeyPatch, IssuedApiKey, KeyRotation, NewApiKey
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
+from tidings.gateway.access.credentials.endpoints import disable_endpoints, list_active_endpoints
+from tidings.gateway.access.credentials.rules import (
+    apply_patch,
+    check_expiry,
+    check_no_escalation,
+    ended_key_error,
+    has_ended,
+    limit_to_key,
+    loses_access,
+    resolve_scopes,
+)
 from tidings.gateway.access.credentials.secrets import PREFIX_CHARS, hash_secret, new_key
-from tidings.gateway.access.credentials.store import API_KEY, KeyStore
+from tidings.gateway.access.credentials.store import API_KEY, ApiKeyRecord, KeyStore, LockedKeys
 from tidings.gateway.access.credentials.verification import ApiKeyVerifier
 from tidings.gateway.access.outages import requiring_service
-from tidings.kit.errors import Conflict, Forbidden, invalid_field
-from tidings.kit.formats.datetimes import format_time
-from tidings.kit.ids import new_id, now
+from tidings.kit.errors import Conflict, Forbidden, Unauthenticated, invalid_field
+from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.security.auth import Principal
 
 
 class ApiKeyManager:
-    """Changes API keys. A caller cannot create a key with more scopes or a later expiry than their own."""
+    """Changes API keys. A caller cannot give a key more scopes, senders or time than they have."""
 
     def __init__(self, store: KeyStore, api_keys: ApiKeyVerifier, users: UsersClient) -> None:
         self._store = store
@@ -37,15 +46,10 @@ class ApiKeyManager:
                 use the sender of its category.
             Unavailable: the user service, which knows senders and categories, is not responding.
         """
-        scopes = _resolve_scopes(wanted, caller)
-        if wanted.expires_at is not None and wanted.expires_at <= now():
-            raise invalid_field("$.expires_at", "This time has passed")
-        ends_at = wanted.expires_at or caller.ends_at
+        caller = await _read_current_rights(caller, self._store)
+        scopes = resolve_scopes(wanted.scopes, wanted.role, caller)
+        check_expiry(wanted.expires_at)
         senders = list(dict.fromkeys(wanted.senders or caller.senders))
-        _check_no_escalation(caller, scopes, ends_at, senders, test=wanted.mode == "test")
-        await self._check_senders(wanted.senders or [])
-        if wanted.smtp_category is not None:
-            await self._check_category(wanted.smtp_category, senders)
         secret = new_key(wanted.mode)
         key = ApiKey(
             id=new_id(),
@@ -57,14 +61,48 @@ class ApiKeyManager:
             created_at=now(),
             created_by=await self._read_caller_name(caller),
             creator_active=True,
-            expires_at=ends_at,
+            expires_at=wanted.expires_at or caller.ends_at,
             senders=senders or None,
             smtp_category=wanted.smtp_category,
             smtp_priority=wanted.smtp_priority,
             smtp_confidential=wanted.smtp_confidential,
         )
+        check_no_escalation(caller, key)
+        await self._check_senders(wanted.senders or [])
+        if wanted.smtp_category is not None:
+            await self._check_category(wanted.smtp_category, senders)
         await self._store.add(key, hash_secret(secret), actor=caller.owner)
         return with_secret(key, secret)
+
+    async def change(self, key_id: UUID, patch: ApiKeyPatch, caller: Principal, *, force: bool) -> ApiKey:
+        """Change the name, permissions, senders or expiry of a key. Its id and its secrets stay.
+
+        Raises:
+            NotFound: there is no such key.
+            Unprocessable, Unavailable: as for `create`.
+            Forbidden: as for `create`, for the key before and after the change.
+            Conflict: the key was revoked or has expired. Or the last key that can create keys would lose
+                access, and `force` is not set.
+        """
+        if patch.senders:
+            # The user service is asked first, so that the keys are not locked while it responds.
+            planned = apply_patch(await self.find(key_id), patch, caller)
+            await self._check_senders(patch.senders)
+            if planned.smtp_category is not None:
+                await self._check_category(planned.smtp_category, patch.senders)
+        async with self._store.locked() as keys:
+            caller = await _read_current_rights(caller, keys)
+            key = await keys.read(key_id)
+            changed = apply_patch(key, patch, caller)
+            if not force and loses_access(key, changed) and await keys.is_last_managing_key(key):
+                message = (
+                    "No other live key can create keys, so none could undo this change. Create one first, or "
+                    "add ?force=true"
+                )
+                raise Conflict(message, code="last_api_key")
+            stored = await keys.change(key, changed, actor=caller.owner)
+        self._api_keys.clear_cache()
+        return stored
 
     async def rotate(self, key_id: UUID, rotation: KeyRotation, caller: Principal) -> IssuedApiKey:
         """Replace the secret of a key. The old secret remains valid for a while.
@@ -75,22 +113,21 @@ class ApiKeyManager:
             Conflict: the key was revoked or has expired.
         """
         key = await self.find(key_id)
-        _check_no_escalation(caller, key.scopes, key.expires_at, key.senders or [], test=key.mode == "test")
+        check_no_escalation(await _read_current_rights(caller, self._store), key)
         secret = new_key(key.mode)
         until = now() + timedelta(seconds=rotation.overlap_seconds)
         rotated = await self._store.replace_secret(
             key_id, hash_secret(secret), until=until, actor=caller.owner
         )
         if rotated is None:
-            raise Conflict(
-                "This key was revoked or has expired. Create another one with POST /v1/api-keys",
-                code="ended_api_key",
-            )
+            raise ended_key_error()
         self._api_keys.clear_cache()
         return with_secret(rotated, secret)
 
-    async def revoke(self, key_id: UUID, caller: Principal, *, force: bool) -> None:
-        """Revoke a key permanently.
+    async def revoke(
+        self, key_id: UUID, caller: Principal, *, force: bool, disable_callbacks: bool
+    ) -> list[UUID]:
+        """Revoke a key permanently. Returns the ids of its callback endpoints that still get events.
 
         Raises:
             NotFound: there is no such key.
@@ -99,8 +136,17 @@ class ApiKeyManager:
         """
         if caller.sandbox and (await self.find(key_id)).mode == "live":
             raise Forbidden("A test key cannot revoke a live key", code="cannot_grant")
-        await self._store.revoke(key_id, actor=caller.owner, even_last=force)
+        async with self._store.locked() as keys:
+            key = await keys.read(key_id)
+            if not force and await keys.is_last_managing_key(key):
+                message = "No other live key can create keys. Create one first, or add ?force=true"
+                raise Conflict(message, code="last_api_key")
+            await keys.revoke(key, actor=caller.owner)
+            if disable_callbacks:
+                await disable_endpoints(keys.connection, key_id, actor=caller.owner)
+            continuing = await list_active_endpoints(keys.connection, key_id)
         self._api_keys.clear_cache()
+        return continuing
 
     async def read(self, key_id: UUID, caller: Principal) -> ApiKey:
         """Read an API key that the caller may see, even if it was revoked or has expired.
@@ -158,48 +204,23 @@ class ApiKeyManager:
         return caller.owner
 
 
-def check_grantable_scopes(caller: Principal, scopes: Iterable[str]) -> None:
-    """Check that the caller has all the scopes that they want to grant.
+async def _read_current_rights(caller: Principal, keys: KeyStore | LockedKeys) -> Principal:
+    """The caller, without what their API key has lost since it was cached.
+
+    A grant outlasts the cache. So a key could otherwise get a scope back through another gateway.
 
     Raises:
-        Forbidden: the error names the missing scopes.
+        Unauthenticated: the caller's key was revoked or has expired meanwhile.
     """
-    missing = sorted(scope for scope in scopes if not caller.may(scope))
-    if missing:
-        raise Forbidden(
-            f"You can only grant scopes that you have yourself. You do not have {', '.join(missing)}",
-            code="cannot_grant",
-        )
-
-
-def _check_no_escalation(
-    caller: Principal, scopes: Iterable[str], ends_at: datetime | None, senders: Sequence[str], *, test: bool
-) -> None:
-    """Raise `Forbidden` if a key would exceed the caller's scopes, senders, lifetime or mode."""
-    check_grantable_scopes(caller, scopes)
-    if caller.senders and not (senders and set(senders) <= set(caller.senders)):
-        raise Forbidden(
-            "The key can only use senders that you can use yourself: " + ", ".join(caller.senders),
-            code="cannot_grant",
-        )
-    if caller.ends_at is not None and (ends_at is None or ends_at > caller.ends_at):
-        raise Forbidden(
-            "The key cannot be valid for longer than your own credential, which ends at "
-            f"{format_time(caller.ends_at)}",
-            code="cannot_grant",
-        )
-    if caller.sandbox and not test:
-        raise Forbidden("A test key can only create and rotate test keys", code="cannot_grant")
-
-
-def _resolve_scopes(wanted: NewApiKey, caller: Principal) -> list[str]:
-    """The scopes of a new key: those that the request lists, or those of its role."""
-    if wanted.role is not None and wanted.scopes is None:
-        # A caller who lacks one of these scopes can still grant the role, without that scope.
-        return sorted(ROLE_SCOPES[wanted.role] - {one for one in ONLY_FOR_NEW_KEYS if not caller.may(one)})
-    if wanted.scopes is not None and wanted.role is None:
-        return sorted(set(wanted.scopes))
-    raise invalid_field("$.scopes" if wanted.role else "$", "Give either `scopes` or a `role`")
+    key_id = uuid_of(caller.owner)
+    key = None if key_id is None else await keys.key(key_id)
+    if key is None:  # people and services have no key
+        return caller
+    if has_ended(key):
+        raise Unauthenticated("Your API key was revoked or has expired", code="unknown_api_key")
+    senders = tuple(key.senders or ())
+    record = ApiKeyRecord(key.id, frozenset(key.scopes), caller.sandbox, key.expires_at, senders)
+    return limit_to_key(caller, record)
 
 
 def with_secret(key: ApiKey, secret: str) -> IssuedApiKey:

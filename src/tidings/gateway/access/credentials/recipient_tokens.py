@@ -20,7 +20,7 @@ from tidings.contracts.keys import NewAccessToken, TokenRecipient
 from tidings.contracts.recipients import FoundRecipient, Recipient, WantedRecipient
 from tidings.contracts.scopes import Scope
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.access.credentials.management import check_grantable_scopes
+from tidings.gateway.access.credentials.rules import check_grantable_scopes, remaining_senders
 from tidings.gateway.access.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, DigestSealer
 from tidings.gateway.access.credentials.verification import ApiKeyVerifier
 from tidings.gateway.access.merges.users import MergedUsers
@@ -34,6 +34,12 @@ RECIPIENT_AUDIENCE: Final = "tidings/recipient"
 INBOX: Final = str(Channel.INBOX)
 PREFERENCES: Final = "preferences"
 """The scopes of these tokens. No API key has them."""
+_KEY_SCOPES: Final = {
+    # Reading a message can cancel its fallback, so the right to read is not enough.
+    INBOX: frozenset({Scope.NOTIFICATIONS_READ, Scope.NOTIFICATIONS_WRITE}),
+    PREFERENCES: frozenset({Scope.USERS_WRITE}),
+}
+"""The scopes that an API key needs for each scope of a token, for as long as the token is used."""
 _KEY_CLAIM: Final = "key"
 _PLACEHOLDER_CLAIM: Final = "placeholder"
 """The `external_id`, if the user was only stored for tokens. It may still pass to a user with an address."""
@@ -57,16 +63,15 @@ class RecipientClaimsBuilder:
         """
         if wanted.scopes is not None:
             raise invalid_field("$.scopes", "The token of a `recipient` cannot have scopes. Leave them out")
-        # Reading a message can cancel its fallback, so the right to read is not enough.
-        needed = [Scope.NOTIFICATIONS_READ, Scope.NOTIFICATIONS_WRITE]
-        needed += [Scope.USERS_WRITE] if wanted.preferences else []
-        check_grantable_scopes(caller, needed)
+        scopes = [INBOX, PREFERENCES] if wanted.preferences else [INBOX]
+        check_grantable_scopes(caller, [needed for scope in scopes for needed in _KEY_SCOPES[scope]])
         given = recipient if isinstance(recipient, TokenRecipient) else TokenRecipient(external_id=recipient)
         given, found = await self._find_recipient(given, caller)
         return {
             "aud": RECIPIENT_AUDIENCE,
             "sub": str(found.user_id),
-            "scope": f"{INBOX} {PREFERENCES}" if wanted.preferences else INBOX,
+            "scope": " ".join(scopes),
+            **({"senders": caller.senders} if caller.senders else {}),
             _KEY_CLAIM: caller.owner,
             **({_PLACEHOLDER_CLAIM: given.external_id} if found.placeholder else {}),
         }
@@ -146,7 +151,8 @@ class RecipientTokenVerifier:
 
         Raises:
             Unauthenticated: there is no token, or it is not valid, not one of a recipient, or has expired, or
-                its API key was revoked or got another secret, or its user was merged into another one.
+                its API key was revoked or got another secret, or has lost the permissions for it, or its
+                user was merged into another one.
             Unavailable: the database is not responding.
         """
         scheme, _, token = (header or "").partition(" ")
@@ -161,20 +167,16 @@ class RecipientTokenVerifier:
                 code="invalid_token",
             )
         claims = await self.tokens.claims(token)
-        key = await self.api_keys.find_for_token(self._unseal_key_digest(claims), claims[_KEY_CLAIM])
-        if key is None:
-            raise Unauthenticated(
-                "The API key behind this token was revoked or rotated, or has expired", code="invalid_token"
-            )
+        scopes, senders = await self._read_permissions(self._unseal_key_digest(claims), claims)
         user_id = str(await self._resolve_user_id(claims))
         await self.refuse_merged_user(user_id)
         return Principal(
             owner=user_id,
             kind="recipient",
-            scopes=frozenset(str(claims["scope"]).split()),
+            scopes=scopes,
             sandbox=claims.get("sandbox") is True,
             ends_at=datetime.fromtimestamp(claims["exp"], UTC),
-            senders=key.senders,
+            senders=senders,
         )
 
     async def refuse_merged_user(self, user_id: str) -> None:
@@ -217,4 +219,34 @@ class RecipientTokenVerifier:
     async def _is_still_valid(self, digest: bytes | None, claims: Mapping[str, Any], user_id: str) -> bool:
         if await self.merged_users.is_merged(user_id):
             return False
-        return await self.api_keys.find_for_token(digest, claims[_KEY_CLAIM]) is not None
+        try:
+            await self._read_permissions(digest, claims)
+        except Unauthenticated:
+            return False
+        return True
+
+    async def _read_permissions(
+        self, digest: bytes | None, claims: Mapping[str, Any]
+    ) -> tuple[frozenset[str], tuple[str, ...]]:
+        """The scopes and senders of a token that its API key still allows.
+
+        Raises:
+            Unauthenticated: the key has ended, or no longer allows the token.
+        """
+        key = await self.api_keys.find_for_token(digest, claims[_KEY_CLAIM])
+        if key is None:
+            raise Unauthenticated(
+                "The API key behind this token was revoked or rotated, or has expired", code="invalid_token"
+            )
+        allowed = {
+            scope
+            for scope, needed in _KEY_SCOPES.items()
+            if Scope.EVERYTHING in key.scopes or needed <= key.scopes
+        }
+        if INBOX not in allowed:
+            raise Unauthenticated(
+                "The API key behind this token has lost notifications:read or notifications:write",
+                code="invalid_token",
+            )
+        scopes = frozenset(str(claims["scope"]).split()) & allowed
+        return scopes, remaining_senders(claims.get("senders", ()), key)

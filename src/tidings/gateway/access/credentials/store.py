@@ -1,6 +1,7 @@
 """SQL for API keys. Each change adds an entry to the audit log in the same transaction."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
@@ -8,11 +9,10 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
-from tidings.contracts.keys import ApiKey
+from tidings.contracts.keys import ApiKey, ApiKeyPatch
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import HashedSecret
 from tidings.kit.audit.store import record
-from tidings.kit.errors import Conflict
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
@@ -33,6 +33,54 @@ class ApiKeyRecord:
     sandbox: bool
     ends_at: datetime | None
     senders: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class LockedKeys:
+    """SQL for API keys, in a transaction that has locked all of them."""
+
+    connection: Connection
+
+    async def key(self, key_id: UUID) -> ApiKey | None:
+        """Read an API key by its id, even if it was revoked or has expired."""
+        row = await self.connection.fetchrow(_READ_ONE, key_id)
+        return None if row is None else _key_from_row(row)
+
+    async def read(self, key_id: UUID) -> ApiKey:
+        """Read an API key as `key` does, but raise `NotFound` if there is none."""
+        return API_KEY.found(await self.key(key_id), key_id)
+
+    async def is_last_managing_key(self, key: ApiKey) -> bool:
+        """Whether this is the only valid live key that can create API keys."""
+        if key.revoked_at is not None or key.mode == "test" or not _MANAGING & set(key.scopes):
+            return False
+        others = await self.connection.fetchval(
+            _OTHER_MANAGERS, key.id, list(_MANAGING), _MANAGING_ROLES, now()
+        )
+        return int(others) == 0
+
+    async def change(self, before: ApiKey, after: ApiKey, *, actor: str) -> ApiKey:
+        """Store and return a changed key, and audit the fields that differ, if there are any."""
+        fields = [
+            name for name in ApiKeyPatch.__struct_fields__ if getattr(before, name) != getattr(after, name)
+        ]
+        if not fields:
+            return before
+        columns = (after.name, _stored_scopes(after), after.role, after.senders or [], after.expires_at)
+        await self.connection.execute(_CHANGE, after.id, *columns)
+        stored = await self.read(after.id)  # with its expiry in UTC
+        detail = {
+            "name": stored.name,
+            "before": {name: getattr(before, name) for name in fields},
+            "after": {name: getattr(stored, name) for name in fields},
+        }
+        await record(self.connection, actor, "api_key.changed", str(after.id), detail)
+        return stored
+
+    async def revoke(self, key: ApiKey, *, actor: str) -> None:
+        """Revoke a key. Revoking it twice is not an error."""
+        if await self.connection.fetchval(_REVOKE, key.id, now()) is not None:
+            await record(self.connection, actor, "api_key.revoked", str(key.id), {"name": key.name})
 
 
 class KeyStore(SqlStore):
@@ -62,11 +110,10 @@ class KeyStore(SqlStore):
 
     async def add(self, key: ApiKey, secret: HashedSecret, *, actor: str) -> None:
         """Store a new key."""
-        scopes = sorted(ONLY_FOR_NEW_KEYS.intersection(key.scopes)) if key.role else key.scopes
         async with self._database.transaction() as connection:
             await connection.execute(
                 _INSERT,
-                *(key.id, key.name, secret.prefix, secret.digest, scopes, key.role),
+                *(key.id, key.name, secret.prefix, secret.digest, _stored_scopes(key), key.role),
                 *(secret.sandbox, key.created_at, key.expires_at, key.created_by, actor, key.senders or []),
                 *(key.smtp_category, key.smtp_priority, key.smtp_confidential),
             )
@@ -98,7 +145,7 @@ class KeyStore(SqlStore):
     async def is_bootstrap_key_in_use(self) -> bool:
         """Whether the initial API key from the environment is over a week old and was used within a day.
 
-        Test keys do not count.
+        Test keys do not count, nor does a key that was renamed or has lost the scope `*`.
         """
         return bool(await self._database.fetchval(_BOOTSTRAP_IN_USE))
 
@@ -126,26 +173,19 @@ class KeyStore(SqlStore):
             await record(connection, actor, "api_key.rotated", str(key_id), detail)
         return None if row is None else _key_from_row(row)
 
-    async def revoke(self, key_id: UUID, *, actor: str, even_last: bool) -> None:
-        """Revoke a key, unless it is the last one that can create keys. Revoking it twice is not an error."""
+    @asynccontextmanager
+    async def locked(self) -> AsyncIterator[LockedKeys]:
+        """A transaction in which no one else changes a key. Keys can still be read and checked."""
         async with self._database.transaction() as connection:
-            # Two callers that revoke the last two keys at the same time must not both see another key.
-            await connection.execute("lock table api_keys in share row exclusive mode")
-            row = API_KEY.found(await connection.fetchrow(_READ_ONE, key_id), key_id)
-            if not even_last and await _is_last_managing_key(connection, _key_from_row(row)):
-                message = "No other live key can create keys. Create one first, or add ?force=true"
-                raise Conflict(message, code="last_api_key")
-            revoked = await connection.fetchval(_REVOKE, key_id, now())
-            if revoked is not None:
-                await record(connection, actor, "api_key.revoked", str(key_id), {"name": row["name"]})
+            # Decisions depend on several keys: two callers that revoke the last two must not both see another
+            # one. A weaker mode would deadlock with a rotation, which locks its row before it writes.
+            await connection.execute("lock table api_keys in exclusive mode")
+            yield LockedKeys(connection)
 
 
-async def _is_last_managing_key(connection: Connection, key: ApiKey) -> bool:
-    """Whether this is the only valid live key that can create API keys."""
-    if key.revoked_at is not None or key.mode == "test" or not _MANAGING & set(key.scopes):
-        return False
-    others = await connection.fetchval(_OTHER_MANAGERS, key.id, list(_MANAGING), _MANAGING_ROLES, now())
-    return int(others) == 0
+def _stored_scopes(key: ApiKey) -> list[str]:
+    """The scopes to store with a key. `scopes_of` adds those of its role again."""
+    return sorted(ONLY_FOR_NEW_KEYS.intersection(key.scopes)) if key.role else key.scopes
 
 
 def _record_from_row(row: asyncpg.Record) -> ApiKeyRecord:
@@ -208,6 +248,7 @@ where smtp_category = $1 and revoked_at is null and (expires_at is null or expir
 _BOOTSTRAP_IN_USE = """
 select exists (
     select from api_keys where name = 'bootstrap' and not sandbox and revoked_at is null
+        and ('*' = any(scopes) or role = 'admin')
         and created_at < now() - interval '7 days' and last_used_at > now() - interval '1 day'
 )
 """
@@ -242,6 +283,7 @@ where id = $1 and revoked_at is null and (expires_at is null or expires_at > $2)
 _SHORTEN_REPLACED = "update replaced_secrets set valid_until = least(valid_until, $2) where key_id = $1"
 _KEEP_REPLACED = "insert into replaced_secrets (digest, key_id, valid_until) values ($1, $2, $3)"
 _REPLACE = "update api_keys set digest = $2, prefix = $3 where id = $1"
+_CHANGE = "update api_keys set name = $2, scopes = $3, role = $4, senders = $5, expires_at = $6 where id = $1"
 _REVOKE = "update api_keys set revoked_at = $2 where id = $1 and revoked_at is null returning id"
 _OTHER_MANAGERS = """
 select count(*) from api_keys

@@ -11,8 +11,8 @@ from msgspec import UNSET, UnsetType, structs
 from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import AccessToken, NewAccessToken, VerificationKey, VerificationKeys
 from tidings.contracts.scopes import Scope
-from tidings.gateway.access.credentials.management import check_grantable_scopes
 from tidings.gateway.access.credentials.recipient_tokens import RecipientClaimsBuilder, recipient_warnings
+from tidings.gateway.access.credentials.rules import check_grantable_scopes
 from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, DigestSealer, digest_of
 from tidings.gateway.access.credentials.signing_keys import SigningKeys
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate

@@ -4,10 +4,10 @@ from datetime import datetime
 from typing import Literal
 from uuid import UUID
 
-import msgspec
 import structlog
 from cachetools import TTLCache
 
+from tidings.gateway.access.credentials.rules import limit_to_key
 from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, SESSION_PREFIX, DigestSealer, digest_of
 from tidings.gateway.access.credentials.store import ApiKeyRecord, KeyStore
 from tidings.kit.concurrency.batching import Batcher
@@ -22,7 +22,7 @@ log = structlog.get_logger(__name__)
 
 
 class ApiKeyVerifier:
-    """Checks API keys. A key is cached for 10 s, so a revoked key may work that long.
+    """Checks API keys. A key is cached for 10 s, so a revoked key or scope may work that long.
 
     Concurrent checks share one query, so that a burst does not use up all database connections.
     """
@@ -126,11 +126,11 @@ class TokenVerifier:
         self._secrets = secrets
 
     async def check(self, token: str) -> Principal:
-        """The caller with this token.
+        """The caller with this token. It loses what its key loses, and gains nothing.
 
         Raises:
             Unauthenticated: the token is not valid or has expired, or its key was revoked or got another
-                secret at least 10 s ago.
+                secret at least 10 s ago, or has lost all senders of the token.
             Unavailable: the database is not responding.
         """
         claims = await self._tokens.claims(token)
@@ -141,5 +141,4 @@ class TokenVerifier:
                 "The API key behind this access token was revoked or rotated, or has expired",
                 code="invalid_token",
             )
-        # Tokens of builds before 1.0 can lack the senders.
-        return msgspec.structs.replace(principal_of(claims), senders=record.senders)
+        return limit_to_key(principal_of(claims), record)

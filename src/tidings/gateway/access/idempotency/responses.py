@@ -64,7 +64,7 @@ class ResponseBuffer:
             self.start["status"],
             {name: headers[name].decode("latin-1") for name in KEPT_HEADERS if name in headers},
             b"".join(part["body"] for part in self.parts) if self.size <= MAX_BODY_BYTES else None,
-            FirstCaller(caller.kind, caller.scopes, caller.ends_at),
+            FirstCaller(caller.kind, caller.scopes, caller.ends_at, caller.senders),
         )
 
 

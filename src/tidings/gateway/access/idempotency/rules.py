@@ -5,16 +5,21 @@ from hashlib import sha256
 
 import msgspec
 
+from tidings.gateway.access.credentials.rules import includes_senders
 from tidings.kit.http.json_bodies import decode_json
 from tidings.kit.security.auth import Principal
 
 
 class FirstCaller(msgspec.Struct, frozen=True, array_like=True):
-    """The kind, scopes and expiry of the credential that first used an idempotency key."""
+    """The kind, scopes, expiry and senders of the credential that first used an idempotency key.
+
+    `senders` is None in responses that release 1.0 has stored.
+    """
 
     kind: str
     scopes: frozenset[str]
     ends_at: datetime | None
+    senders: tuple[str, ...] | None = None
 
 
 def may_see_response(caller: Principal, first: FirstCaller | None, *, holds_secret: bool) -> bool:
@@ -22,7 +27,7 @@ def may_see_response(caller: Principal, first: FirstCaller | None, *, holds_secr
 
     `first` describes the credential of the original request. The caller's credential must be of the same kind
     and have at least its scopes. If the response contains a new credential (`holds_secret`), the caller's
-    must also expire no earlier, so that a replay cannot extend the caller's access.
+    must also have its senders and expire no earlier, so that a replay cannot extend the caller's access.
 
     `first` may be None for responses stored before version 1.0. These are only replayed to the API key
     itself, because it has every permission that a token or session created from it could have had.
@@ -30,6 +35,8 @@ def may_see_response(caller: Principal, first: FirstCaller | None, *, holds_secr
     if first is None:
         first = FirstCaller("api_key", frozenset(), None)
     if caller.kind != first.kind or not all(map(caller.may, first.scopes)):
+        return False
+    if holds_secret and first.senders is not None and not includes_senders(caller.senders, first.senders):
         return False
     if not holds_secret or caller.ends_at is None:
         return True

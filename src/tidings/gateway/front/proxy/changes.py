@@ -125,7 +125,8 @@ class ForwardedChangeValidator:
         if not names:
             return
         message = (
-            f"These API keys are limited to the sender {sender_id}: {', '.join(names)}. Revoke them first"
+            f"These API keys are limited to the sender {sender_id}: {', '.join(names)}. "
+            "Change their senders or revoke them first"
         )
         if categories := await self._categories_with_sender(sender_id):
             message += (

@@ -191,7 +191,7 @@ _END_DETAILS = {
     StreamEnd.TOO_SLOW: "You read events too slowly. Connect again to continue after the last event",
     StreamEnd.SHUTDOWN: "This gateway is stopping. Connect again to continue after the last event",
     StreamEnd.DATABASE_DOWN: "PostgreSQL is not responding. Connect again to continue after the last event",
-    StreamEnd.CREDENTIAL_ENDED: "Your credential was revoked or has expired. Connect again with another one",
+    StreamEnd.CREDENTIAL_ENDED: "Your credential has ended or lost its scope. Connect again with another one",
     StreamEnd.RENEW: "A stream ends after 15 minutes. Connect again to continue after the last event",
 }
 

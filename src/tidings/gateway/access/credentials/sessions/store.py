@@ -84,7 +84,7 @@ from sessions where digest = $1 and ends_at > $2
 # A session of an API key has the key's current permissions.
 _READ = """
 select s.id, s.person, coalesce(s.role, k.role) as role, k.scopes, k.sandbox, s.api_key_id, s.started_at,
-    s.ends_at
+    least(s.ends_at, k.expires_at) as ends_at
 from sessions s left join api_keys k on k.id = s.api_key_id
 where s.ends_at > $1 and k.revoked_at is null and (k.expires_at is null or k.expires_at > $1)
   and (s.api_key_id is null or s.secret_digest = k.digest or exists (
