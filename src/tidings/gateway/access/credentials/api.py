@@ -28,7 +28,7 @@ from tidings.gateway.access.upgrades import IntakeGate
 from tidings.kit.diagnosis.releases import FORMAT_WITH_KEY_CHANGES, UpgradeGate
 from tidings.kit.errors import NotFound
 from tidings.kit.http.durability import READS_ONLY
-from tidings.kit.http.examples import example_of
+from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, authenticated, only_services, requires
@@ -191,6 +191,7 @@ async def rotate_api_key(
 @routes.delete(
     "/{key_id:uuid}",
     summary="Revoke an API key",
+    operation_class=WithoutBody,
     errors={
         403: "`missing_scope` or `cannot_grant`: A test key cannot revoke a live key",
         409: "`last_api_key`: No other key can create keys",
