@@ -6,7 +6,7 @@ from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.callbacks import EventType, NewCallbackEndpoint
 from tidings.contracts.keys import NewApiKey
-from tidings.contracts.scopes import Scope
+from tidings.contracts.scopes import Role, Scope
 from tidings.contracts.users import NewUser
 
 PHONE, TEXT = "+447400123499", "Cancel <b>my order</b>"
@@ -17,11 +17,12 @@ async def test_doubtful_reply_is_read_and_erased(stack, page, check, receiver):
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         user = await tidings.users.add(NewUser(phone=PHONE))
         other = await tidings.api_keys.create(NewApiKey(name="orders", scopes=[Scope.NOTIFICATIONS_WRITE]))
+        viewer = await tidings.api_keys.create(NewApiKey(name="support", role=Role.VIEWER))
         reader, blind = [
             await tidings.callbacks.create(
                 NewCallbackEndpoint(url=receiver.url, events=[EventType.REPLY_RECEIVED], owner=owner)
             )
-            for owner in (None, other.id)
+            for owner in (viewer.id, other.id)
         ]
         webhook = f"{stack.gateway}/webhooks/sms/simulator?token=reports-of-the-simulator"
         (

@@ -209,6 +209,7 @@ async def test_rollback_list(settings, users, database):
         assert "Nothing was found" in (await listed(env=environment))[1]
         keys = [await call(gateway, "POST", "api-keys", KEY) for _ in range(3)]
         (await gateway.delete(f"/v1/api-keys/{keys[0]['id']}")).raise_for_status()
+        await call(gateway, "PATCH", f"api-keys/{keys[1]['id']}", {"role": "viewer"})
         request = NEWS | {"to": "ada@example.com", "email": {"bcc": ["grace@example.com"]}}
         ids = [
             (await call(gateway, "POST", "notifications", request | {"request_id": name}))["id"]
@@ -221,6 +222,7 @@ async def test_rollback_list(settings, users, database):
     assert code == 0
     for line in (
         "API keys with `smtp_confidential`: 2.",
+        "changed within the last hour: 1.",
         "closed digests that are not finished: 1.",
         "may still be sent apart: 2.",
         "more than two valid secrets: 1.",

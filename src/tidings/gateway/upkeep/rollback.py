@@ -30,6 +30,11 @@ _OBSTACLES: Final = {
             and status in ('accepted', 'scheduled', 'queued', 'retrying', 'parked')""",
         "They are sent, but requests with the key are rejected. You can only cancel them in other ways",
     ),
+    "API keys that were changed within the last hour": (
+        """select count(distinct subject) from audit_log
+        where action = 'api_key.changed' and id >= $1 and at > now() - interval '1 hour'""",
+        "Their tokens get removed scopes back. Wait for an hour, or rotate the keys without overlap",
+    ),
 }
 """For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""
 
