@@ -291,11 +291,13 @@ async def test_people_and_devices(ask: Both, remote: Remote) -> None:
     device = await ask("add_device", user.id, "fcm", "token")
     remote.replies(Reply(b"", 204))
     await ask("remove_device", user.id, device.id)
+    await ask("remove_device", user.id, "https://push.example/w?t=a%2b")
     await ask("erase_user", user.id)
     assert [(asked.method, asked.path) for asked in remote.asked] == [
         ("PUT", "/v1/users/external/a%2Fb%20%C3%A7"),
         ("POST", f"/v1/users/{USER}/tokens"),
         ("DELETE", f"/v1/users/{USER}/tokens/{USER}"),
+        ("DELETE", f"/v1/users/{USER}/tokens/https%3A%2F%2Fpush.example%2Fw%3Ft%3Da%252b"),
         ("DELETE", f"/v1/users/{USER}"),
     ]
     await ask("erase_user", 17, include_paired=True)

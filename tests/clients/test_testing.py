@@ -70,6 +70,7 @@ def test_calls_that_store_something_succeed(fake: FakeTidings) -> None:
     tidings.mute("a/17", "issue:17")
     tidings.unfollow("a/17", "issue:17")
     tidings.remove_device(ada.id, tidings.add_device(ada.id, "fcm", "token").id)
+    tidings.remove_device(ada.id, "https://push.example/w?t=a%2b")
     tidings.remove_destination(ada.id, tidings.add_destination(ada.id, "telegram", -17).id)
     tidings.erase_user(ada.id)
     assert (fake.calls[-1].method, fake.calls[-1].path) == ("DELETE", f"/v1/users/{ada.id}")

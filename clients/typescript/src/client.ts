@@ -80,7 +80,7 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   preferences: "user",
   setPreferences: "user, changes, {options}",
   addDevice: "user, device",
-  removeDevice: "user, id",
+  removeDevice: "user, token",
   addDestination: "user, destination",
   removeDestination: "user, id",
   changeFollowers: "topic, {changes}",
@@ -317,9 +317,9 @@ export class Tidings {
     return await this.#ask("POST /v1/users/{user_id}/tokens", { path: await this.#pathOf(user), body: device });
   }
 
-  /** Send no more push notifications to a device. Removing it twice is not an error. */
-  async removeDevice(user: UserName, id: string): Promise<void> {
-    const path = { ...await this.#pathOf(user), token_id: id };
+  /** Remove a device by its token or its id, as at sign-out. Removing it twice is not an error. */
+  async removeDevice(user: UserName, token: string): Promise<void> {
+    const path = { ...await this.#pathOf(user), token_id: token };
     await this.#ask("DELETE /v1/users/{user_id}/tokens/{token_id}", { path });
   }
 

@@ -108,6 +108,8 @@ class FoundRecipient(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """Only for tokens: the user has nothing but an `external_id`, which may still pass to another user."""
     locked: bool = False
     """Only with `skip_locked`: nothing was stored, because another transaction has locked the user."""
+    shares_address: bool = False
+    """The user was chosen by an address that other users have too."""
 
 
 class FoundRecipients(Outgoing, frozen=True, kw_only=True):

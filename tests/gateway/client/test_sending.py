@@ -210,6 +210,10 @@ async def test_managing_a_user(tidings: Tidings) -> None:
     await tidings.users.remove_device(ada.id, device.id, reason="signed out")
     everything = await tidings.users.export(ada.id)
     assert [token["reason"] for token in everything.removed_tokens] == ["signed out"]
+    token = f"ExponentPushToken[{ada.id}/?%2b]"
+    await tidings.users.add_device(ada.id, NewPushToken(provider="expo", token=token))
+    await tidings.users.remove_device(ada.id, token)
+    assert (await tidings.users.get(ada.id)).tokens == []
 
     await tidings.users.erase(ada.id)
     assert (await tidings.users.read(ada.id)).erased_at is not None

@@ -374,7 +374,7 @@ class AsyncTidings:
         return await self._call(Device, "POST", f"{await self._path_of(user_id, by_id=True)}/tokens", fields)
 
     async def remove_device(self, user_id: UserName, device_id: UUID | str) -> None:
-        """Send no more push notifications to a device. Twice is no error."""
+        """Remove a device by its token or its id, as at sign-out. Removing it twice is not an error."""
         path = f"{await self._path_of(user_id, by_id=True)}/tokens/{_in_path(device_id)}"
         await self._call(type(None), "DELETE", path)
 

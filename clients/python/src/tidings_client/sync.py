@@ -372,7 +372,7 @@ class Tidings:
         return self._call(Device, "POST", f"{self._path_of(user_id, by_id=True)}/tokens", fields)
 
     def remove_device(self, user_id: UserName, device_id: UUID | str) -> None:
-        """Send no more push notifications to a device. Twice is no error."""
+        """Remove a device by its token or its id, as at sign-out. Removing it twice is not an error."""
         path = f"{self._path_of(user_id, by_id=True)}/tokens/{_in_path(device_id)}"
         self._call(type(None), "DELETE", path)
 

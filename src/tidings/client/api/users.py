@@ -227,9 +227,11 @@ class PeopleClient(HttpClient):
         """
         return await self._http.repeatable(PushToken, "POST", path_of(user_id, "tokens"), body=device)
 
-    async def remove_device(self, user_id: UserName, token_id: UUID, *, reason: str | None = None) -> None:
-        """Remove a device; removing it twice is not an error."""
-        path = path_of(user_id, f"tokens/{token_id}")
+    async def remove_device(
+        self, user_id: UserName, token_id: UUID | str, *, reason: str | None = None
+    ) -> None:
+        """Remove a device by its token or its id, as at sign-out. Removing it twice is not an error."""
+        path = path_of(user_id, "tokens", quote(str(token_id), safe=""))
         await self._http.call("DELETE", path, params=query(reason=reason), attempts=REPEATS)
 
     async def add_destination(self, user_id: UserName, destination: NewDestination) -> AddedDestination:

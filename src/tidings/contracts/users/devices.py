@@ -1,13 +1,15 @@
 """Push tokens: the devices of people."""
 
 from datetime import datetime
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Final, Literal
 from uuid import UUID
 
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Locale, Outgoing
 from tidings.contracts.users.fields import TimeZone
+
+MAX_TOKEN_CHARACTERS: Final = 4096
 
 
 class SubscriptionKeys(Incoming, frozen=True, kw_only=True, forbid_unknown_fields=False):
@@ -37,7 +39,7 @@ class NewPushToken(Incoming, frozen=True, kw_only=True):
     """
 
     provider: Literal["fcm", "webpush", "apns", "onesignal", "expo"]
-    token: Annotated[str, Meta(min_length=1, max_length=4096)] | None = None
+    token: Annotated[str, Meta(min_length=1, max_length=MAX_TOKEN_CHARACTERS)] | None = None
     subscription: WebPushSubscription | None = None
     platform: Literal["android", "ios", "web"] | None = None
     locale: Locale | None = None

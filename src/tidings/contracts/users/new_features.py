@@ -10,10 +10,12 @@ from typing import Any, Final
 import msgspec
 
 from tidings.kit.formats.surrogates import replace_lone_surrogates
+from tidings.kit.ids import may_be_ours
 
 _NEW_CALL: Final = re.compile(
     r"POST /(users/(identify|erase|confirm|.+/merge)|audiences/[^/]+/(un)?subscribe)(/dry-run)?", re.DOTALL
 )
+_REMOVE_DEVICE: Final = re.compile(r"DELETE /users/.+?/tokens/(.+?)/?", re.DOTALL)
 _IMPORT: Final = re.compile(r"POST /users/import(/dry-run)?")
 _WITH_USER: Final = re.compile(r"POST /users|PUT /users/external/.+|PATCH /users/.+", re.DOTALL)
 _WITH_AUDIENCE: Final = re.compile(r"PUT /audiences/[^/]+|POST /audiences/preview")
@@ -28,8 +30,15 @@ def find_new_feature(operation: str, parameters: Container[str], body: bytes | N
     """The name of a feature in a request that release 1.0 lacks; None if it uses none."""
     if _NEW_CALL.fullmatch(operation):
         return "this call"
+    if removal := _REMOVE_DEVICE.fullmatch(operation):
+        # Release 1.0 takes a token that is a UUID for an id, and reports success.
+        return None if may_be_ours(removal[1]) else "a device's token in this path"
     if _IMPORT.fullmatch(operation):
         return "`confirmed`" if "confirmed" in parameters else None
+    return _find_new_field(operation, body)
+
+
+def _find_new_field(operation: str, body: bytes | None) -> str | None:
     try:
         fields = msgspec.json.decode(replace_lone_surrogates(body or b"{}"), type=dict[str, Any])
     except (ValueError, RecursionError):

@@ -17,6 +17,7 @@ from msgspec import structs
 from tidings.kit.errors import FieldFault, Malformed, Problem, ProblemError, Unprocessable
 from tidings.kit.http.choices import MOMENT, add_validation_hint
 from tidings.kit.http.patterns import in_words
+from tidings.kit.http.requests import path_for_logs
 from tidings.kit.telemetry.logs import log_ids
 
 PROBLEM_JSON = "application/problem+json"
@@ -52,7 +53,7 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
     """Turn any exception into a response with a stable code. Unexpected errors are logged, with a 500."""
     known = _as_problem(error, request)
     if known is None:
-        log.error("request_failed", path=request.scope["path"], exc_info=error)
+        log.error("request_failed", path=path_for_logs(request.scope), exc_info=error)
         known = ProblemError(
             "This is a bug in Tidings. The log has the details under this correlation id",
             code="internal_error",

@@ -1,5 +1,6 @@
 """Adds to every request: its ids, a line in the access log, and metrics."""
 
+import re
 from functools import cache
 from time import perf_counter
 
@@ -22,6 +23,7 @@ _request_seconds = cache(REQUEST_SECONDS.labels)
 UNLOGGED_PATH = "unlogged_path"
 """An option of routes whose path contains a credential. It keeps the path out of the log."""
 CORRELATION_ID = b"x-correlation-id"
+_BEFORE_PUSH_TOKEN = re.compile(r"(?:/v1)?/users/.+?/tokens/(?=.)", re.DOTALL)
 _QUIET = ("/health", "/metrics")
 _TRACE = (CORRELATION_ID, b"traceparent")
 
@@ -87,12 +89,23 @@ def record_request(scope: HTTPScope, method: str, status: int, seconds: float) -
         log.info(
             "request",
             method=method,
-            path=route if _is_unlogged(scope) else scope["path"],
+            path=path_for_logs(scope),
             status=status,
             ms=round(seconds * 1000, 2),
         )
 
 
-def _is_unlogged(scope: HTTPScope) -> bool:
+def path_for_logs(scope: Scope) -> str:
+    """The path of a request without credentials and push tokens.
+
+    A push token is found by its place, because no route matches if a caller has not encoded its slashes.
+    """
+    if _is_unlogged(scope):
+        return scope.get("path_template") or "unmatched"
+    before = _BEFORE_PUSH_TOKEN.match(scope["path"])
+    return f"{before[0]}…" if before else scope["path"]
+
+
+def _is_unlogged(scope: Scope) -> bool:
     has_route = "route_handler" in scope
     return has_route and bool(scope["route_handler"].opt.get(UNLOGGED_PATH))

@@ -5,24 +5,29 @@ from typing import Annotated
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import JSONBody, QueryParameter
+from litestar.params import FromPath, JSONBody, QueryParameter
 
 from tidings.contracts.users import NewPushToken, PushToken
+from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
-from tidings.users.devices.rules import checked_device
+from tidings.users.devices.rules import checked_device, read_id_or_token
 from tidings.users.devices.store import DeviceStore
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore
 
 Devices = NamedDependency[DeviceStore]
 
-TOKEN = Resource("token", code="unknown_token")
+UNKNOWN_TOKEN = RequestWarning(
+    code="unknown_token",
+    field="$",
+    message="This user has no device with this token or id, so nothing was removed. Check the user, and "
+    "percent-encode the token once",
+)
 
 Reason = Annotated[
     str | None,
@@ -70,23 +75,33 @@ async def add_token(
 @routes.delete(
     "/{token_id:str}",
     summary="Remove a device",
-    errors={404: "`unknown_user` or `unknown_token`: This is not a valid id"},
+    errors={404: "`unknown_user` or `unknown_token`: This is not a valid id, nor a token of this user"},
 )
 async def remove_token(
     *,
     user_id: UserInPath,
-    token_id: IdInPath,
+    token_id: FromPath[str],
     device_store: Devices,
     store: NamedDependency[UserStore],
     request: AuthenticatedRequest,
     reason: Reason = None,
-) -> None:
-    """Removes a push token and stores the reason. Removing it twice is not an error."""
-    device = TOKEN.id_of(token_id)
+) -> Response[None]:
+    """Removes a device by its token or its `id`, and stores the reason. Call this when a user signs out.
+
+    Removing it twice is not an error. If the next user has signed in on the device, it stays theirs. A UUID
+    that names no device of this user gets the warning `unknown_token` instead of the error.
+    """
+    named = read_id_or_token(token_id)
+    if named is None:
+        raise NotFound(UNKNOWN_TOKEN.message, code=UNKNOWN_TOKEN.code)
     try:
         owner = await store.id_of(user_id)
     except (NotFound, Gone):
         if uuid_of(user_id) is None:
             raise
-        return  # a worker may report a device after its user was erased
-    await device_store.remove_device(owner, device, reason, actor=request.user.owner)
+        owner = None  # a worker may report a device after its user was erased
+    if owner and await device_store.remove_device(owner, named, reason, actor=request.user.owner):
+        return Response(None)
+    if named.id is None:
+        raise NotFound(UNKNOWN_TOKEN.message, code=UNKNOWN_TOKEN.code)
+    return Response(None, headers=warning_headers([UNKNOWN_TOKEN]))

@@ -2,18 +2,22 @@
 
 from dataclasses import dataclass
 from hashlib import sha256
-from typing import Any
+from typing import Any, Final, get_args, get_type_hints
 from urllib.parse import urlsplit
+from uuid import UUID
 
 import msgspec
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, EllipticCurvePublicKey
 
 from tidings.contracts.push import normal_token
 from tidings.contracts.users import NewPushToken, WebPushSubscription
+from tidings.contracts.users.devices import MAX_TOKEN_CHARACTERS
 from tidings.kit.errors import FieldFault
 from tidings.kit.formats.base64url import decode_base64url
+from tidings.kit.ids import uuid_of
 from tidings.users.validation import fit, known_time_zone, normal_locale, refuse, unstorable
 
+PROVIDERS: Final = get_args(get_type_hints(NewPushToken)["provider"])
 SECRET_BYTES = 16
 """The length of a subscription's authentication secret (RFC 8291, section 3.2)."""
 
@@ -33,6 +37,22 @@ class Device:
     def digest(self) -> bytes:
         """The digest that identifies a token, which may be too long for an index."""
         return sha256(self.token.encode()).digest()
+
+
+@dataclass(frozen=True, slots=True)
+class IdOrToken:
+    """A text that names a device. A UUID may be either, because OneSignal's tokens are UUIDs too."""
+
+    id: UUID | None
+    token: str
+
+
+def read_id_or_token(text: str) -> IdOrToken | None:
+    """The device in a path; None if no device can have this text."""
+    if "\0" in text or not text.strip() or len(text) > MAX_TOKEN_CHARACTERS:
+        return None
+    is_endpoint = text.startswith(("https://", "http://"))  # endpoints are stored as they are
+    return IdOrToken(uuid_of(text), text if is_endpoint else normal_token(text))
 
 
 def checked_device(new: NewPushToken) -> Device:

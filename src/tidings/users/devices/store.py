@@ -1,6 +1,6 @@
 """SQL for devices: registering, moving and removing push tokens."""
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Final
 from uuid import UUID
 
@@ -12,20 +12,23 @@ from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.devices.rules import Device
-from tidings.users.locks import lock_remaining_id
+from tidings.users.devices.ownership import SignIn, is_outdated
+from tidings.users.devices.rules import PROVIDERS, Device, IdOrToken
+from tidings.users.locks import lock_users
 from tidings.users.people.store import DEVICE_AS_JSON, Forget, lock_user
 
 REASON_CHARACTERS = 200
 OVER_LIMIT = "device_limit"
 """The reason for removing the oldest device of a user with too many."""
+NO_PROVIDER = "unknown"
+"""The provider in the record of a sign-out from a device that the user did not have."""
 
 # One statement, because two users may register a token at the same time. `moved_from` returns the previous
 # owner from the same update that removes the token.
 REGISTER_DEVICE = f"""
     insert into push_tokens as kept
         (id, user_id, provider, token, token_sha256, subscription, platform, locale, time_zone, registered_at)
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, clock_timestamp())
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, coalesce($10, clock_timestamp()))
     on conflict (provider, token_sha256) do update set
         user_id = excluded.user_id,
         subscription = coalesce(excluded.subscription, kept.subscription),
@@ -33,19 +36,44 @@ REGISTER_DEVICE = f"""
         locale = coalesce(excluded.locale, kept.locale),
         time_zone = coalesce(excluded.time_zone, kept.time_zone),
         moved_from = case when kept.user_id = excluded.user_id then kept.moved_from else kept.user_id end,
-        registered_at = clock_timestamp()
+        registered_at = coalesce($10, clock_timestamp())
+    where $10 is null or kept.registered_at <= $10
     returning {DEVICE_AS_JSON} as device, moved_from
 """
 
 HAD_BY = "select user_id from push_tokens where provider = $1 and token_sha256 = $2 for update"
 
 _KEEP_REMOVED = """
-    insert into removed_push_tokens (id, user_id, provider, token, platform, reason, created_at)
-    select id, user_id, provider, token, platform, $3, created_at from gone returning id
+    insert into removed_push_tokens
+        (id, user_id, provider, token, platform, reason, created_at, registered_at)
+    select id, user_id, provider, token, platform, $3, created_at, registered_at from gone returning id
 """
 
 REMOVE_DEVICE = f"""
-    with gone as (delete from push_tokens where user_id = $1 and id = $2 returning *) {_KEEP_REMOVED}
+    with gone as (
+        delete from push_tokens where user_id = $1 and (id = $2 or token = $4) returning *
+    ) {_KEEP_REMOVED}
+"""
+
+# No row if the device is unknown. If another user has it, only its previous user signs out late.
+FIND_EARLIER_DEVICE = f"""
+    (
+        select id, moved_from is not distinct from $1 as is_signed_out, 1 as place from push_tokens
+        where id = $2 or provider = any($4) and token_sha256 = token_digest($3)
+    ) union all (
+        select id, true, 2 from removed_push_tokens
+        where provider <> '{NO_PROVIDER}' and (id = $2 or token_digest(token) = token_digest($3))
+    )
+    order by place, is_signed_out desc limit 1
+"""
+
+# The request that registers the device may still be waiting, for example in an outbox.
+NOTE_SIGN_OUT = f"""
+    with earlier as (
+        delete from removed_push_tokens where user_id = $1 and provider = '{NO_PROVIDER}' and token = $3
+    )
+    insert into removed_push_tokens (id, user_id, provider, token, reason, created_at, registered_at)
+    values ($2, $1, '{NO_PROVIDER}', $3, $4, now(), '-infinity')
 """
 
 # If another user is just taking over a device, it is locked and skipped, because it leaves anyway.
@@ -95,40 +123,79 @@ class DeviceStore:
             Gone: the user is erased.
         """
         async with self._database.transaction() as connection:
-            return await self.register(connection, user_id, device, actor=actor)
+            user_id, had_by = await _lock(connection, user_id, device)
+            (registered,) = await self._store(connection, user_id, device, had_by, actor=actor)
+            return registered
 
-    async def register(
-        self, connection: Connection, user_id: UUID, device: Device, *, actor: str
-    ) -> tuple[PushToken, bool]:
-        """The same, inside a transaction that is about to end."""
-        # Devices of one user are added one after the other, because the limit applies to all of them.
-        user_id = (await lock_user(connection, user_id))["id"]
+    async def register(self, connection: Connection, sign_in: SignIn) -> None:
+        """Register the device of a request, unless it is outdated. The transaction must be about to end."""
+        user_id, had_by = await _lock(connection, sign_in.user_id, sign_in.device)
+        if not await is_outdated(connection, sign_in._replace(user_id=user_id)):
+            await self._store(
+                connection, user_id, sign_in.device, had_by, actor=sign_in.actor, at=sign_in.written_at
+            )
+
+    async def remove_device(self, user_id: UUID, named: IdOrToken, reason: str | None, *, actor: str) -> bool:
+        """Remove a user's device, and store the reason and the time. Removing it twice is not an error.
+
+        Returns False if the device is unknown, or if it is another user's and did not come from this one.
+        `reason` is often a provider's response, so it is shortened if necessary, and never rejected.
+        """
+        kept = reason and reason.replace("\0", "")[:REASON_CHARACTERS]
+        async with self._database.transaction() as connection:
+            user = (await lock_users(connection, [user_id])).get(user_id)
+            if user is None or user["erased_at"]:
+                return False
+            user_id = user["id"]
+            gone = await connection.fetch(REMOVE_DEVICE, user_id, named.id, kept, named.token)
+            is_removed = bool(gone) or await _sign_out_without_device(connection, user_id, named, kept)
+            await record_all(connection, actor, [_removed(user_id, row["id"]) for row in gone])
+            await self._forget(connection, [user_id])
+            return is_removed
+
+    async def _store(
+        self,
+        connection: Connection,
+        user_id: UUID,
+        device: Device,
+        had_by: UUID | None,
+        *,
+        actor: str,
+        at: datetime | None = None,
+    ) -> list[tuple[PushToken, bool]]:
+        """The token and whether it is new. The list is empty if a sign-in after `at` has just been stored."""
         proposed = new_id()
-        had_by = await connection.fetchval(HAD_BY, device.provider, device.digest)
-        (row,) = await connection.fetch(
+        row = await connection.fetchrow(
             REGISTER_DEVICE,
             *(proposed, user_id, device.provider, device.token, device.digest),
-            *(device.subscription, device.platform, device.locale, device.time_zone),
+            *(device.subscription, device.platform, device.locale, device.time_zone, at),
         )
+        if row is None:
+            return []
         token = msgspec.convert(row["device"], PushToken)
         dropped = await connection.fetch(DROP_STALEST, user_id, self._most, OVER_LIMIT)
         actions = [] if had_by == user_id else [_registered(user_id, token, row["moved_from"])]
         actions += [_removed(user_id, stale["id"], OVER_LIMIT) for stale in dropped]
         await record_all(connection, actor, actions)
         await self._forget(connection, {user_id, row["moved_from"] or user_id})
-        return token, token.id == proposed
+        return [(token, token.id == proposed)]
 
-    async def remove_device(self, user_id: UUID, token_id: UUID, reason: str | None, *, actor: str) -> None:
-        """Remove a device, and store the reason and the time. Removing it twice is not an error.
 
-        `reason` is often a provider's response, so it is shortened if necessary, and never rejected.
-        """
-        kept = reason and reason.replace("\0", "")[:REASON_CHARACTERS]
-        async with self._database.transaction() as connection:
-            user_id = await lock_remaining_id(connection, user_id)
-            gone = await connection.fetch(REMOVE_DEVICE, user_id, token_id, kept)
-            await record_all(connection, actor, [_removed(user_id, row["id"]) for row in gone])
-            await self._forget(connection, [user_id])
+async def _lock(connection: Connection, user_id: UUID, device: Device) -> tuple[UUID, UUID | None]:
+    """Lock a user and a device; returns the user's id after any merge, and the id of the device's owner."""
+    # Devices of one user are added one after the other, because the limit applies to all of them.
+    user_id = (await lock_user(connection, user_id))["id"]
+    return user_id, await connection.fetchval(HAD_BY, device.provider, device.digest)
+
+
+async def _sign_out_without_device(
+    connection: Connection, user_id: UUID, named: IdOrToken, reason: str | None
+) -> bool:
+    """Note a sign-out that removed nothing; returns whether the device has left the user before."""
+    earlier = await connection.fetchrow(FIND_EARLIER_DEVICE, user_id, named.id, named.token, PROVIDERS)
+    if earlier is None or earlier["id"] != named.id:
+        await connection.execute(NOTE_SIGN_OUT, user_id, new_id(), named.token, reason)
+    return earlier is not None and earlier["is_signed_out"]
 
 
 def _registered(user_id: UUID, token: PushToken, moved_from: UUID | None) -> AuditedAction:

@@ -3,6 +3,7 @@
 create index audit_log_by_correlation on audit_log (correlation_id, id);
 
 create index removed_push_tokens_by_removal on removed_push_tokens (removed_at);
+create index removed_push_tokens_by_token on removed_push_tokens (token_digest(token));
 
 -- The beginnings of addresses and names, and of names without their first words: `parks` finds `Rosa Parks`.
 create index users_by_beginning_of_email on users (search_form(email) text_pattern_ops) where erased_at is null;

@@ -20,6 +20,7 @@ from tidings.users.addresses import (
     compared,
     confirmed_at,
     given_rows,
+    is_address,
     is_meant,
     naming_columns,
 )
@@ -62,11 +63,21 @@ _MEANT = f"""
     ) as named on true
     cross join lateral (select * from users where id = coalesce({{lookups}}) limit 1) as users
 """  # noqa: S608 - the same
-# Every send with `to` reads these columns, so they are only those that decide whether the user changes.
+_SHARES_ADDRESS = "".join(
+    f"""
+    when {compared(kind, f"users.{kind.name}")} = {compared(kind, f"given.{kind.name}")} then exists (
+        select from users other
+        where {is_address(kind, f"given.{kind.name}")} and erased_at is null and other.id <> users.id
+    )"""
+    for kind in SINGLE_KINDS
+)
+# Every send with `to` reads these columns, so they are only those that decide whether the user changes, and
+# whether the request may mean another user.
 _ROW_COLUMNS = f"""
     users.id, {", ".join(f"users.{name}" for name in FIELDS)},
     created_at, updated_at, set_at, confirmations, inherited_details, origin,
     named.user_id is not null as is_found_by_id,
+    case when given.external_id is not null then false {_SHARES_ADDRESS} end as shares_address,
     case when users.external_id <> given.external_id then readings end as readings,
     (select true from placeholders where user_id = users.id) as is_placeholder
 """  # noqa: S608 - the same

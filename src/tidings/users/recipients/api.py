@@ -1,6 +1,5 @@
 """Recipients over HTTP, for the gateway alone."""
 
-from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 from uuid import UUID
@@ -13,7 +12,6 @@ from litestar.params import FromQuery, JSONBody
 
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
-from tidings.contracts.users import Contact
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.routes import Routes
@@ -24,7 +22,7 @@ from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.recipients.rules import NamedUser, read_recipient
-from tidings.users.recipients.store import LOCKED, NotStored, RecipientStore, Refused
+from tidings.users.recipients.store import LOCKED, NotStored, RecipientStore
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
 
@@ -74,31 +72,27 @@ async def _find(
     read: list[tuple[NamedUser, list[FieldFault]]], store: RecipientStore, *, dry_run: bool, for_token: bool
 ) -> tuple[FoundRecipients, set[UUID]]:
     named = [one for one, faults in read if not faults]
-    contacts: Mapping[UUID, Contact] = {}
-    placeholders: set[UUID] = set()
-    unchanged: set[UUID] = set()
-    refused: Refused = {}
     if for_token:
-        found, placeholders = await store.find_for_tokens(named)
+        look_up = await store.find_for_tokens(named)
     elif dry_run:
-        found, contacts, refused = await store.dry_run(named)
+        look_up = await store.dry_run(named)
     else:
-        found, unchanged = await store.find(named)
-    if not dry_run:
-        refused = await store.add_destinations(named, found)
+        look_up = await store.find(named)
+    refused = look_up.refused if dry_run else await store.add_destinations(named, look_up.found)
 
     def answer(one: NamedUser, faults: list[FieldFault]) -> FoundRecipient:
         if faults:
             errors = [RecipientFault(field=fault.field, message=fault.message) for fault in faults]
             return FoundRecipient(errors=errors, locked=LOCKED in faults)
-        user_id = found[one.key]
+        user_id = look_up.found[one.key]
         return FoundRecipient(
             user_id=user_id,
-            contact=contacts.get(user_id) if user_id else None,
-            placeholder=user_id in placeholders,
+            contact=look_up.contacts.get(user_id) if user_id else None,
+            placeholder=user_id in look_up.placeholders,
+            shares_address=one.key in look_up.shared,
             **{name: getattr(one.person, name) for name in SINGLE_FIELDS},
         )
 
     recipients = [answer(one, faults or refused.get(one.key, [])) for one, faults in read]
     wait = 0 if for_token else take_wait()  # a send would take a late response for an outage
-    return FoundRecipients(recipients=recipients, wait_seconds=wait), unchanged
+    return FoundRecipients(recipients=recipients, wait_seconds=wait), look_up.unchanged

@@ -40,8 +40,8 @@ class NamedUser:
     """A user as a request names them.
 
     `called` is the name beside an address. It is only stored if the user has no name yet. A new user without
-    an address or a device is only stored if `id_is_enough`. `times` says when each detail was written, if
-    that was before the request arrived.
+    an address or a device is only stored if `id_is_enough`. If the request has waited, `written_at` says
+    when it was written, and `times` says so for each detail.
     """
 
     person: NewUser
@@ -51,6 +51,7 @@ class NamedUser:
     id_is_enough: bool = False
     for_token: bool = False
     destinations: tuple[CheckedDestination, ...] = ()
+    written_at: datetime | None = None
     times: Mapping[str, datetime] = field(default_factory=dict)
     statements: tuple[AddressStatement, ...] = ()
     sandbox: bool = False
@@ -116,7 +117,8 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
     if wanted.written_at is not None:
         # A time in the future would block all changes until then.
         written_at = min(wanted.written_at, now())
-        named = replace(named, times=dict.fromkeys(details_in(_given(fitted)), written_at))
+        times = dict.fromkeys(details_in(_given(fitted)), written_at)
+        named = replace(named, written_at=written_at, times=times)
     return named, faults + wrong + invalid
 
 

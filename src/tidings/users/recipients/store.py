@@ -1,7 +1,7 @@
 """SQL for recipients. Many are found with one statement, and stored or updated with a few."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from operator import itemgetter
 from typing import Any
@@ -17,6 +17,7 @@ from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, NAMING_TYPES, USER_TYPES, field_values, given_rows
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
+from tidings.users.devices.ownership import SignIn, find_due
 from tidings.users.devices.store import DeviceStore
 from tidings.users.older_calls.inherited import drop_mistaken_details, unmark_inherited
 from tidings.users.older_calls.placeholders import add_placeholders, placeholders_among, settle_placeholders
@@ -50,18 +51,6 @@ CHANGE = f"""
     update users set {", ".join(f"{name} = given.{name}" for name in FIELDS)}, updated_at = now()
     from {given_rows(USER_TYPES)} where users.id = given.id
 """
-# The devices of a user with an external id only change in requests with that id, like all other details.
-FIND_MISSING = """
-    select given.place
-    from unnest($1::uuid[], $2::text[], $3::bytea[], $4::bool[]) with ordinality
-        as given (user_id, provider, token_sha256, by_external_id, place)
-    join users on users.id = given.user_id and (given.by_external_id or users.external_id is null)
-    where not exists (
-        select from push_tokens
-        where user_id = given.user_id and provider = given.provider and token_sha256 = given.token_sha256
-    )
-    order by given.token_sha256
-"""
 
 Row = dict[str, Any]
 
@@ -77,6 +66,22 @@ class NotStored(Exception):
     def __init__(self, keys: Collection[Key], fault: FieldFault) -> None:
         self.keys = keys
         self.fault = fault
+
+
+@dataclass(frozen=True, slots=True)
+class LookUp:
+    """The users who were `found` for recipients, and what else is known about them.
+
+    `shared` are the recipients who were chosen by an address that other users have too. Nothing was stored
+    for the users in `unchanged`. `contacts` and `refused` come from dry runs, and `placeholders` from tokens.
+    """
+
+    found: Found
+    shared: Collection[Key] = ()
+    unchanged: set[UUID] = field(default_factory=set)
+    contacts: Mapping[UUID, Contact] = field(default_factory=dict)
+    refused: Refused = field(default_factory=dict)
+    placeholders: Collection[UUID] = ()
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -95,19 +100,19 @@ class RecipientStore:
     confirmer: Confirmer
     skip_locked: bool = False
 
-    async def find(self, named: Sequence[NamedUser]) -> tuple[Found, set[UUID]]:
+    async def find(self, named: Sequence[NamedUser]) -> LookUp:
         """Find the ids of recipients by their keys. New users are stored, and changed ones updated.
 
-        A new recipient without an address or a device is not stored, and gets None. The set has the users for
-        whom nothing was stored.
+        A new recipient without an address or a device is not stored, and gets None.
         """
         async with self.database.connection(by_key=True) as connection:
-            found, left = await _known(connection, named)
+            found, left, shared = await _known(connection, named)
         stored: Found = {}
         if left:
             async with self.database.transaction(by_key=True) as connection:
                 stored = await self._store(connection, left)
-        return found | stored, {one for key, one in found.items() if one and key not in stored}
+        unchanged = {one for key, one in found.items() if one and key not in stored}
+        return LookUp(found | stored, shared, unchanged)
 
     async def add_destinations(self, named: Sequence[NamedUser], found: Found) -> Refused:
         """Give users who were found their destinations; returns the errors of recipients."""
@@ -116,23 +121,24 @@ class RecipientStore:
         async with self.database.connection() as connection:
             return (await _add_destinations(connection, self.destinations, named, found))[1]
 
-    async def find_for_tokens(self, named: Sequence[NamedUser]) -> tuple[Found, set[UUID]]:
+    async def find_for_tokens(self, named: Sequence[NamedUser]) -> LookUp:
         """The same for tokens of inboxes, with the users who are placeholders."""
         async with self.database.transaction(by_key=True) as connection:
-            found, left = await _known(connection, named, for_token=True)
+            found, left, _ = await _known(connection, named, for_token=True)
             if left:
                 found |= await self._store(connection, [replace(one, for_token=True) for one in left])
-            return found, await placeholders_among(connection, [one for one in found.values() if one])
+            placeholders = await placeholders_among(connection, [one for one in found.values() if one])
+        return LookUp(found, placeholders=placeholders)
 
-    async def dry_run(self, named: Sequence[NamedUser]) -> tuple[Found, dict[UUID, Contact], Refused]:
+    async def dry_run(self, named: Sequence[NamedUser]) -> LookUp:
         """The result that `find` would have, with the contacts of users that it would store or update."""
         async with self.database.dry_run(by_key=True) as connection:
-            found, left = await _known(connection, named)
+            found, left, shared = await _known(connection, named)
             stored = await self._store(connection, left) if left else {}
             found |= stored
             changed, refused = await _add_destinations(connection, self.destinations, named, found)
             contacts = await self.contacts.read(connection, changed.union(filter(None, stored.values())))
-        return found, contacts, refused
+        return LookUp(found, shared, contacts=contacts, refused=refused)
 
     async def _store(self, connection: Connection, named: Sequence[NamedUser]) -> Found:
         wanted = each_once(named)
@@ -147,9 +153,8 @@ class RecipientStore:
                 found |= await self._settle(connection, left)
                 left = {key: one for key, one in left.items() if key not in found}
         # Devices are registered in the transaction that found or stored the users.
-        for user_id, one in await _missing_devices(connection, named, found):
-            if one.device:
-                await self.devices.register(connection, user_id, one.device, actor=one.actor)
+        for sign_in in await _due_sign_ins(connection, named, found):
+            await self.devices.register(connection, sign_in)
         await self._merge_guests(connection, wanted, found)
         return found
 
@@ -279,15 +284,20 @@ class RecipientStore:
 
 async def _known(
     connection: Connection, named: Sequence[NamedUser], *, for_token: bool = False
-) -> tuple[Found, list[NamedUser]]:
-    """Separate the recipients that are already stored with the same details from all others."""
+) -> tuple[Found, list[NamedUser], set[Key]]:
+    """Separate the recipients that are already stored with the same details from all others.
+
+    The set contains those who were chosen by an address that other users have too.
+    """
     wanted = each_once(named)
     known = await _find_rows(connection, wanted)
     if not for_token and any(row["is_placeholder"] for row in known.values()):
         await settle_placeholders(connection, (one.person for one in wanted.values()))
         known = await _find_rows(connection, wanted)
     found = _settled(known, wanted)
-    lacking = {one.key for _, one in await _missing_devices(connection, named, found)}
+    due = await _due_sign_ins(connection, named, found)
+    signing_in = {one.user_id for one in due}
+    lacking = {one.key for one in named if one.device and found.get(one.key) in signing_in}
     if merging := set((await _mergeable_guests(connection, _statements_by_user(wanted, found))).values()):
         lacking.update(key for key, user_id in found.items() if user_id in merging)
     confirming = [
@@ -298,7 +308,7 @@ async def _known(
         (kind.name, kind.key(address)) for one in confirming for kind, address in one.person.addresses.items()
     )
     left = [one for one in named if one.key not in found or one.key in lacking]
-    return found, left
+    return found, left, {key for key, row in known.items() if row["shares_address"]}
 
 
 def _statements_by_user(wanted: Mapping[Key, NamedUser], found: Found) -> Statements:
@@ -344,21 +354,16 @@ def _columns(rows: Iterable[tuple[object, ...]]) -> list[list[object]]:
     return [list(column) for column in zip(*rows, strict=True)]
 
 
-async def _missing_devices(
-    connection: Connection, named: Iterable[NamedUser], found: Found
-) -> list[tuple[UUID, NamedUser]]:
-    """The users who do not have their device yet, in the order in which devices are locked."""
-    asked = [(user_id, one) for one in named if one.device and (user_id := found.get(one.key))]
-    if not asked:
-        return []
-    rows = await connection.fetch(
-        FIND_MISSING,
-        [user_id for user_id, _ in asked],
-        [one.device.provider for _, one in asked if one.device],
-        [one.device.digest for _, one in asked if one.device],
-        [one.person.external_id is not None for _, one in asked],
-    )
-    return [asked[row["place"] - 1] for row in rows]
+def _sign_in(named: NamedUser, found: Found) -> SignIn | None:
+    user_id = found.get(named.key)
+    if named.device is None or user_id is None:
+        return None
+    by_external_id = named.person.external_id is not None
+    return SignIn(user_id, named.device, named.written_at, by_external_id, named.actor)
+
+
+async def _due_sign_ins(connection: Connection, named: Iterable[NamedUser], found: Found) -> list[SignIn]:
+    return await find_due(connection, [sign_in for one in named if (sign_in := _sign_in(one, found))])
 
 
 async def _add_destinations(

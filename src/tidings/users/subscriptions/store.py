@@ -217,7 +217,7 @@ class SubscriptionStore:
                 await lock_names(connection, named.person.addresses.values())
                 await release_former_addresses(connection, named.person.addresses.values())
         try:
-            found, _ = await self.recipients.find([named])
+            found = (await self.recipients.find([named])).found
         except NotStored as error:
             raise invalid_field("$.to.attributes", error.fault.message) from error
         refused = await self.recipients.add_destinations([named], found)

@@ -1,0 +1,126 @@
+"""A device belongs to the user who signed in last, in whichever order the requests arrive."""
+
+import asyncio
+from datetime import timedelta
+from itertools import permutations
+from uuid import uuid4
+
+import pytest
+
+from tidings.kit.ids import now
+from users.test_devices import register, tokens_of
+
+
+@pytest.fixture
+def token():
+    return f"phone:{uuid4()}"
+
+
+@pytest.fixture
+async def ada(add_user):
+    return await add_named(add_user)
+
+
+@pytest.fixture
+async def bob(add_user):
+    return await add_named(add_user)
+
+
+async def add_named(add_user):
+    name = uuid4().hex[:20]
+    await add_user(external_id=name)
+    return name
+
+
+async def send(users, token, *rows):
+    """Look up rows of a user and the time at which the request was written, each with the device."""
+    wanted = [
+        {
+            "to": {"external_id": name, "device": {"provider": "fcm", "token": token}},
+            "actor": "test",
+            "written_at": at and at.isoformat(),
+        }
+        for name, at in rows
+    ]
+    (await users.post("/recipients", json={"recipients": wanted})).raise_for_status()
+
+
+async def sign_out(users, name, token):
+    return (await users.delete(f"/users/{name}/tokens/{token}")).status_code
+
+
+async def owners(users, token, *names):
+    return [name for name in names if token in await tokens_of(users, name)]
+
+
+async def test_older_request_takes_no_device_back(users, ada, bob, token):
+    """Only a request that was written after the next user's sign-in moves the device."""
+    await register(users, ada, token)
+    written_at = now()
+    await register(users, bob, token)
+    await send(users, token, (ada, written_at))
+    assert await owners(users, token, ada, bob) == [bob]
+    await send(users, token, (ada, now()))
+    assert await owners(users, token, ada, bob) == [ada]
+    await send(users, token, (bob, None))
+    assert await owners(users, token, ada, bob) == [bob]
+
+
+@pytest.mark.parametrize("way", ["in turn", "in one batch", "at once"])
+@pytest.mark.parametrize("order", list(permutations(range(3))))
+async def test_waiting_sign_ins_in_any_order(users, ada, bob, token, *, order, way):
+    """The time of writing decides, also if the user has the device when the newest request arrives."""
+    start = now() - timedelta(hours=1)
+    rows = [((ada, bob, ada)[number], start + timedelta(minutes=number)) for number in order]
+    if way == "in turn":
+        for row in rows:
+            await send(users, token, row)
+    elif way == "in one batch":
+        await send(users, token, *rows)
+    else:
+        await asyncio.gather(*(send(users, token, row) for row in rows))
+    assert await owners(users, token, ada, bob) == [ada]
+
+
+@pytest.mark.parametrize(("earlier", "status"), [("signed in", 204), ("signed out", 204), ("nothing", 404)])
+async def test_older_request_undoes_no_sign_out(users, ada, token, earlier, status):
+    """This also holds if the sign-out overtakes the request that would register the device."""
+    if earlier != "nothing":
+        await register(users, ada, token)
+    if earlier == "signed out":
+        await sign_out(users, ada, token)
+    written_at = now()
+    assert await sign_out(users, ada, token) == status
+    await send(users, token, (ada, written_at))
+    assert await tokens_of(users, ada) == []
+    await send(users, token, (ada, now()))
+    assert await tokens_of(users, ada) == [token]
+
+
+async def test_device_stays_away_after_the_next_user_has_left(users, ada, bob, token):
+    """A request from before Bob's sign-in is still outdated after his sign-out."""
+    written_at = now()
+    await register(users, bob, token)
+    await sign_out(users, bob, token)
+    await send(users, token, (ada, written_at))
+    assert await owners(users, token, ada, bob) == []
+
+
+@pytest.mark.parametrize("bob_is_first", [True, False])
+async def test_late_sign_out_leaves_the_device_to_the_next_user(users, ada, bob, token, bob_is_first):
+    """Bob gets the device, whether his sign-in arrives before or after Ada's late sign-out."""
+    await register(users, ada, token)
+    signed_in_at = now()
+    if bob_is_first:
+        await send(users, token, (bob, signed_in_at))
+    assert await sign_out(users, ada, token) == 204
+    if not bob_is_first:
+        await send(users, token, (bob, signed_in_at))
+    assert await owners(users, token, ada, bob) == [bob]
+
+
+async def test_future_time_blocks_no_sign_in(users, ada, bob, token):
+    """A time in the future counts as the time of arrival."""
+    await send(users, token, (ada, now() + timedelta(days=1)))
+    await send(users, token, (bob, now()))
+    assert await owners(users, token, ada, bob) == [bob]
