@@ -114,6 +114,21 @@ async def test_click_opens_link_and_is_reported(
     await ended(site)
 
 
+@pytest.mark.parametrize("action", ["", "later"])
+async def test_click_without_link_opens_the_site(site: Site, action: str) -> None:
+    """If no page of the site is open, a notification or button without a link opens the start page."""
+    await site.start_worker()
+    await site.push(actions=[{"id": "later", "title": "Later"}])
+    await shown_by(site)
+    await site.tab.visit("about:blank")
+
+    async def is_closed() -> bool:
+        return await site.tab.in_worker(PAGES) == 0
+
+    await eventually(is_closed)
+    assert await site.tab.in_worker(CLICK % action) == [f"{site.url}/demo/"]
+
+
 async def test_invalid_links_open_the_site(site: Site) -> None:
     """Whatever a link contains, a click runs no script and does not open an unexpected page."""
     await site.start_worker()

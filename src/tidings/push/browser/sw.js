@@ -120,9 +120,10 @@
     }
   }
 
+  /** The page that a link opens. Without a usable link, this is the site's start page. */
   function address(link) {
     try {
-      const url = new URL(link, self.registration.scope);
+      const url = new URL(link ?? "", self.registration.scope);
       if (url.protocol === "https:" || url.protocol === "http:") return url.href;
     } catch {
       // The link is not a valid URL.
