@@ -7,7 +7,7 @@ from typing import Annotated, Any, ClassVar, Final, Literal, Self
 from uuid import UUID
 
 import msgspec
-from msgspec import Meta, structs
+from msgspec import UNSET, Meta, UnsetType, structs
 
 from tidings.contracts.base import Incoming, Line, Outgoing, Slug, UnfitText
 from tidings.contracts.cards import InlineCard, RenderedCard, buttons_with, card_fields
@@ -24,6 +24,10 @@ _MAY_BE_EMPTY = frozenset({"image", "badge", "collapse_key"})
 """Fields that do not change the visible text."""
 _LARGEST_BYTES = 4_096
 """The highest size that FCM and APNs accept for a push notification, as JSON."""
+
+AndroidChannel = Annotated[
+    str, Meta(max_length=100, pattern=r"^[^\x00-\x1f\x7f]+(?!\n)$", examples=["sign-in-codes"])
+]
 
 
 class PushAction(Incoming, frozen=True, kw_only=True):
@@ -45,6 +49,8 @@ class PushManner(Incoming, frozen=True, kw_only=True):
     urgency: Literal["very-low", "low", "normal", "high"] = "normal"
     silent: bool = False
     shorten: bool = False
+    # It is left out while it is unused, so that fingerprints and entity tags stay as they are.
+    android_channel: AndroidChannel | UnsetType = UNSET
 
 
 class PushContent(Incoming, frozen=True, kw_only=True):
@@ -81,7 +87,7 @@ class PushContent(Incoming, frozen=True, kw_only=True):
 
     def compiled(self, sources: Mapping[str, str]) -> "PushForm":
         """The compiled content with these sources, which is rendered for each recipient."""
-        same = {"manner": self.manner}
+        same = {"manner": msgspec.to_builtins(self.manner)}
         return msgspec.convert(_from_fields(self, sources) | same, PushForm, from_attributes=True)
 
 
@@ -186,7 +192,7 @@ class InlinePush(InlineCard, frozen=True, kw_only=True, omit_defaults=True):
 
     def rendered(self) -> RenderedPush:
         """The same content in the format for workers."""
-        return msgspec.convert(self, RenderedPush, from_attributes=True)
+        return msgspec.convert(msgspec.to_builtins(self), RenderedPush)
 
 
 class PushTicket(msgspec.Struct, frozen=True, kw_only=True):

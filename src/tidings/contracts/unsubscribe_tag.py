@@ -9,7 +9,8 @@ import msgspec
 
 from tidings.contracts.base import UnfitText
 from tidings.contracts.codes import Channel
-from tidings.contracts.contents import INLINE, InlineContent, MessageContent
+from tidings.contracts.contents import InlineContent, MessageContent
+from tidings.contracts.inline_parts import as_inline
 from tidings.contracts.warnings import RequestWarning
 
 TAG: Final = "{{ unsubscribe_url }}"
@@ -40,7 +41,7 @@ def with_link(content: MessageContent, channel: Channel, url: str) -> MessageCon
     part = content.on(channel)
     if not content.fill_unsubscribe_url or part is None:
         return content
-    filled = part_with_link(msgspec.convert(part, INLINE[channel], from_attributes=True), url)
+    filled = part_with_link(as_inline(part), url)
     for field, message in filled.faults():
         raise UnfitText(field, message)
     return msgspec.structs.replace(content, **{channel: filled.rendered()})

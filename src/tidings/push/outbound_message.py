@@ -87,7 +87,7 @@ def time_to_live(outbound: OutboundPush) -> int:
 
 def present(fields: Mapping[str, Any]) -> dict[str, Any]:
     """The fields that have a value."""
-    return {name: value for name, value in fields.items() if value not in (None, "", [], {})}
+    return {name: value for name, value in fields.items() if value not in (None, msgspec.UNSET, "", [], {})}
 
 
 def fitted(

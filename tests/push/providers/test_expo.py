@@ -33,7 +33,7 @@ async def test_expo_request_matches_documentation(way: Way, simulator: Simulator
         image="https://e.example/i.png",
         badge=3,
         data={"order": "7"},
-        manner=StoredManner(sound="default", urgency="high"),
+        manner=StoredManner(sound="default", urgency="high", android_channel="orders"),
     )
     assert isinstance(await way.send(content, to=target, message=message), ProviderAccepted)
     (push,) = await pushes_to(simulator, target.token)
@@ -43,6 +43,7 @@ async def test_expo_request_matches_documentation(way: Way, simulator: Simulator
         "title": "Grüße",
         "body": "Da",
         "sound": "default",
+        "channelId": "orders",
         "badge": 3,
         "ttl": MAX_TTL_SECONDS,
         "priority": "high",

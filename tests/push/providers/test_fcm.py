@@ -86,7 +86,7 @@ async def test_fcm_request_matches_documentation(send: Send, simulator: Simulato
 
 async def test_fcm_options_for_each_platform(send: Send, simulator: Simulator, token: str) -> None:
     """Badge, sound, urgency and collapse key are set in each platform's own format."""
-    manner = StoredManner(sound="chime", urgency="high")
+    manner = StoredManner(sound="chime", urgency="high", android_channel="orders")
     assert isinstance(
         await send(RenderedPush(title="Hi", badge=2, collapse_key="k", manner=manner)), ProviderAccepted
     )
@@ -95,7 +95,7 @@ async def test_fcm_options_for_each_platform(send: Send, simulator: Simulator, t
     assert message["android"] == {
         "priority": "HIGH",
         "collapse_key": "k",
-        "notification": {"tag": "k", "sound": "chime", "notification_count": 2},
+        "notification": {"tag": "k", "sound": "chime", "channel_id": "orders", "notification_count": 2},
     }
     assert message["apns"] == {
         "headers": {"apns-collapse-id": "k", "apns-priority": "10"},
@@ -119,7 +119,7 @@ async def test_fcm_silent_push(send: Send, simulator: Simulator, token: str) -> 
 
 async def test_fcm_data_messages_for_android(outside: Outside, simulator: Simulator, token: str) -> None:
     """If the app shows notifications itself, Android only gets data. Other platforms are unchanged."""
-    manner = StoredManner(sound="chime")
+    manner = StoredManner(sound="chime", android_channel="orders")
     content = RenderedPush(title="Hi", body="Da", badge=2, data={"order": "7"}, manner=manner)
     async with open_way("fcm", outside, android_data_messages=True) as way:
         message = new_message(Channel.PUSH)
@@ -130,6 +130,7 @@ async def test_fcm_data_messages_for_android(outside: Outside, simulator: Simula
     notification_id = str(message.notification_id)
     data = {"order": "7", "notification_id": notification_id}
     drawn = {"title": "Hi", "body": "Da", "tag": notification_id, "sound": "chime", "badge": "2"}
+    drawn["android_channel"] = "orders"
     assert push == {
         "token": token,
         "data": data,

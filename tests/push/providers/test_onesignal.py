@@ -39,7 +39,7 @@ async def test_onesignal_request_matches_documentation(way: Way, simulator: Simu
         collapse_key="orders",
         actions=[RenderedAction(id="open", title="Öffnen")],
         data={"order": "7"},
-        manner=StoredManner(sound="chime.wav", urgency="high"),
+        manner=StoredManner(sound="chime.wav", urgency="high", android_channel="orders"),
     )
     assert isinstance(await way.send(content, to=target, message=message), ProviderAccepted)
     (push,) = await pushes_to(simulator, target.token)
@@ -63,6 +63,7 @@ async def test_onesignal_request_matches_documentation(way: Way, simulator: Simu
         "ios_badgeType": "SetTo",
         "ios_badgeCount": 3,
         "ios_sound": "chime.wav",
+        "existing_android_channel_id": "orders",
         "buttons": [{"id": "open", "text": "Öffnen"}],
         "web_buttons": [{"id": "open", "text": "Öffnen", "url": "https://e.example/7"}],
     }

@@ -21,6 +21,7 @@ from tidings.console.variables.typed import ROOT, Typed, turned, typed_of
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.contents import INLINE, InlineContent, MessageContent
 from tidings.contracts.dead_letters import DeadLetterDetail, DeadLetterEdits, DeadLetterPatch
+from tidings.contracts.inline_parts import as_inline
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import Template
 
@@ -224,9 +225,10 @@ def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLette
     names = CHANNELS[message.channel].fields
     if any(typed[name] != saved[name] for name in names):
         # Fields that the form does not show, such as push buttons, stay. Deleted secrets are left out.
-        given = msgspec.convert(content, InlineContent, from_attributes=True).on(message.channel)
+        stored = content.on(message.channel)
+        given = as_inline(stored) if stored else INLINE[message.channel].saying("")
         fields = {name: typed[name] or (None if name in _MAY_BE_MISSING else "") for name in names}
-        part = msgspec.structs.replace(given or INLINE[message.channel].saying(""), **fields)
+        part = msgspec.structs.replace(given, **fields)
         changes["content"] = InlineContent(**{message.channel: part})
     if not changes:
         return None

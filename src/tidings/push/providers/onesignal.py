@@ -169,6 +169,8 @@ def _content(outbound: OutboundPush) -> bytes:
         "ios_badgeType": None if content.badge is None else "SetTo",
         "ios_badgeCount": content.badge,
         "ios_sound": manner.sound,
+        # `android_channel_id` is only for the categories of OneSignal's dashboard.
+        "existing_android_channel_id": manner.android_channel,
         "buttons": buttons,
     }
     return msgspec.json.encode(present(fields))

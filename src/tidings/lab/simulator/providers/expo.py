@@ -191,6 +191,7 @@ class _Message(msgspec.Struct, frozen=True, kw_only=True):
     body: str | None = None
     data: dict[str, Any] = {}
     sound: str | None = None
+    channel_id: str | None = msgspec.field(default=None, name="channelId")
     badge: int | None = None
     ttl: int | None = None
     priority: str | None = None

@@ -45,6 +45,8 @@ class _Request(msgspec.Struct, frozen=True, kw_only=True):
     include_subscription_ids: Annotated[list[str], Meta(max_length=2000)] = []
     contents: dict[str, str] = {}
     content_available: bool = False
+    ios_sound: str | None = None
+    existing_android_channel_id: str | None = None
     idempotency_key: str | None = None
     ttl: Annotated[int, Meta(ge=0, le=2_419_200)] | None = None
     collapse_id: Annotated[str, Meta(max_length=64)] | None = None

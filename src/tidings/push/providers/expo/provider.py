@@ -160,6 +160,7 @@ def _body(outbound: OutboundPush) -> bytes:
         "title": content.title,
         "body": content.body,
         "sound": manner.sound,
+        "channelId": manner.android_channel,
         "badge": content.badge,
         "interruptionLevel": _LEVEL.get(urgency(outbound)),
         "richContent": {"image": content.image} if content.image else None,

@@ -71,7 +71,8 @@ def _let_the_app_show(outbound: OutboundPush, message: dict[str, Any]) -> None:
     message["apns"].setdefault("payload", {}).setdefault("aps", {})["alert"] = detail
     message["webpush"]["notification"] |= shown
     badge = None if content.badge is None else str(content.badge)
-    drawn = shown | present({"tag": tag(outbound), "sound": content.manner.sound, "badge": badge})
+    manner = {"sound": content.manner.sound, "android_channel": content.manner.android_channel}
+    drawn = shown | present({"tag": tag(outbound), **manner, "badge": badge})
     del android["notification"]
     # Google delays data messages to a sleeping phone, unless they are urgent.
     message["android"] = {"priority": "HIGH", **android, "data": message["data"] | drawn}
@@ -81,7 +82,12 @@ def _android(outbound: OutboundPush) -> dict[str, Any]:
     content = outbound.content
     manner = outbound.content.manner
     left = None if outbound.message.expires_at is None else time_to_live(outbound)
-    shown = {"tag": tag(outbound), "sound": manner.sound, "notification_count": content.badge}
+    shown = {
+        "tag": tag(outbound),
+        "sound": manner.sound,
+        "channel_id": manner.android_channel,
+        "notification_count": content.badge,
+    }
     return present(
         {
             "priority": _PRIORITY.get(urgency(outbound)),
