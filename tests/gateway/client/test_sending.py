@@ -213,7 +213,7 @@ async def test_managing_a_user(tidings: Tidings) -> None:
     token = f"ExponentPushToken[{ada.id}/?%2b]"
     await tidings.users.add_device(ada.id, NewPushToken(provider="expo", token=token))
     await tidings.users.remove_device(ada.id, token)
-    assert (await tidings.users.get(ada.id)).tokens == []
+    assert (await tidings.users.export(ada.id)).user.tokens == []
 
     await tidings.users.erase(ada.id)
     assert (await tidings.users.read(ada.id)).erased_at is not None

@@ -10,7 +10,7 @@ from litestar.params import FromPath, JSONBody, QueryParameter
 from tidings.contracts.users import NewPushToken, PushToken
 from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.kit.errors import Gone, NotFound
-from tidings.kit.http.examples import example_of
+from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
 from tidings.kit.security.auth import AuthenticatedRequest, requires
@@ -22,11 +22,9 @@ from tidings.users.people.store import UserStore
 
 Devices = NamedDependency[DeviceStore]
 
-UNKNOWN_TOKEN = RequestWarning(
-    code="unknown_token",
-    field="$",
-    message="This user has no device with this token or id, so nothing was removed. Check the user, and "
-    "percent-encode the token once",
+NO_SUCH_DEVICE = (
+    "This user has no device with this token or id, so nothing was removed. Check the user, and "
+    "percent-encode the token once"
 )
 
 Reason = Annotated[
@@ -75,6 +73,7 @@ async def add_token(
 @routes.delete(
     "/{token_id:str}",
     summary="Remove a device",
+    operation_class=WithoutBody,
     errors={404: "`unknown_user` or `unknown_token`: This is not a valid id, nor a token of this user"},
 )
 async def remove_token(
@@ -93,7 +92,7 @@ async def remove_token(
     """
     named = read_id_or_token(token_id)
     if named is None:
-        raise NotFound(UNKNOWN_TOKEN.message, code=UNKNOWN_TOKEN.code)
+        raise NotFound(NO_SUCH_DEVICE, code="unknown_token")
     try:
         owner = await store.id_of(user_id)
     except (NotFound, Gone):
@@ -103,5 +102,6 @@ async def remove_token(
     if owner and await device_store.remove_device(owner, named, reason, actor=request.user.owner):
         return Response(None)
     if named.id is None:
-        raise NotFound(UNKNOWN_TOKEN.message, code=UNKNOWN_TOKEN.code)
-    return Response(None, headers=warning_headers([UNKNOWN_TOKEN]))
+        raise NotFound(NO_SUCH_DEVICE, code="unknown_token")
+    warning = RequestWarning(code="unknown_token", field="$", message=NO_SUCH_DEVICE)
+    return Response(None, headers=warning_headers([warning]))

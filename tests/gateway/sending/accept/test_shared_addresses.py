@@ -26,7 +26,7 @@ async def add_account(world, **addresses):
         ({"channel": "sms"}, []),
     ],
 )
-async def test_shared_number_on_another_channel(warnings_of, world, fields, expected):  # noqa: F811
+async def test_shared_number(warnings_of, world, fields, expected):  # noqa: F811 - the fixture
     """The warning begins with the second user, and a text message to the number needs none."""
     phone = fresh_phone()
     await add_account(world, phone=phone, email=fresh_address())
@@ -35,7 +35,7 @@ async def test_shared_number_on_another_channel(warnings_of, world, fields, expe
     assert await warnings_of(to=phone, **fields) == expected
 
 
-async def test_shared_address_beside_an_id(warnings_of, world):  # noqa: F811
+async def test_shared_address_beside_an_id(warnings_of, world):  # noqa: F811 - the fixture
     """An own id leaves no doubt, and in a list the warning names the doubtful entry."""
     email = fresh_address()
     await add_account(world, email=email)
