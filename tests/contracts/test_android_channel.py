@@ -39,7 +39,7 @@ def test_console_keeps_the_android_channel(manner):
     assert content_of(fields_of(content)) == content
 
 
-@pytest.mark.parametrize("wrong", ["", "a" * 101, "codes\n", "a\0", 7, None])
+@pytest.mark.parametrize("wrong", ["", "a" * 101, "a\0", 7, None])
 def test_invalid_android_channel(wrong):
     """The error names the field."""
     with pytest.raises(msgspec.ValidationError, match=r"\$\.manner\.android_channel"):

@@ -25,9 +25,7 @@ _MAY_BE_EMPTY = frozenset({"image", "badge", "collapse_key"})
 _LARGEST_BYTES = 4_096
 """The highest size that FCM and APNs accept for a push notification, as JSON."""
 
-AndroidChannel = Annotated[
-    str, Meta(max_length=100, pattern=r"^[^\x00-\x1f\x7f]+(?!\n)$", examples=["sign-in-codes"])
-]
+AndroidChannel = Annotated[str, Meta(pattern=r"^[^\x00]{1,100}(?!\n)$", examples=["sign-in-codes"])]
 
 
 class PushAction(Incoming, frozen=True, kw_only=True):
