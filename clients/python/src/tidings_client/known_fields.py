@@ -22,7 +22,7 @@ KNOWN_FIELDS: Mapping[str, set[str]] = {
     ".content.email": {"subject", "text", "html"},
     ".content.push": {*_CARD, "image", "badge", "collapse_key", "data", "manner"},
     ".content.push.actions": {"id", "title", "link"},
-    ".content.push.manner": {"sound", "urgency", "silent", "shorten"},
+    ".content.push.manner": {"sound", "urgency", "silent", "shorten", "android_channel"},
     ".content.inbox": {*_CARD, "icon", "data"},
     ".content.inbox.actions": {"id", "title", "link"},
     ".content.sms": {"text", "manner"},

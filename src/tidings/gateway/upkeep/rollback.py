@@ -35,6 +35,13 @@ _OBSTACLES: Final = {
         where action = 'api_key.changed' and id >= $1 and at > now() - interval '1 hour'""",
         "Their tokens get removed scopes back. Wait for an hour, or rotate the keys without overlap",
     ),
+    "schedules and unfinished broadcasts with `android_channel`": (
+        """select count(*) from (
+            select notification from schedules
+            union all select request -> 'notification' from broadcasts where finished_at is null
+        ) as stored where notification #> '{content,push,manner}' ? 'android_channel'""",
+        "They cannot be read. Delete the schedules, and wait until the broadcasts are finished",
+    ),
 }
 """For each kind of thing, its count and the advice. `$1` is the first id of the `RECENT` time."""
 

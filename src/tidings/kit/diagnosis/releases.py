@@ -17,6 +17,8 @@ FORMAT_OF_1_0: Final = 5
 """The data format of release 1.0."""
 FORMAT_WITH_MERGES: Final = 6
 """The first data format with merges, confirmed addresses and pending erasures."""
+FORMAT_WITH_ANDROID_CHANNELS: Final = 6
+"""The first data format with `manner.android_channel`."""
 FORMAT_WITH_PROVIDER_TESTS: Final = 6
 """The first data format in which a message can name its provider."""
 FORMAT_WITH_REACHED: Final = 6

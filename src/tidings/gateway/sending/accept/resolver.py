@@ -34,6 +34,7 @@ from tidings.gateway.sending.accept.reading import ToFollowers
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.replacements import resolve_replacement
 from tidings.gateway.sending.accept.senders import SenderChecks
+from tidings.gateway.sending.accept.shared_addresses import shared_address_warnings
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.accept.variable_times import warn_of_naive_times
@@ -46,7 +47,7 @@ from tidings.gateway.sending.accept.warnings import (
 from tidings.gateway.sending.digests.holding import DigestPolicy, DigestScheduler, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_WITH_REACHED
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_WITH_ANDROID_CHANNELS, FORMAT_WITH_REACHED
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
@@ -331,7 +332,7 @@ class RequestResolver:
             delivery_warnings += await channel_warnings(
                 request, recipients, self.recipients, by_template=content.by_template
             )
-        return delivery_warnings
+        return delivery_warnings + shared_address_warnings(request.channels, recipients)
 
     async def build_broadcast_message(
         self, request: NewNotification, caller: Principal, version: int | None = None
@@ -373,6 +374,8 @@ class RequestResolver:
             else resolve_email_options(request.email, channels)
         )
         _check_fields(request, channels)
+        if request.content and request.content.push and request.content.push.manner.android_channel:
+            self.recipients.gate.require("`android_channel`", since=FORMAT_WITH_ANDROID_CHANNELS)
         if request.template_id is None:
             template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
         else:
