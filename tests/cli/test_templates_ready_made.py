@@ -85,6 +85,22 @@ def test_welcome_is_what_the_first_request_sends() -> None:
     assert "{{ link }}" in (welcome.email.text or "")
 
 
+@pytest.mark.parametrize(
+    ("name", "seconds"), [("one-time-code", 600), ("password-reset", 1_800), ("email-verification", 86_400)]
+)
+def test_codes_and_links_expire(name, seconds) -> None:
+    """The notification expires after the time that its text states."""
+    content = CONTENTS.templates[name]
+    assert content.expires_after.variable
+    assert content.expires_after.lifetime(content.sample) == seconds
+
+
+def test_code_plays_a_sound() -> None:
+    """Without a sound, an iPhone shows the code silently."""
+    sounds = {local.push.manner.sound for local in CONTENTS.templates["one-time-code"].content.values()}
+    assert sounds == {"default"}
+
+
 def _event(actor=None, **variables):
     return {"actor": actor and {"name": actor}, "variables": variables}
 

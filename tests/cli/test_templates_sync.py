@@ -180,6 +180,23 @@ async def test_channels_in_files(authoring: AuthoringClient, template_id: str, t
     assert (await _pushing(authoring, ours)).plan() == []
 
 
+async def test_expiry_in_files(authoring: AuthoringClient, template_id: str, tmp_path: Path) -> None:
+    """`expires_after` is pushed and pulled, and a push without it removes it."""
+    ours, theirs = tmp_path / "ours", tmp_path / "theirs"
+    _write(ours, template_id, _email())
+    about = ours / template_id / "template.yaml"
+    about.write_text("expires_after: {minutes: 10}\n")
+    await _push(authoring, ours)
+    await _pull(authoring, theirs, template_id)
+
+    assert Folder(theirs).read().templates[template_id].expires_after.minutes == 10
+    assert (await _pushing(authoring, ours)).plan() == []
+
+    about.write_text("")
+    assert (await _push(authoring, ours)).done == 1
+    assert (await _pushing(authoring, ours)).plan() == []
+
+
 async def test_push_stores_its_note(authoring: AuthoringClient, template_id: str, tmp_path: Path) -> None:
     """The note appears in the history of each published template, also for the first version."""
     for subject in ("First", "Second"):

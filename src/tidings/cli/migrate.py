@@ -23,6 +23,7 @@ from tidings.kit.settings import (
 )
 from tidings.kit.telemetry.logs import configure_logging
 from tidings.kit.telemetry.output import failsafe_stdout
+from tidings.templates import rollback as templates_rollback
 from tidings.users import rollback as users_rollback
 
 
@@ -76,7 +77,7 @@ async def migrate(*, services: tuple[str, ...], check: bool, prepare_rollback: b
         elif large := await migrator.migrate():
             await migrator.run(partial(build_indexes_concurrently, schema=service, indexes=large))
         line = f"{service}: {'missing ' + ', '.join(lacking) if lacking else 'up to date'}"
-        if prepare_rollback and service in {"gateway", "users"}:
+        if prepare_rollback and service in {"gateway", "templates", "users"}:
             line += await _before_rollback(service, migrator)
         click.echo(line, file=failsafe_stdout())  # a job that has migrated does not fail for a full disk
     exit_unless(up_to_date)
@@ -95,6 +96,8 @@ async def _before_rollback(service: str, migrator: Migrator) -> str:
     """The rest of a service's line: what the previous release cannot handle."""
     if service == "gateway":
         found = await _find_gateway_obstacles(migrator)
+    elif service == "templates":
+        found = await migrator.run(templates_rollback.find_obstacles)
     else:
         found = await migrator.run(users_rollback.find_obstacles)
     ready = ", and ready for the previous release. Nothing was found that it cannot handle"

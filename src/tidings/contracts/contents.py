@@ -109,6 +109,8 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "unknown_category",
         "not_compiled",
         "partial_changed",
+        "missing_expiry",
+        "expires_before_fallback",
     ]
     field: str
     message: str

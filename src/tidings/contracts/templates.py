@@ -10,6 +10,7 @@ from msgspec import UNSET, Meta, UnsetType, json
 from tidings.contracts.base import Html, Incoming, Locale, Outgoing, Slug
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import LocalContent, LocalForms, RenderWarning, StoredContent
+from tidings.contracts.expiry import ExpiresAfter, StoredExpiresAfter
 from tidings.contracts.notifications import Fallback
 
 NEWEST_SECONDS = 1.0
@@ -59,6 +60,7 @@ class TemplateContent(Incoming, frozen=True, kw_only=True):
     sample: dict[str, Any] = {}
     channels: ChosenChannels | UnsetType = UNSET
     fallback: Fallback | UnsetType | None = UNSET
+    expires_after: ExpiresAfter | UnsetType | None = UNSET
 
 
 class NewVersion(TemplateContent, frozen=True, kw_only=True, omit_defaults=True):
@@ -85,8 +87,8 @@ class Template(Outgoing, frozen=True, kw_only=True):
     """The source of one version of a template. A published version never changes.
 
     A draft shows the version it would become, and when and by whom it was saved. `variables` lists the
-    required variables for each channel: the top-level names in the source, except for those that Tidings has
-    `provided`. Responses to changes contain `warnings` about the source.
+    required variables for each channel: the top-level names in the source and in `expires_after`, except for
+    those that Tidings has `provided`. Responses to changes contain `warnings` about the source.
     """
 
     id: str
@@ -103,6 +105,7 @@ class Template(Outgoing, frozen=True, kw_only=True):
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
     channels: list[Channel] = []
     fallback: StoredFallback | None = None
+    expires_after: StoredExpiresAfter | UnsetType = UNSET
     provided: list[str] = []
     note: str | None = None
     published_by: str | None = None
@@ -131,6 +134,7 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
     channels: list[Channel] = []
     fallback: StoredFallback | None = None
+    expires_after: StoredExpiresAfter | UnsetType = UNSET
     provided: list[str] = []
     """Variables such as `person`, `actor` and `sender` that workers provide, unless a request does.
 

@@ -12,6 +12,7 @@ from tidings.kit.audit.store import AuditLog
 from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.configuration import settings_check
 from tidings.kit.diagnosis.postgresql import database_checks
+from tidings.kit.diagnosis.releases import open_upgrade_gate
 from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Jobs
@@ -23,7 +24,7 @@ from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases
 from tidings.templates.catalogue.store import TemplateStore
-from tidings.templates.diagnosis import secret_variables_check
+from tidings.templates.diagnosis import expiry_check, secret_variables_check
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.previews.client import open_trials
 from tidings.templates.previews.previews import Previews
@@ -43,6 +44,7 @@ async def open_app(settings: TemplatesSettings, *, background: bool = True) -> A
         open_trials(settings.email_url, partial(tokens.sign, "email")) as trials,
         open_storage("templates", settings) as database,
         open_redis(settings.cache_url) as redis,
+        open_upgrade_gate("templates", settings.cache_url) as gate,
         open_processes() as processes,
     ):
         store, partial_store = TemplateStore(database), PartialStore(database)
@@ -54,6 +56,7 @@ async def open_app(settings: TemplatesSettings, *, background: bool = True) -> A
             [
                 settings_check(concerns),
                 secret_variables_check(store),
+                expiry_check(store),
                 *database_checks(
                     database,
                     settings.database_url,
@@ -77,7 +80,7 @@ async def open_app(settings: TemplatesSettings, *, background: bool = True) -> A
                 trials,
                 examination,
                 AuditLog(database),
-                TemplatePublisher(store, PublishingStore(database), partial_store, leases, processes),
+                TemplatePublisher(store, PublishingStore(database), partial_store, leases, processes, gate),
                 Comparison(versions, store, partial_store, processes),
                 Previews(versions, partial_store, processes),
             ],

@@ -1,7 +1,7 @@
 """Checks templates for problems."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
@@ -19,6 +19,10 @@ _REMEDY: Final = (
     "In the schema, mark these variables with `writeOnly: true`, or with `false` if they are not secret. Then"
     " publish the templates"
 )
+_EXPIRY_REMEDY: Final = (
+    "Run `tidings templates pull`, add a line such as `expires_after: {minutes: valid_minutes}` to each"
+    ' template.yaml, and run `tidings templates push`. Or set "Expires after" in the console\'s editor'
+)
 
 
 def secret_variables_check(store: TemplateStore) -> DiagnosticCheck:
@@ -30,12 +34,29 @@ def secret_variables_check(store: TemplateStore) -> DiagnosticCheck:
         found = [name for name, variables in unmarked.items() if _lets_someone_in(name, variables)]
         if not found:
             return [subject.ok("Templates mark their codes and links as secret")]
-        names, more = ", ".join(found[:MAX_NAMED]), len(found) - MAX_NAMED
-        names += f" and {more} more" if more > 0 else ""
-        message = f"Everyone who may read notifications can read the codes or links of {names}"
+        message = f"Everyone who may read notifications can read the codes or links of {_listed(found)}"
         return [subject.warning(message, _REMEDY)]
 
     return DiagnosticCheck(subject, examine)
+
+
+def expiry_check(store: TemplateStore) -> DiagnosticCheck:
+    """A check for templates that have secret variables, but no expiry."""
+    subject = Subject(Area.SETTINGS, "expiry of codes")
+
+    async def examine() -> Iterable[Finding]:
+        found = await store.without_expiry()
+        if not found:
+            return [subject.ok("Templates with secret variables have an expiry")]
+        message = f"After a delay, codes or links that no longer work can be sent by {_listed(found)}"
+        return [subject.warning(message, _EXPIRY_REMEDY)]
+
+    return DiagnosticCheck(subject, examine)
+
+
+def _listed(template_ids: Sequence[str]) -> str:
+    more = len(template_ids) - MAX_NAMED
+    return ", ".join(template_ids[:MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
 
 
 def _lets_someone_in(template_id: str, variables: Iterable[str]) -> bool:

@@ -11,7 +11,7 @@ from tidings.kit.http import entity_tags
 from tidings.kit.http.entity_tags import is_known, not_modified, require_tag
 
 _NOT_TAGGED = frozenset({"note", "published_by", "warnings", "provided"})
-_TAGGED_IF_SET = frozenset({"channels", "fallback"})
+_TAGGED_IF_SET = frozenset({"channels", "fallback", "expires_after"})
 
 
 def tag_of(value: Template | Partial) -> str:

@@ -17,7 +17,7 @@ from tidings.rendering import TemplateReader
 from tidings.rendering.faults import split_line_number
 from tidings.rendering.locales import nearest_locale
 from tidings.templates.compiling.rules import check_partial
-from tidings.templates.publishing.advice import missing_defaults
+from tidings.templates.publishing.advice import expiry_warnings, missing_defaults
 
 
 @click.command()
@@ -62,7 +62,10 @@ def _broken_partials(contents: Contents) -> Iterator[FileFault]:
 
 def _tried(template: LocalTemplate) -> Iterator[FileFault]:
     """Warnings from rendering every language with the sample."""
-    for warning in missing_defaults(template.compiled, template.content):
+    for warning in (
+        *missing_defaults(template.compiled, template.content),
+        *expiry_warnings(template.content),
+    ):
         yield fault_of(template, warning.field, f"{warning.message} ({warning.code})")
     required = {name for names in template.compiled.variables.values() for name in names}
     required.difference_update(template.compiled.provided)

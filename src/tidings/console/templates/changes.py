@@ -23,6 +23,8 @@ _NAMES: Final = {
     "fallback": "Fallback",
     "fallback_after": "Seconds before the fallback",
     "fallback_unless": "Condition of the fallback",
+    "expires_after": "Expires after",
+    "expires_unit": "Unit of the expiry",
     "schema": "Variable schema",
     "sample": "Sample values",
     "source": "email",

@@ -34,9 +34,14 @@ def secret_paths(schema: Mapping[str, Any] | None, variables: Mapping[str, Any])
     return [list(path) for path in found]
 
 
+def has_secrets(schema: Mapping[str, Any] | None) -> bool:
+    """Whether a schema marks any value as secret."""
+    return _MARK in msgspec.json.encode(schema)
+
+
 def may_be_secret(schema: Mapping[str, Any] | None, name: str) -> bool:
     """Whether a variable whose value is not known yet may contain a secret. If in doubt, it may."""
-    return _MARK in msgspec.json.encode(schema) and _may_be_write_only(schema or {}, name)
+    return has_secrets(schema) and _may_be_write_only(schema or {}, name)
 
 
 def all_paths(variables: Mapping[str, Any]) -> list[list[str]]:

@@ -55,12 +55,13 @@ class Comparison:
     async def _as_published_now(self, source: StoredSource) -> StoredSource:
         """The version with the current partials, and the variables that these require."""
         partials = await self.partials.sources()
+        content = content_of(source.template)
         try:
-            compiled = await self.processes.run(compile_checked, content_of(source.template), partials)
+            compiled = await self.processes.run(compile_checked, content, partials)
         except Unprocessable:  # a partial is missing or broken; publishing reports that
             used = {name: partials.get(name, text) for name, text in source.partials.items()}
             return msgspec.structs.replace(source, partials=used)
-        variables = from_callers(compiled.variables, compiled.provided)
+        variables = from_callers(compiled.required(content), compiled.provided)
         template = msgspec.structs.replace(source.template, variables=variables)
         return StoredSource(template=template, partials=compiled.partials)
 
@@ -77,6 +78,7 @@ def _fields(source: StoredSource) -> dict[str, str]:
         "when_ambiguous": template.when_ambiguous,
         "channels": ", ".join(template.channels) or "none",
         "fallback": _pretty(template.fallback),
+        "expires_after": _pretty(template.expires_after or None),
         "schema": _pretty(template.schema),
         "sample": _pretty(template.sample),
     }

@@ -62,6 +62,8 @@ class TemplateStore(SqlStore):
         fields = dict(row)
         if not fields["joins_texts"]:
             del fields["joins_texts"]
+        if fields["expires_after"] is None:
+            del fields["expires_after"]
         return convert(fields, CompiledTemplate)
 
     async def pointer(self, template_id: str) -> Pointer | None:
@@ -94,6 +96,10 @@ class TemplateStore(SqlStore):
         """The variables of templates in use whose schema marks none of them as secret or not secret."""
         rows = await self._database.fetch(_WITHOUT_SECRETS)
         return {row["id"]: {name for names in row["variables"].values() for name in names} for row in rows}
+
+    async def without_expiry(self) -> list[str]:
+        """The ids of templates in use that have secret variables, but no expiry."""
+        return [row["id"] for row in await self._database.fetch(_WITHOUT_EXPIRY)]
 
     async def sources(self, template_ids: Sequence[str], *, limit_bytes: int) -> dict[str, StoredSource]:
         """The newest versions of the given templates, in the same order.
@@ -135,12 +141,14 @@ def source_of(row: Any) -> StoredSource:  # noqa: ANN401 - asyncpg's rows are un
     """Convert a row with the columns of `SOURCE`, `version`, `created_at` and `state`."""
     columns = dict(row)
     columns["variables"] = from_callers(columns["variables"], columns["provided"])
+    if columns["expires_after"] is None:
+        del columns["expires_after"]
     return StoredSource(partials=columns.pop("partials"), template=msgspec.convert(columns, Template))
 
 
 SOURCE = """
     template_id as id, default_locale, content, category, when_ambiguous, schema, sample, variables, partials,
-    chosen_channels as channels, fallback, provided
+    chosen_channels as channels, fallback, provided, expires_after
 """
 
 _POINTER = "select newest, archived_at is not null as archived from templates where id = $1"
@@ -172,7 +180,7 @@ _DRAFT = f"""
 """
 _COMPILED = """
     select template_id as id, version, default_locale, category, when_ambiguous, schema, variables,
-           forms, partials, chosen_channels as channels, fallback, provided,
+           forms, partials, chosen_channels as channels, fallback, provided, expires_after,
            coalesce(predates_1_0(forms), created_at <= before_1_0_until) as joins_texts
     from versions, installation where template_id = $1 and version = $2
 """
@@ -197,6 +205,11 @@ _PAGE = """
 _WITHOUT_SECRETS = """
     select id, variables from templates join versions on template_id = id and version = newest
     where archived_at is null and (schema is null or strpos(schema::text, '"writeOnly"') = 0)
+    order by id
+"""
+_WITHOUT_EXPIRY = """
+    select id from templates join versions on template_id = id and version = newest
+    where archived_at is null and expires_after is null and strpos(schema::text, '"writeOnly": true') > 0
     order by id
 """
 _HISTORY = """

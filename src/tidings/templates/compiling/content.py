@@ -11,6 +11,7 @@ import msgspec
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
+from tidings.contracts.expiry import StoredExpiresAfter
 from tidings.contracts.secrets import value_at
 from tidings.contracts.templates import CompiledTemplate, StoredFallback, TemplateContent
 from tidings.rendering import Fault, TemplateReader
@@ -51,8 +52,16 @@ class Compiled:
     warnings: list[RenderWarning]
     provided: list[str]
 
+    def required(self, content: TemplateContent) -> dict[Channel, list[str]]:
+        """The `variables` of each channel, together with the one that the expiry of `content` names."""
+        name = content.expires_after.variable if content.expires_after else None
+        if name is None:
+            return self.variables
+        return {channel: sorted({*names, name}) for channel, names in self.variables.items()}
+
     def template(self, template_id: str, version: int, content: TemplateContent) -> CompiledTemplate:
         """The version as those who send it need it. `content` is what this was made from."""
+        expiry = content.expires_after
         return CompiledTemplate(
             id=template_id,
             version=version,
@@ -60,11 +69,12 @@ class Compiled:
             category=content.category,
             when_ambiguous=content.when_ambiguous,
             schema=content.schema,
-            variables=self.variables,
+            variables=self.required(content),
             forms=self.forms,
             partials=self.partials,
             channels=content.channels or [],
             fallback=msgspec.convert(content.fallback or None, StoredFallback | None, from_attributes=True),
+            expires_after=StoredExpiresAfter(**expiry.amounts) if expiry else msgspec.UNSET,
             provided=self.provided,
         )
 
@@ -91,7 +101,9 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
         # As they were written, so that a changed one is noticed; what is imported is still to be read.
         partials={name: imported.get(name, partials[name]) for name in sorted(compiler.expansion.used)},
         warnings=[*reader.warnings(), *not_compiled(forms)],
-        provided=[name for name in reader.provided_variables() if name not in _declared(content.schema)],
+        provided=[
+            name for name in reader.provided_variables() if name not in declared_variables(content.schema)
+        ],
     )
 
 
@@ -103,7 +115,7 @@ def not_compiled(forms: Mapping[str, LocalForms]) -> Iterator[RenderWarning]:
             yield RenderWarning(code="not_compiled", field=f"$.content.{locale}.email", message=message)
 
 
-def _declared(schema: Mapping[str, Any] | None) -> set[str]:
+def declared_variables(schema: Mapping[str, Any] | None) -> set[str]:
     """The variables that a schema names, also behind `$ref` and in `allOf` and the like."""
     names, seen, parts = set[str](), set[int](), list[Any]([schema])
     while parts:

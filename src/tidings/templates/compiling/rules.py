@@ -6,12 +6,13 @@ import msgspec
 
 from tidings import rendering
 from tidings.contracts.codes import Channel
+from tidings.contracts.expiry import UNITS, UnusableExpiry
 from tidings.contracts.templates import TemplateContent
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.rendering import Fault, check_schema, check_variables
 from tidings.rendering.lint.source import iter_forms
 from tidings.rendering.syntax.tags import normalize_source
-from tidings.templates.compiling.content import Compiled, compile_content
+from tidings.templates.compiling.content import Compiled, compile_content, declared_variables
 
 MAX_COMPILED = 8 * 1024 * 1024
 """Bytes of all forms as JSON. Workers keep the templates that they send in memory."""
@@ -34,12 +35,13 @@ def compile_checked(content: TemplateContent, partials: Mapping[str, str]) -> Co
     if length > MAX_COMPILED:
         message = f"with its partials, it has {length:,} bytes. The limit is {MAX_COMPILED:,}"
         raise _does_not_compile([_fault("$.content", message)])
+    _refuse_invalid(list(_unfit_expiry(content, compiled)))
     return compiled
 
 
-def check_channels(content: TemplateContent) -> None:
-    """Check only `channels` and `fallback`, as `compile_checked` does."""
-    _refuse_invalid(list(_unfit_channels(content)))
+def check_kept_fields(content: TemplateContent, compiled: Compiled) -> None:
+    """Check only the fields that a version can keep from the one before, as `compile_checked` does."""
+    _refuse_invalid([*_unfit_channels(content), *_unfit_expiry(content, compiled)])
 
 
 def check_partial(source: str) -> None:
@@ -109,6 +111,28 @@ def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
             advice = "Add some, or change `channels` and `fallback`"
             yield _fault(field, f"the template chooses {channel}, but has no content for it. {advice}")
         seen.add(channel)
+
+
+def _unfit_expiry(content: TemplateContent, compiled: Compiled) -> Iterator[FieldFault]:
+    expiry = content.expires_after
+    if not expiry:
+        return
+    if len(expiry.amounts) != 1:
+        yield _fault("$.expires_after", f"`expires_after` needs exactly one of {', '.join(UNITS)}")
+        return
+    field, name = f"$.expires_after.{next(iter(expiry.amounts))}", expiry.variable
+    known = declared_variables(content.schema).union(*compiled.variables.values())
+    if name is not None and name not in known.difference(compiled.provided):
+        advice = "Add it to the schema, or change `expires_after`"
+        yield _fault(field, f"`expires_after` names `{name}`, which the template does not require. {advice}")
+    elif name is None or name in content.sample:
+        try:
+            expiry.lifetime(content.sample)
+        except UnusableExpiry as error:
+            if name is None:
+                yield _fault(field, f"`expires_after` {error}")
+            else:
+                yield _fault(f"$.sample.{name}", f"`{name}` of the sample is the expiry, and {error}")
 
 
 def _wrong_data(content: TemplateContent) -> list[FieldFault]:

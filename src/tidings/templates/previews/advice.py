@@ -21,7 +21,7 @@ def render_warnings(
     reader = TemplateReader(template.forms, template.partials)
     sizes = (size_warnings(rendered.on(channel), tag, channel) for channel, tag in rendered.locales.items())
     return [
-        *_unused(reader, variables),
+        *_unused(template, reader, variables),
         *_forms(template, reader, rendered, required=required_category),
         *reader.warnings(rendered.locales),
         *not_compiled({locale: template.forms[locale] for locale in rendered.locales.values()}),
@@ -29,8 +29,13 @@ def render_warnings(
     ]
 
 
-def _unused(reader: TemplateReader, variables: Mapping[str, Any]) -> Iterator[RenderWarning]:
-    for name in sorted(variables.keys() - (reader.used_variables() - PROVIDED)):
+def _unused(
+    template: CompiledTemplate, reader: TemplateReader, variables: Mapping[str, Any]
+) -> Iterator[RenderWarning]:
+    used = reader.used_variables() - PROVIDED
+    if template.expires_after and template.expires_after.variable:
+        used |= {template.expires_after.variable}
+    for name in sorted(variables.keys() - used):
         message = "is filled in by Tidings; your value is not used" if name in PROVIDED else "is not used"
         yield RenderWarning(
             code="unused_variable", field=f"$.variables.{name}", message=f"`{name}` {message}"

@@ -5,10 +5,12 @@ from dataclasses import replace
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
+from tidings.contracts.expiry import UNITS, UnusableExpiry
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
 from tidings.rendering import Renderer, RenderError, TemplateReader
 from tidings.rendering.lint.source import field_path, iter_forms
-from tidings.templates.compiling.content import Compiled
+from tidings.rendering.schemas.secrets import has_secrets
+from tidings.templates.compiling.content import Compiled, declared_variables
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.advice import size_warnings
 from tidings.templates.previews.rendered import PLACEHOLDERS, with_provided
@@ -44,6 +46,35 @@ def missing_defaults(template: CompiledTemplate, content: TemplateContent) -> It
                 yield RenderWarning(
                     code="missing_default", field=field_path(locale, channel, name), message=message
                 )
+
+
+def expiry_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
+    """Warnings about secrets that never expire, and about a fallback that would come after the expiry."""
+    if not content.expires_after:
+        if has_secrets(content.schema):
+            message = (
+                "the template has secret variables but no expiry, so a code or link can arrive when it no "
+                f"longer works. Add `expires_after: {_likely_expiry(content)}`"
+            )
+            yield RenderWarning(code="missing_expiry", field="$.expires_after", message=message)
+        return
+    try:
+        lifetime = content.expires_after.lifetime(content.sample)
+    except UnusableExpiry:  # the sample lacks the variable
+        return
+    if content.fallback and content.fallback.after_seconds >= lifetime:
+        message = (
+            "`expires_after` ends before the fallback is due, so the fallback is only sent if the first "
+            "channel fails in time. Give it fewer `after_seconds`"
+        )
+        yield RenderWarning(code="expires_before_fallback", field="$.fallback.after_seconds", message=message)
+
+
+def _likely_expiry(content: TemplateContent) -> str:
+    """An example of `expires_after`, with a variable of the template if one is named after a unit."""
+    names = sorted(declared_variables(content.schema))
+    fitting = (f"{{{unit}: {name}}}" for name in names for unit in UNITS if name.lower().endswith(unit))
+    return next(fitting, "{minutes: 30}")
 
 
 def changed_partials(version: int, old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[RenderWarning]:

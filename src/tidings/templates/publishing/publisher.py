@@ -14,17 +14,18 @@ from tidings.contracts.templates import (
     Template,
     TemplateContent,
 )
+from tidings.kit.diagnosis.releases import FORMAT_WITH_TEMPLATE_EXPIRY, UpgradeGate
 from tidings.kit.errors import Conflict, PreconditionFailed
 from tidings.templates import errors
-from tidings.templates.catalogue.content import content_of, with_channels_of
+from tidings.templates.catalogue.content import content_of, with_channels_of, with_expiry_of
 from tidings.templates.catalogue.leases import NewestLeases
 from tidings.templates.catalogue.store import StoredSource, TemplateStore
 from tidings.templates.compiling.content import Compiled
-from tidings.templates.compiling.rules import check_channels
+from tidings.templates.compiling.rules import check_kept_fields
 from tidings.templates.entity_tags import require_match
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.processes import TemplateProcesses
-from tidings.templates.publishing.advice import changed_partials, compile_with_advice
+from tidings.templates.publishing.advice import changed_partials, compile_with_advice, expiry_warnings
 from tidings.templates.publishing.store import HeldTemplate, PublishingStore
 
 
@@ -46,6 +47,7 @@ class TemplatePublisher:
     partials: PartialStore
     leases: NewestLeases
     processes: TemplateProcesses
+    gate: UpgradeGate
 
     async def add(self, new: NewTemplate, *, draft: bool, actor: str, copy_of: str | None = None) -> Template:
         """Add a template, as version 1 or as a draft."""
@@ -87,7 +89,7 @@ class TemplatePublisher:
         compiled = await self._compile(content)
         async with self._open(template_id, actor, publication) as held:
             require_match(if_match, held.current)
-            content = _following(held.newest, content)
+            content = _following(held.newest, content, compiled)
             newest = _newest_saying(held, content, compiled) or await held.publish(content, compiled, detail)
         await self.leases.run_out(template_id)
         return _advised(newest, compiled)
@@ -124,7 +126,8 @@ class TemplatePublisher:
         compiled = await self._compile(content)
         async with self._open(template_id, actor, publication) as held:
             require_match(if_match, held.draft.template if held.draft else held.current)
-            saved = await held.save_draft(_following(held.draft or held.newest, content), compiled)
+            content = _following(held.draft or held.newest, content, compiled)
+            saved = await held.save_draft(content, compiled)
             return _advised(saved, compiled), held.draft is None
 
     async def drop_draft(self, template_id: str, if_match: str | None, *, actor: str) -> None:
@@ -188,6 +191,9 @@ class TemplatePublisher:
         return errors.TEMPLATE.found(found, template_id).template
 
     async def _compile(self, content: TemplateContent) -> Compiled:
+        if content.expires_after:
+            # An earlier release would send without the expiry, and drop it from the next version.
+            self.gate.require("`expires_after`", since=FORMAT_WITH_TEMPLATE_EXPIRY)
         return await self.processes.run(compile_with_advice, content, await self.partials.sources())
 
     @asynccontextmanager
@@ -209,14 +215,16 @@ def publication_of(new: NewVersion) -> Publication:
     return Publication(note=new.note, published_by=new.published_by)
 
 
-def _following(earlier: StoredSource | None, content: TemplateContent) -> TemplateContent:
-    whole = with_channels_of(earlier.template if earlier else None, content)
-    check_channels(whole)
+def _following(earlier: StoredSource | None, content: TemplateContent, compiled: Compiled) -> TemplateContent:
+    before = earlier.template if earlier else None
+    whole = with_expiry_of(before, with_channels_of(before, content))
+    check_kept_fields(whole, compiled)
     return whole
 
 
 def _advised(template: Template, compiled: Compiled) -> Template:
-    return msgspec.structs.replace(template, warnings=compiled.warnings)
+    warnings = [*compiled.warnings, *expiry_warnings(content_of(template))]
+    return msgspec.structs.replace(template, warnings=warnings)
 
 
 def _newest_saying(held: HeldTemplate, content: TemplateContent, compiled: Compiled) -> Template | None:

@@ -140,11 +140,12 @@ def _columns(template_id: str, content: TemplateContent, compiled: Compiled) -> 
         content.when_ambiguous,
         content.schema,
         content.sample,
-        compiled.variables,
+        compiled.required(content),
         compiled.partials,
         content.channels or [],
         content.fallback or None,
         compiled.provided,
+        content.expires_after or None,
     )
 
 
@@ -158,21 +159,22 @@ _REMOVE = "delete from templates where id = $1"
 _ADD_VERSION = f"""
     insert into versions
         (template_id, default_locale, content, category, when_ambiguous, schema, sample, variables,
-         partials, chosen_channels, fallback, provided, version, forms, created_at, note, published_by)
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)
+         partials, chosen_channels, fallback, provided, expires_after,
+         version, forms, created_at, note, published_by)
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18)
     returning {SOURCE}, version, created_at, note, published_by, 'published' as state
 """
 _SAVE_DRAFT = f"""
     insert into drafts
         (template_id, default_locale, content, category, when_ambiguous, schema, sample, variables,
-         partials, chosen_channels, fallback, provided, saved_at, saved_by)
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)
+         partials, chosen_channels, fallback, provided, expires_after, saved_at, saved_by)
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)
     on conflict (template_id) do update set
         default_locale = excluded.default_locale, content = excluded.content,
         category = excluded.category, when_ambiguous = excluded.when_ambiguous,
         schema = excluded.schema, sample = excluded.sample, variables = excluded.variables,
         partials = excluded.partials, chosen_channels = excluded.chosen_channels,
-        fallback = excluded.fallback, provided = excluded.provided,
+        fallback = excluded.fallback, provided = excluded.provided, expires_after = excluded.expires_after,
         saved_at = excluded.saved_at, saved_by = excluded.saved_by
     returning {SOURCE}, saved_at as created_at, saved_by as published_by, 'draft' as state,
               (select newest + 1 from templates where id = $1) as version

@@ -113,6 +113,23 @@ async def test_templates_with_unmarked_secrets(open_gateway, world):
     assert "writeOnly" in found.remedy
 
 
+async def test_secrets_without_an_expiry(open_gateway, world):
+    """The diagnosis names a template that has secret variables but no expiry."""
+    content = {"en": {"email": {"subject": "Hi", "text": "{{ code }}"}}}
+    code = {"content": content, "schema": {"properties": {"code": {"writeOnly": True}}}}
+    # The diagnosis names only the first ids.
+    await world.templates.add("/templates", code | {"id": "0-lasting"})
+    await world.templates.add("/templates", code | {"id": "0-expiring", "expires_after": {"minutes": 5}})
+    async with open_gateway() as gateway:
+        found = await finding(gateway, "expiry of codes")
+    assert (found.severity, "0-lasting" in found.detail, "0-expiring" in found.detail) == (
+        "warning",
+        True,
+        False,
+    )
+    assert "expires_after" in found.remedy
+
+
 async def test_schema_without_a_migration(open_gateway, admin):
     """After a restore from an older backup, the diagnosis names the command that updates the schema."""
     async with open_gateway() as gateway:

@@ -14,6 +14,7 @@ from tidings.contracts.base import Incoming, Locale, Slug, default_of
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SHORT, SOURCE, LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.contracts.expiry import ExpiresAfter
 from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import TemplateContent
 
@@ -26,6 +27,7 @@ class _About(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
     channels: list[Channel] = []
     fallback: Fallback | None = None
+    expires_after: ExpiresAfter | None = None
     schema: dict[str, Any] | None = None
     sample: dict[str, Any] = {}
 
@@ -37,18 +39,7 @@ def files_of(content: TemplateContent) -> dict[str, str]:
         Faulty: files cannot express the content, because an email has both HTML and MJML, or neither HTML nor
             text.
     """
-    about: dict[str, Any] = {"default_locale": content.default_locale, "category": content.category}
-    if content.when_ambiguous is not WhenAmbiguous.RETRY:
-        about["when_ambiguous"] = content.when_ambiguous.value
-    if content.channels:
-        about["channels"] = msgspec.to_builtins(content.channels)
-    if content.fallback:
-        about["fallback"] = msgspec.to_builtins(_without_defaults(content.fallback))
-    if content.schema is not None:
-        about["schema"] = _sorted(content.schema)
-    if content.sample:
-        about["sample"] = _sorted(content.sample)
-    files = {ABOUT: dump(about)}
+    files = {ABOUT: dump(_about(content))}
     for locale, local in sorted(content.content.items()):
         if local.email:
             files |= _email_files(locale, local.email)
@@ -102,6 +93,24 @@ def same_meaning(name: str, one: str, other: str, *, alone: bool) -> bool:
 def normal_lines(text: str) -> str:
     """The text with Unix line ends, as in all files."""
     return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def _about(content: TemplateContent) -> dict[str, Any]:
+    """The fields of template.yaml."""
+    about: dict[str, Any] = {"default_locale": content.default_locale, "category": content.category}
+    if content.when_ambiguous is not WhenAmbiguous.RETRY:
+        about["when_ambiguous"] = content.when_ambiguous.value
+    if content.channels:
+        about["channels"] = msgspec.to_builtins(content.channels)
+    if content.fallback:
+        about["fallback"] = msgspec.to_builtins(_without_defaults(content.fallback))
+    if content.expires_after:
+        about["expires_after"] = content.expires_after.amounts
+    if content.schema is not None:
+        about["schema"] = _sorted(content.schema)
+    if content.sample:
+        about["sample"] = _sorted(content.sample)
+    return about
 
 
 def _locale(name: str) -> str:

@@ -99,6 +99,8 @@ class TemplatePush:
         before = self.server.templates.get(change.path)
         if before and before.content.channels and not content.channels:
             content = msgspec.structs.replace(content, channels=[])  # the server would keep them
+        if before and before.content.expires_after and not content.expires_after:
+            content = msgspec.structs.replace(content, expires_after=None)
         if change.kind is Kind.NEW and change.path not in self.server.drafts:
             new = NewTemplate(id=change.path, note=self.note, **msgspec.structs.asdict(content))
             made = await self.authoring.create(new)

@@ -113,6 +113,7 @@ def _as_written(template: Template) -> TemplateContent:
         sample=template.sample,
         channels=template.channels or msgspec.UNSET,
         fallback=template.fallback or msgspec.UNSET,
+        expires_after=template.expires_after,
     )
 
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 import msgspec
 
 from tidings.contracts.contents import INLINE_VERSION
+from tidings.contracts.expiry import with_pending_expiry
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import VARIABLES, deleted_paths, json_path
 from tidings.gateway.sending.accept.inline_content import UNUSED_VARIABLES
@@ -44,8 +45,17 @@ async def revalidate_message(
     variables = {"actors": [], **message.variables} if message.is_digest else message.variables
     goes_singly = message.is_digest and bool(message.of_events)  # if the template lacks its channel
     template = await resolver.templates.check(
-        message.template_id, variables, channels, version=version, fresh=fresh, may_lack=goes_singly
+        message.template_id,
+        variables,
+        channels,
+        version=version,
+        fresh=fresh,
+        may_lack=goes_singly,
+        needs_expiry=message.expires_from is not msgspec.UNSET,
     )
+    if template.compiled is not None:
+        message = with_pending_expiry(message, template.compiled.expires_after)
+        check_expiry(message.expires_at)
     category = variables.get("category", template.category) if message.is_digest else template.category
     secrets = message.secrets
     if template.secrets is not None:

@@ -7,10 +7,12 @@ from typing import Any
 
 import structlog
 from cachetools import LRUCache
+from msgspec import UNSET, UnsetType
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.codes import Channel
+from tidings.contracts.expiry import UnusableExpiry
 from tidings.contracts.secrets import HIDDEN, json_path, value_at
 from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.errors import FieldFault, Unavailable, Unprocessable, invalid_field, invalid_fields
@@ -33,6 +35,9 @@ class CheckedTemplate:
     secrets: list[list[str]] | None
     category: str | None
     compiled: CompiledTemplate | None = None
+    lifetime: float | UnsetType = UNSET
+    """The seconds after which the template lets the notification expire."""
+    leaves_expiry_to_worker: bool = False
 
 
 class TemplateChecks:
@@ -52,12 +57,14 @@ class TemplateChecks:
         version: int | None = None,
         fresh: bool = False,
         may_lack: bool = False,
+        needs_expiry: bool = False,
     ) -> CheckedTemplate:
         """Check variables against a `version` of a template, by default the newest.
 
         The template must have content for all `channels`; with `may_lack`, channels without content are
         skipped. `channels` maps each to the request field to name in errors. `fresh` bypasses the cache of
         newest versions. Without it, the request passes unchecked if the template cannot be loaded.
+        `needs_expiry`: the notification has no expiry of its own, so that of the template applies.
 
         Raises:
             Unprocessable: the notification could never be delivered.
@@ -69,7 +76,7 @@ class TemplateChecks:
             if fresh:
                 raise _templates_unavailable_error(error) from error
             log.warning("accepted_unchecked", what="template", error=str(error))
-            return CheckedTemplate(version, None, None)
+            return CheckedTemplate(version, None, None, leaves_expiry_to_worker=needs_expiry)
         if template is None and version is not None:
             message = f"The template {template_id!r} has no version {version}"
             raise invalid_field("$.template_version", message, code="unknown_version")
@@ -83,9 +90,9 @@ class TemplateChecks:
             unfit = await self._non_nullable_variables(template)
             nulls = [name for name in nulls if any(name in unfit[channel] for channel in channels)]
         _check_variables(template, variables, channels, nulls)
-        return CheckedTemplate(
-            template.version, _find_secret_paths(template, variables), template.category, template
-        )
+        secrets = _find_secret_paths(template, variables)
+        lifetime = _find_lifetime(template, variables) if needs_expiry else UNSET
+        return CheckedTemplate(template.version, secrets, template.category, template, lifetime)
 
     async def require_newest(self, template_id: str) -> CompiledTemplate:
         """Fetch the newest version of a template, for a request that leaves the choice of channels to it.
@@ -194,6 +201,17 @@ def _check_variables(
             code="invalid_variables",
             errors=[FieldFault(field=fault.path, message=fault.message) for fault in faults],
         )
+
+
+def _find_lifetime(template: CompiledTemplate, variables: dict[str, Any]) -> float | UnsetType:
+    if template.expires_after is UNSET:
+        return UNSET
+    try:
+        return template.expires_after.lifetime(variables)
+    except UnusableExpiry as error:
+        message = f"This value is the expiry of the template {template.id}. It {error}"
+        field = f"$.variables.{template.expires_after.variable}"
+        raise invalid_field(field, message, code="invalid_variables") from error
 
 
 def _find_secret_paths(template: CompiledTemplate, variables: dict[str, Any]) -> list[list[str]]:

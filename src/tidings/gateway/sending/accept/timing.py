@@ -1,9 +1,13 @@
-"""When a notification is sent, and its fallback: every check of the times in a request."""
+"""When a notification and its fallback are sent, and when they expire: all times of a request."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime, timedelta, tzinfo
 
+from tidings.contracts.expiry import expiring_from
+from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.formats.wall_clock import coming_moment_of
@@ -12,6 +16,8 @@ from tidings.kit.ids import now
 LONGEST_AHEAD = timedelta(days=366)
 ANY_ZONE = timedelta(days=2)
 """More than the UTC offset of any time zone."""
+UNKNOWN_AGE = datetime(2000, 1, 1, tzinfo=UTC)
+"""An earlier `written_at` is not a real time: the outbox gives it to rows whose age it does not know."""
 
 FindZone = Callable[[], Awaitable[tzinfo]]
 
@@ -59,11 +65,48 @@ def check_expiry(
         raise invalid_field("$.fallback.after_seconds", message, code="expires_before_fallback")
 
 
+def with_template_expiry(
+    messages: Sequence[DeliveryMessage], request: NewNotification, due_at: datetime | None
+) -> list[DeliveryMessage]:
+    """One recipient's messages with their template's expiry, which is the same moment on all channels.
+
+    `due_at` is the time for which the request is scheduled, if any.
+    """
+    start = due_at or _waiting_since(request, messages[0].accepted_at)
+    return [expiring_from(message, start) for message in messages]
+
+
+def late_fallback_warnings(
+    recipients: Sequence[ResolvedRecipient], *, by_template: bool
+) -> list[RequestWarning]:
+    """A warning if the template's expiry comes before the fallback. `by_template`: it chose that too."""
+    last = recipients[0].rows[-1] if recipients else None
+    if last is None or last.fallback_of is None or last.send_at is None:
+        return []
+    if last.message.expires_at is None or last.message.expires_at > last.send_at:
+        return []
+    message = (
+        "The template's `expires_after` ends before the fallback is due, so the fallback is only sent if the "
+        "first channel fails in time. Give it fewer `after_seconds`"
+    )
+    field = "$.template_id" if by_template else "$.fallback.after_seconds"
+    return [RequestWarning(code="expires_before_fallback", field=field, message=message)]
+
+
 def too_far_ahead_error(field: str) -> Unprocessable:
     """The error for a moment more than 366 days ahead."""
     return invalid_field(
         field, f"This time is more than {LONGEST_AHEAD.days} days ahead", code="too_far_ahead"
     )
+
+
+def _waiting_since(request: NewNotification, accepted_at: datetime) -> datetime:
+    """The time since which a request that is due immediately has been waiting."""
+    # A request with a time of its own was meant to wait, for example in an outbox.
+    if request.written_at is None or request.send_at or request.send_at_local:
+        return accepted_at
+    is_real = UNKNOWN_AGE < request.written_at < accepted_at
+    return request.written_at.astimezone(UTC) if is_real else accepted_at
 
 
 async def _requested_send_time(request: NewNotification, find_zone: FindZone) -> datetime | None:

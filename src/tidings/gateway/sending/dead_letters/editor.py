@@ -9,6 +9,7 @@ from msgspec import UNSET
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.dead_letters import DeadLetterEdits, DeadLetterPatch
+from tidings.contracts.expiry import expiring_at
 from tidings.contracts.messages import DeliveryMessage, decode_message
 from tidings.contracts.secrets import (
     HIDDEN,
@@ -66,7 +67,8 @@ def edited_message_of(letter: StoredDeadLetter) -> DeliveryMessage:
     edited = msgspec.structs.asdict(letter.edits or NO_EDITS)
     changes = {name: value for name, value in edited.items() if value is not UNSET}
     newest = {} if letter.summary.broadcast_id else {"template_version": None}
-    return msgspec.structs.replace(original_message_of(letter), **newest | changes)
+    edited_message = msgspec.structs.replace(original_message_of(letter), **newest | changes)
+    return expiring_at(edited_message, changes["expires_at"]) if "expires_at" in changes else edited_message
 
 
 def edited_part(letter: StoredDeadLetter) -> Edited | None:
@@ -106,7 +108,7 @@ class DeadLetterEditor:
         message = edited_message_of(replace(letter, edits=edits))
         # An old expiry that has passed only prevents a replay, not the edit of something else.
         new_expiry = message.expires_at if patch.expires_at is not UNSET else None
-        message = msgspec.structs.replace(message, expires_at=new_expiry)
+        message = expiring_at(message, new_expiry)
         encode_storable(message)
         message = await revalidate_message(
             self._resolver, message, version=message.template_version, key_senders=caller.senders

@@ -132,6 +132,7 @@ def _build_digest_message(
     newest = messages[-1]
     last = listed[-1]
     digest_id = new_id()
+    closed_at = now()
     sender = newest.variables.get(BRAND, msgspec.UNSET)
     has_one_sender = all(one.variables.get(BRAND, msgspec.UNSET) == sender for one in messages)
     variables = DigestVariables(
@@ -154,7 +155,8 @@ def _build_digest_message(
         variables=msgspec.to_builtins(variables),
         locale=newest.locale,
         priority=Priority.BULK if summary["is_bulk"] else Priority.NORMAL,
-        accepted_at=now(),
+        accepted_at=closed_at,
+        expires_from=closed_at,
         email=email,
         sandbox=newest.sandbox,
         topic=_common_topic(summary["first_topic"], summary["last_topic"]),

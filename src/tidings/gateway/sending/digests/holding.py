@@ -90,7 +90,7 @@ class DigestScheduler:
         """The digest that the notifications of a request can wait for, if there is one."""
         policy = (
             await self.policy_for_category(template.category)
-            if template and _may_wait_for_digest(request)
+            if template and not template.expires_after and _may_wait_for_digest(request)
             else None
         )
         return (

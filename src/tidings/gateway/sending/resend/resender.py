@@ -10,6 +10,7 @@ import msgspec
 
 from tidings.contracts.codes import Status
 from tidings.contracts.contents import InlineContent, NotificationContent
+from tidings.contracts.expiry import expiring_at
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewRepeat
 from tidings.contracts.secrets import HIDDEN, hidden, is_confidential, value_at, variable_paths, with_value_at
@@ -74,7 +75,7 @@ class Resender:
         if stored.status in FAILED and not stored.broadcast_id:
             message = msgspec.structs.replace(message, template_version=None)
         if options.ignore_expiry:
-            message = msgspec.structs.replace(message, expires_at=None)
+            message = expiring_at(message, None)
         counted = await usage.count_notifications(message.user_id, [message.channel])
         row = None
         try:

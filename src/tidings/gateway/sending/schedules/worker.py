@@ -89,7 +89,9 @@ class OccurrenceBuilder:
             senders=tuple(schedule.senders),
         )
         fingerprint = fingerprint_of(request, key)
-        resolved = await self._resolver.resolve(request, key, fingerprint, caller, schedule_id=schedule.id)
+        resolved = await self._resolver.resolve(
+            request, key, fingerprint, caller, schedule_id=schedule.id, occurs_at=due.at
+        )
         # The limits come last, so that an occurrence that could not be sent is not counted.
         usage = RateLimitUsage(self._limits, caller, request_counted=True)
         counted = await usage.count_notifications(resolved.first.user_id, resolved.channels)

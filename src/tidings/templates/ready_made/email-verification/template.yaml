@@ -1,5 +1,6 @@
 default_locale: en
 category: transactional
+expires_after: {hours: valid_hours}
 schema:
   type: object
   required: [name, link, valid_hours]

@@ -1,2 +1,3 @@
 title: '{{ code }} ist Ihr Code'
 body: 'Gilt {{ valid_minutes }} Minuten. Geben Sie ihn niemandem weiter.'
+manner: {sound: default}

@@ -1,5 +1,6 @@
 default_locale: en
 category: security
+expires_after: {minutes: valid_minutes}
 schema:
   type: object
   required: [name, link, valid_minutes]

@@ -18,6 +18,7 @@ from cachetools import LRUCache
 from tidings.client.internal.merges import MergeFeed
 from tidings.client.internal.users import Details
 from tidings.contracts.broadcasts import PERSON, OncePer
+from tidings.contracts.expiry import expiring_from
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import WarmUp
 from tidings.gateway.access.outages import requiring_service
@@ -226,6 +227,7 @@ async def _create_notifications(
         due = await deduplicate_addresses(connection, broadcast_id, due, present)
     due = await skip_merged_duplicates(connection, broadcast_id, due)
     common = msgspec.structs.replace(broadcast.message.of_broadcast(broadcast_id), accepted_at=now())
+    common = expiring_from(common, common.accepted_at)
     rows = _build_rows(broadcast, common, due, people)
     if not rows:
         return []

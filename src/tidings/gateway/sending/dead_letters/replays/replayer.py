@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
-import msgspec
 import structlog
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Status
+from tidings.contracts.expiry import expiring_at
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.sending.dead_letters.editor import (
@@ -110,8 +110,8 @@ class Replayer:
         message = edited_message_of(letter)
         if not terms.again:
             _reject_unless_replayable(letter)
-        if not terms.skip_expired and message.expires_at is not None and message.expires_at <= now():
-            message = msgspec.structs.replace(message, expires_at=None)
+        if not terms.skip_expired and (message.expires_at is None or message.expires_at <= now()):
+            message = expiring_at(message, None)
         original = OriginalMessage(message, letter.address, letter.summary.broadcast_id, edited_part(letter))
         # The template may just have been fixed, and an older version would fail the same way.
         message, claim = await self.preparer.prepare_message(
