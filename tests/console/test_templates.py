@@ -12,6 +12,7 @@ from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.contracts.expiry import ExpiresAfter
 from tidings.contracts.templates import NewTemplate, TemplateContent
 
 numbers = count()
@@ -99,6 +100,27 @@ async def test_editing_publishing_and_rolling_back_a_template(page, stack, autho
         ("A shorter subject", "bootstrap"),
         ("Our first greeting", "bootstrap"),
     ]
+
+
+async def test_editor_keeps_changes_and_removes_the_expiry(page, authoring):
+    """Saving another field keeps the expiry. Its own fields change it, and an empty amount removes it."""
+    name = f"expiring-{next(numbers)}"
+    await authoring.create(NewTemplate(id=name, expires_after=ExpiresAfter(hours=2), **words()))
+
+    async def saved_expiry():
+        await page.get_by_role("button", name="Save draft").click()
+        await page.locator("#state[data-saved]").get_by_text("Drafts are never sent").wait_for()
+        expiry = (await authoring.draft(name)).value.expires_after
+        await page.reload()
+        return expiry.amounts if expiry else None
+
+    await page.goto(f"/templates/{name}/edit")
+    await page.get_by_role("textbox", name="Subject").fill("Hi")
+    assert await saved_expiry() == {"hours": 2}
+    for amount, expected in (("5", {"hours": 5}), ("", None)):
+        await page.get_by_role("link", name="Settings").click()
+        await page.get_by_label("Expires after").fill(amount)
+        assert await saved_expiry() == expected
 
 
 async def test_rolling_back_warns_about_a_changed_partial(page, authoring):

@@ -37,17 +37,18 @@ async def test_newer_address_stays(outbox, installation, created_at):
 
 
 async def test_age_of_rows(outbox, installation):
-    """A request with `to` gets its row's time, unless it has its own. The row does not change."""
+    """A request with `to` or a template gets its row's time, unless it has its own. The row stays."""
     rows = [await outbox.add(welcome(**own)) for own in ({}, {"written_at": None}, {"written_at": OWN})]
     await outbox.add({"user_id": "nobody", "template_id": "welcome"})
+    await outbox.add({"user_id": "nobody", "content": {"sms": {"text": "Hi"}}})
     await outbox.value("update {} set created_at = now() - interval '3 days'")
     await outbox.run("send")
-    [[first, null, own, by_id]] = installation.front.batches
-    for request in (first, null):
+    [[first, null, own, by_id, ageless]] = installation.front.batches
+    for request in (first, null, by_id):
         age = now() - datetime.fromisoformat(request["written_at"])
         assert timedelta(days=3) <= age < timedelta(days=3, hours=1)
     assert own["written_at"] == OWN
-    assert "written_at" not in by_id | (await outbox.row(rows[0]))["request"]
+    assert "written_at" not in ageless | (await outbox.row(rows[0]))["request"]
     assert [await outbox.state(row) for row in rows] == [("accepted", None)] * 3
 
 

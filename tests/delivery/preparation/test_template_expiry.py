@@ -10,7 +10,9 @@ from tidings.kit.ids import now
 
 
 @pytest.mark.parametrize(("minutes", "arrivals"), [(600, 1), ("600", 1), (5, 0), ("ten", 0)])
-async def test_worker_applies_the_expiry(handler, simulator, world, new_message, address, *, minutes, arrivals):
+async def test_worker_applies_the_expiry(
+    handler, simulator, world, new_message, address, *, minutes, arrivals
+):
     """The message is only sent if its time is known, and is not over."""
     template = {
         "id": f"code-{uuid4()}",
