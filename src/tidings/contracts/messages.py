@@ -51,6 +51,10 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     due_at: datetime | None = None
     """The time at which it is to be sent, if that is later."""
     expires_at: datetime | None = None
+    expires_from: datetime | msgspec.UnsetType = msgspec.UNSET
+    """Set if the gateway did not read the template: the worker counts its `expires_after` from this time."""
+    lifetime: float | msgspec.UnsetType = msgspec.UNSET
+    """The template's `expires_after` in seconds, until their start is known (contracts/expiry.py)."""
     email: EmailParts | None = None
     sandbox: bool = False
     """Sent with a test key: it never reaches a real provider."""

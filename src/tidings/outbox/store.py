@@ -104,7 +104,8 @@ select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} th
     jsonb_typeof(outbox.request) as kind, left(outbox.request ->> 'dedupe_key', 1000) as dedupe_key,
     array(select name from unnest(array['request_id', 'send_at']) as name
         where jsonb_typeof(outbox.request -> name) <> 'null') as own_fields,
-    jsonb_typeof(outbox.request -> 'to') <> 'null' as has_to,
+    'null' <> any(array[jsonb_typeof(outbox.request -> 'to'), jsonb_typeof(outbox.request -> 'template_id')])
+        as age_matters,
     outbox.request ->> 'replace_key' is not null as has_replace_key, {_HAS_OWN_TIME} as has_own_time,
     nullif(outbox.request -> 'written_at', 'null')::text as written_at
 from {{table}} as outbox cross join lateral (

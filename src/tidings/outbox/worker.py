@@ -172,7 +172,9 @@ class _Attempt:
                 results.append(rules.replaced(claim))
             else:
                 written_at = row["written_at"]
-                if (row["has_to"] or has_key) and not written_at:
+                # The age decides whether `to` changes the user, when the template's expiry begins, and
+                # which request with a `replace_key` is the latest.
+                if (row["age_matters"] or has_key) and not written_at:
                     written_at = f'"{self._client.on_gateway_clock(claim.written_at).isoformat()}"'
                 body = row["body"].encode()
                 needs_time = bool(row["written_at"]) or has_key

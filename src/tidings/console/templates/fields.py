@@ -17,6 +17,7 @@ from tidings.contracts.base import LONGEST_HTML, Incoming, given
 from tidings.contracts.codes import Channel, Reached, WhenAmbiguous
 from tidings.contracts.contents import SOURCE, LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.contracts.expiry import ExpiresAfter
 from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import Template, TemplateContent
 from tidings.kit.http.service import MAX_BODY_BYTES
@@ -26,7 +27,12 @@ Fields = Mapping[str, str]
 """`sample`, `en.email.subject` and so on: a name has two dots where it is about a language."""
 
 CHANNEL_FIELDS: Final = ("channels", "fallback", "fallback_after", "fallback_unless")
-SETTINGS: Final = ("default_locale", "category", "when_ambiguous", "schema", "sample", *CHANNEL_FIELDS)
+EXPIRY_FIELDS: Final = ("expires_after", "expires_unit")
+SETTINGS: Final = (
+    *("default_locale", "category", "when_ambiguous", "schema", "sample"),
+    *CHANNEL_FIELDS,
+    *EXPIRY_FIELDS,
+)
 EMAIL: Final = ("subject", "preheader", "form", "source", "text")
 ACTIONS: Final = "actions"
 FORMS: Final = ("mjml", "html")
@@ -42,6 +48,7 @@ _IN_LANGUAGE = re.compile(r"\$(?:\.source)?\.content\.([\w-]+)(?:\.([a-z]+)(?:\.
 _IN_BUTTON = re.compile(rf"\.{ACTIONS}\[(\d)\]\.(title|link)$")
 
 _USUAL_FALLBACK: Final = Fallback(channel=next(iter(Channel)), unless=Reached.REACHED)
+_USUAL_UNIT: Final = "minutes"
 
 BUTTON_PARTS: Final = ("title", "link")
 """Buttons with only these parts have fields of their own. Other buttons are written as JSON."""
@@ -74,6 +81,7 @@ def fields_of(template: Template | TemplateContent) -> dict[str, str]:
         "schema": "" if template.schema is None else pretty(template.schema),
         "sample": pretty(template.sample) if template.sample else "",
         **channel_fields(template),
+        **_expiry_fields(template),
     }
     first = template.default_locale
     for locale in sorted(template.content, key=lambda one: (one != first, one)):
@@ -128,6 +136,8 @@ def content_of(fields: Fields) -> TemplateContent:
                 settings[name] = value
     with _collected(faults):
         settings |= channels_in(fields)
+    with _collected(faults):
+        settings |= _expiry_in(fields)
     content: dict[str, LocalContent] = {}
     for locale in locales_in(fields):
         parts: dict[str, Any] = {"email": _email(fields, f"{locale}.email.")}
@@ -317,6 +327,34 @@ def channels_in(fields: Mapping[str, str]) -> dict[str, Any]:
     except msgspec.ValidationError as error:
         message = "Enter a whole number from 10 to 604800, which is a week"
         raise UnreadableFields(SourceFault("fallback_after", message)) from error
+
+
+def _expiry_fields(template: Template | TemplateContent) -> dict[str, str]:
+    """The text of each field for the expiry. Without an expiry, the amount is empty."""
+    if isinstance(template, TemplateContent) and template.expires_after is UNSET:
+        return {}
+    amounts = template.expires_after.amounts if template.expires_after else {}
+    unit, amount = next(iter(amounts.items()), (_USUAL_UNIT, ""))
+    return {"expires_after": str(amount), "expires_unit": unit}
+
+
+def _expiry_in(fields: Fields) -> dict[str, ExpiresAfter | None]:
+    """`expires_after` for the API. A form without these fields leaves it as it is.
+
+    Raises:
+        UnreadableFields: the amount is neither a number nor a name.
+    """
+    unit, amount = fields.get("expires_unit"), fields.get("expires_after", "").strip()
+    if not unit:
+        return {}
+    if not amount:
+        return {"expires_after": None}
+    try:
+        typed = {unit: int(amount) if amount.isdecimal() else amount}
+        return {"expires_after": msgspec.convert(typed, ExpiresAfter)}
+    except (msgspec.ValidationError, ValueError) as error:
+        message = "Enter a whole number above 0, or the name of a variable"
+        raise UnreadableFields(SourceFault("expires_after", message)) from error
 
 
 def button_field(index: int, part: str) -> str:

@@ -11,6 +11,7 @@ from tidings.client.internal.links import with_inert_links
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.contents import NotificationContent
+from tidings.contracts.expiry import UnusableExpiry, with_pending_expiry
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, ResultLabels
 from tidings.contracts.notifications import MAX_OF_SUBJECT
 from tidings.contracts.secrets import hidden
@@ -82,8 +83,7 @@ class MessagePreparer(Generic[Content, Target]):
         the user's stored details. `looked_up` saves fetching those details if the caller just did. `is_begun`
         means that an earlier attempt may have arrived, so a digest is not rebuilt for muted events.
         """
-        if message.expires_at is not None and message.expires_at <= at:
-            trace.note(Step.EXPIRY, Verdict.STOPPED, f"at {format_time(message.expires_at)}")
+        if _has_expired(message, at, trace):
             return Expired()
         with span("look up"):
             found = await self._look_up_inputs(message, trace, contact, looked_up)
@@ -96,9 +96,9 @@ class MessagePreparer(Generic[Content, Target]):
             if isinstance(checked, Suppressed):
                 return checked
             message = checked
-        refused = (
-            self._skip_unreachable_channel(message, contact, trace) if message.template_channels else None
-        )
+        message, refused = _apply_template_expiry(message, template, at, trace)
+        if refused is None and message.template_channels:
+            refused = self._skip_unreachable_channel(message, contact, trace)
         is_hidden = shows_nothing(message, template, contact)
         refused = refused or consent.check_consent(
             message, contact, category, self.channel.name, at, trace=trace, shows_nothing=is_hidden
@@ -330,6 +330,26 @@ class MessagePreparer(Generic[Content, Target]):
         return await self.caps.check(
             user_id, channel, message.notification_id, caps, at=at, counts=counts, sandbox=message.sandbox
         )
+
+
+def _has_expired(message: DeliveryMessage, at: datetime, trace: Trace) -> bool:
+    if message.expires_at is None or message.expires_at > at:
+        return False
+    trace.note(Step.EXPIRY, Verdict.STOPPED, f"at {format_time(message.expires_at)}")
+    return True
+
+
+def _apply_template_expiry(
+    message: DeliveryMessage, template: CompiledTemplate, at: datetime, trace: Trace
+) -> tuple[DeliveryMessage, Outcome | None]:
+    """The message with its template's expiry, if the gateway left that to the worker; and why it ends."""
+    try:
+        message = with_pending_expiry(message, template.expires_after)
+    except UnusableExpiry as error:
+        name = template.expires_after.variable if template.expires_after else None
+        text = f"The variable `{name}` is the expiry of the template. It {error}"
+        return message, _trace_outcome(trace, Step.EXPIRY, Failed(Reason.RENDER_FAILED, text))
+    return message, Expired() if _has_expired(message, at, trace) else None
 
 
 def _trace_outcome(trace: Trace, step: Step, outcome: StopOutcome) -> StopOutcome:

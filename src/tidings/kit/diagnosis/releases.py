@@ -27,6 +27,8 @@ FORMAT_WITH_REPLACE_KEYS: Final = 6
 """The first data format in which notifications have a `replace_key`, which an erasure must remove."""
 FORMAT_WITH_KEY_CHANGES: Final = 6
 """The first data format in which an API key can change, and its tokens lose what it loses."""
+FORMAT_WITH_TEMPLATE_EXPIRY: Final = 6
+"""The first data format in which a template has `expires_after`."""
 
 POLL_SECONDS: Final = 2.0
 OUTAGE_POLLS: Final = 3

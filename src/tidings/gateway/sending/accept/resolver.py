@@ -26,6 +26,7 @@ from tidings.gateway.sending.accept.email_options import (
     keep_only_sender,
     resolve_email_options,
 )
+from tidings.gateway.sending.accept.exposed_secrets import exposed_secret_warnings
 from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
 from tidings.gateway.sending.accept.inline_content import check_content, content_for
@@ -36,7 +37,11 @@ from tidings.gateway.sending.accept.replacements import resolve_replacement
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.shared_addresses import shared_address_warnings
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
-from tidings.gateway.sending.accept.timing import resolve_send_time
+from tidings.gateway.sending.accept.timing import (
+    late_fallback_warnings,
+    resolve_send_time,
+    with_template_expiry,
+)
 from tidings.gateway.sending.accept.variable_times import warn_of_naive_times
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
@@ -80,6 +85,7 @@ class _RequestOrigin(msgspec.Struct, frozen=True):
     key: str
     batch_keys: frozenset[str]
     schedule_id: UUID | None
+    occurs_at: datetime | None
 
 
 class RequestResolver:
@@ -121,6 +127,7 @@ class RequestResolver:
         caller: Principal,
         *,
         schedule_id: UUID | None = None,
+        occurs_at: datetime | None = None,
         shared_email: ResolvedEmailOptions | None = None,
         batch_keys: frozenset[str] = frozenset(),
         quota: FanOutQuota | None = None,
@@ -130,6 +137,7 @@ class RequestResolver:
 
         `shared_email` are email options that several requests share, and that were checked before.
         `batch_keys` are the idempotency keys of its batch. `quota` limits a request for several people.
+        `occurs_at` is the time of a schedule's occurrence.
 
         Raises:
             Unprocessable: the request could never be delivered.
@@ -156,7 +164,7 @@ class RequestResolver:
             request, content.template.category, cached=request.to is None
         )
         # Look up the recipients after the content, so that a rejected request stores no user.
-        origin = _RequestOrigin(caller, key, batch_keys, schedule_id)
+        origin = _RequestOrigin(caller, key, batch_keys, schedule_id, occurs_at)
         if not request.is_event:
             recipients, policy = await self._resolve_single_recipient(
                 request, content, origin, dry_run=dry_run
@@ -332,7 +340,9 @@ class RequestResolver:
             delivery_warnings += await channel_warnings(
                 request, recipients, self.recipients, by_template=content.by_template
             )
-        return delivery_warnings + shared_address_warnings(request.channels, recipients)
+        delivery_warnings += shared_address_warnings(request.channels, recipients)
+        delivery_warnings += late_fallback_warnings(recipients, by_template=content.by_template)
+        return delivery_warnings + exposed_secret_warnings(request, content.template.secrets)
 
     async def build_broadcast_message(
         self, request: NewNotification, caller: Principal, version: int | None = None
@@ -380,7 +390,12 @@ class RequestResolver:
             template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
         else:
             template = await self.templates.check(
-                request.template_id, request.variables, channels, version=version, fresh=fresh
+                request.template_id,
+                request.variables,
+                channels,
+                version=version,
+                fresh=fresh,
+                needs_expiry=request.expires_at is None,
             )
         requested = email.parts.sender if email.parts else None
         if requested or caller.senders:
@@ -477,6 +492,8 @@ def _build_messages(
             metadata=request.metadata,
             accepted_at=accepted_at,
             expires_at=request.expires_at,
+            expires_from=accepted_at if template.leaves_expiry_to_worker else msgspec.UNSET,
+            lifetime=template.lifetime,
             email=email_parts_for_channel(channel, email.parts, caller.senders) if has_options else None,
             sandbox=caller.sandbox,
             content=content_for(request.content, request.category, channel) if request.content else None,
@@ -500,6 +517,7 @@ def _build_rows(
     If the request has a fallback channel, its row is scheduled for later and linked to the first row.
     """
     headers = trace_headers()
+    messages = with_template_expiry(messages, request, send_at or origin.occurs_at)
     rows = [
         NewRow(
             message=message,
