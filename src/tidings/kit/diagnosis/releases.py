@@ -15,20 +15,8 @@ from tidings.kit.redis.servers import UNREACHABLE
 
 FORMAT_OF_1_0: Final = 5
 """The data format of release 1.0."""
-FORMAT_WITH_MERGES: Final = 6
-"""The first data format with merges, confirmed addresses and pending erasures."""
-FORMAT_WITH_ANDROID_CHANNELS: Final = 6
-"""The first data format with `manner.android_channel`."""
-FORMAT_WITH_PROVIDER_TESTS: Final = 6
-"""The first data format in which a message can name its provider."""
-FORMAT_WITH_REACHED: Final = 6
-"""The first data format in which a fallback's `unless` can be `reached`."""
-FORMAT_WITH_REPLACE_KEYS: Final = 6
-"""The first data format in which notifications have a `replace_key`, which an erasure must remove."""
-FORMAT_WITH_KEY_CHANGES: Final = 6
-"""The first data format in which an API key can change, and its tokens lose what it loses."""
-FORMAT_WITH_TEMPLATE_EXPIRY: Final = 6
-"""The first data format in which a template has `expires_after`."""
+FORMAT_OF_1_1: Final = 6
+"""The data format of release 1.1. docs/upgrading.md lists the features that need it."""
 
 POLL_SECONDS: Final = 2.0
 OUTAGE_POLLS: Final = 3

@@ -14,7 +14,7 @@ from tidings.contracts.templates import (
     Template,
     TemplateContent,
 )
-from tidings.kit.diagnosis.releases import FORMAT_WITH_TEMPLATE_EXPIRY, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import Conflict, PreconditionFailed
 from tidings.templates import errors
 from tidings.templates.catalogue.content import content_of, with_channels_of, with_expiry_of
@@ -193,7 +193,7 @@ class TemplatePublisher:
     async def _compile(self, content: TemplateContent) -> Compiled:
         if content.expires_after:
             # An earlier release would send without the expiry, and drop it from the next version.
-            self.gate.require("`expires_after`", since=FORMAT_WITH_TEMPLATE_EXPIRY)
+            self.gate.require("`expires_after`", since=FORMAT_OF_1_1)
         return await self.processes.run(compile_with_advice, content, await self.partials.sources())
 
     @asynccontextmanager

@@ -12,7 +12,7 @@ from uuid import UUID
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users.people import NewUser, UnmergedGuest, UnmergedReason
-from tidings.kit.diagnosis.releases import FORMAT_WITH_MERGES, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import (
     IMPORT_SOURCE,
@@ -230,7 +230,7 @@ class Confirmer:
         if not user_ids:
             return set()
         # No earlier check sees the columns of an import.
-        self.upgrade_gate.require("`confirmed`", since=FORMAT_WITH_MERGES)
+        self.upgrade_gate.require("`confirmed`", since=FORMAT_OF_1_1)
         accounts = {row["id"]: dict(row) for row in await connection.fetch(_ACCOUNTS, user_ids)}
         changes = [
             (user_id, one)

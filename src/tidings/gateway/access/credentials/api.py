@@ -25,7 +25,7 @@ from tidings.gateway.access.credentials.management import ApiKeyManager, with_se
 from tidings.gateway.access.credentials.sessions.checks import SessionManager
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.upgrades import IntakeGate
-from tidings.kit.diagnosis.releases import FORMAT_WITH_KEY_CHANGES, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import NotFound
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import WithoutBody, example_of
@@ -162,7 +162,7 @@ async def change_api_key(
     and at other services within 40 s.
     """
     # A gateway of 1.0 would let access tokens keep the scopes that their key has lost.
-    upgrade_gate.require("changes to API keys", since=FORMAT_WITH_KEY_CHANGES)
+    upgrade_gate.require("changes to API keys", since=FORMAT_OF_1_1)
     return await key_management.change(key_id, data, request.user, force=force)
 
 

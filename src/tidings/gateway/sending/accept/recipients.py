@@ -23,7 +23,7 @@ from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_WITH_MERGES, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import FieldFault, Forbidden, Unprocessable, invalid_field, invalid_fields
 from tidings.kit.ids import id_text, may_be_ours, normalize_id, uuid_of
 from tidings.kit.security.auth import Principal
@@ -318,7 +318,7 @@ def _build_recipient_queries(
         )
         raise Forbidden(text, code="missing_scope")
     if any(isinstance(to, Recipient) and (to.confirmed, to.merge) != (None, None) for to in entries):
-        gate.require("`confirmed` and `merge`", since=FORMAT_WITH_MERGES)
+        gate.require("`confirmed` and `merge`", since=FORMAT_OF_1_1)
     id_is_enough = CHANNELS[request.channels[0]].address is None
     return [
         WantedRecipient(

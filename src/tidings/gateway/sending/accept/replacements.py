@@ -7,7 +7,7 @@ import msgspec
 from tidings.contracts.notifications import NewNotification
 from tidings.gateway.notifications.storage.resolved import Replacement
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
-from tidings.kit.diagnosis.releases import FORMAT_WITH_REPLACE_KEYS, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import invalid_field
 from tidings.kit.formats.datetimes import storable_time
 
@@ -26,7 +26,7 @@ async def resolve_replacement(
     if request.dedupe_key is not None:
         message = "Give either `replace_key` or `dedupe_key`. A `replace_key` also prevents duplicates"
         raise invalid_field("$.replace_key", message)
-    gate.require("`replace_key`", since=FORMAT_WITH_REPLACE_KEYS)
+    gate.require("`replace_key`", since=FORMAT_OF_1_1)
     common = msgspec.structs.replace(request, request_id=None, to=None, user_id=None)
     if request.email and request.email.attachments:
         fingerprint = await asyncio.to_thread(fingerprint_of, common, "")

@@ -52,7 +52,7 @@ from tidings.gateway.sending.accept.warnings import (
 from tidings.gateway.sending.digests.holding import DigestPolicy, DigestScheduler, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_WITH_ANDROID_CHANNELS, FORMAT_WITH_REACHED
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_OF_1_1
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
@@ -155,7 +155,7 @@ class RequestResolver:
         if request.channel is None and request.template_id is not None:
             request, version = await self._with_template_channels(request, request.template_id)
         if request.fallback and request.fallback.unless is Reached.REACHED:
-            self.recipients.gate.require("`reached` in `unless`", since=FORMAT_WITH_REACHED)
+            self.recipients.gate.require("`reached` in `unless`", since=FORMAT_OF_1_1)
         content = await self._check_content(
             request, caller, shared_email, version, by_template=version is not None
         )
@@ -385,7 +385,7 @@ class RequestResolver:
         )
         _check_fields(request, channels)
         if request.content and request.content.push and request.content.push.manner.android_channel:
-            self.recipients.gate.require("`android_channel`", since=FORMAT_WITH_ANDROID_CHANNELS)
+            self.recipients.gate.require("`android_channel`", since=FORMAT_OF_1_1)
         if request.template_id is None:
             template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
         else:

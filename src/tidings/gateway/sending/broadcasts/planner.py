@@ -37,7 +37,7 @@ from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.running.checks import SECRET_PERSON, has_secret_person
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
 from tidings.gateway.sending.broadcasts.warnings import audience_warnings, broadcast_warnings
-from tidings.kit.diagnosis.releases import FORMAT_WITH_MERGES
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1
 from tidings.kit.errors import (
     ContentTooLarge,
     FieldFault,
@@ -88,7 +88,7 @@ class BroadcastPlanner:
             Unavailable: the user service or the template service is not responding.
         """
         if new.skip_one_off:
-            self._resolver.recipients.gate.require("`skip_one_off`", since=FORMAT_WITH_MERGES)
+            self._resolver.recipients.gate.require("`skip_one_off`", since=FORMAT_OF_1_1)
         starts_at = await _resolve_start_time(new)
         check_warm_up(new.warm_up)
         encode_storable(new)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from tidings.client.http import Answer, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.provider_tests import PROVIDER_NAME, TESTABLE_CHANNELS, ProviderSetup
 from tidings.contracts.webhook_records import WebhookRecord
-from tidings.kit.diagnosis.releases import FORMAT_WITH_PROVIDER_TESTS, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import NotFound, Unavailable
 
 
@@ -25,7 +25,7 @@ class ProviderInspector:
         return (await self._call_service(channel, name, "webhook-requests")).read(list[WebhookRecord])
 
     async def _call_service(self, channel: str, name: str, resource: str) -> Answer:
-        self.gate.require("Verifying a provider", since=FORMAT_WITH_PROVIDER_TESTS)
+        self.gate.require("Verifying a provider", since=FORMAT_OF_1_1)
         unknown = NotFound("This channel has no provider with this name", code="unknown_provider")
         service = self.services.get(channel)
         if service is None or channel not in TESTABLE_CHANNELS or not re.match(PROVIDER_NAME, name):

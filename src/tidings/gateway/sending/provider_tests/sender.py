@@ -12,7 +12,7 @@ from tidings.contracts.provider_tests import NewProviderTest, content_of_test
 from tidings.gateway.sending.accept.acceptance import RequestAcceptor
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.provider_tests.store import ProviderTestStore
-from tidings.kit.diagnosis.releases import FORMAT_WITH_PROVIDER_TESTS, UpgradeGate
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
 
@@ -35,7 +35,7 @@ class ProviderTestSender:
             Unprocessable: the recipient is invalid, or the channel is not set up.
             Unavailable: a worker of release 1.0 still runs, and would choose the provider itself.
         """
-        self.gate.require("Verifying a provider", since=FORMAT_WITH_PROVIDER_TESTS)
+        self.gate.require("Verifying a provider", since=FORMAT_OF_1_1)
         request = NewNotification(
             channel=test.channel,
             to=test.to,
