@@ -1011,6 +1011,10 @@ components:
           - type: string
           - type: 'null'
           default: null
+        expires_from:
+          type: string
+        lifetime:
+          type: number
         email:
           anyOf:
           - $ref: '#/components/schemas/EmailParts'
@@ -1063,6 +1067,8 @@ components:
           $ref: '#/components/schemas/EventFacts'
         provider_under_test:
           type: string
+        is_fallback:
+          type: boolean
         key_order:
           type: string
       required:
@@ -1371,6 +1377,11 @@ components:
         shorten:
           type: boolean
           default: false
+        android_channel:
+          examples:
+          - sign-in-codes
+          type: string
+          pattern: ^[^\x00]{1,100}(?!\n)$
       required: []
     RenderedInbox:
       title: RenderedInbox
@@ -1602,6 +1613,14 @@ components:
           - $ref: '#/components/schemas/ResultLabels'
           - type: 'null'
           default: null
+        expects_no_receipt:
+          type: boolean
+          default: false
+        quiet_channels:
+          type: array
+          items:
+            $ref: '#/components/schemas/Channel'
+          default: []
       required:
       - notification_id
       - status
@@ -1770,6 +1789,7 @@ components:
         `address` is the recipient, if the provider names one. `copy`: the report is about the recipient of a copy
         (cc or bcc), so it does not change the notification. `target` is the copy's key, if it was sent alone.
         `complainant` is the recipient, if the provider dropped the email because of an earlier complaint.
+        `is_drop`: the provider did not send the email, because the address is on its own suppression list.
       type: object
       properties:
         event_id:
@@ -1811,6 +1831,9 @@ components:
           - type: string
           - type: 'null'
           default: null
+        is_drop:
+          type: boolean
+          default: false
       required:
       - event_id
       - kind
@@ -1833,7 +1856,8 @@ components:
         An address unsubscribed at a provider, or subscribed again (`wanted`).
 
         `scope` is the provider's name for the subscription, such as a message stream. It is empty if the
-        subscription has no name.
+        subscription has no name. An opt-out is `unknown_to_provider` if only Tidings has recognised it. An opt-in
+        `only_unblocks` if it ends the provider's own block, and no other opt-out.
       type: object
       properties:
         event_id:
@@ -1854,6 +1878,12 @@ components:
             format: uuid
           - type: 'null'
           default: null
+        unknown_to_provider:
+          type: boolean
+          default: false
+        only_unblocks:
+          type: boolean
+          default: false
       required:
       - event_id
       - at
@@ -1885,6 +1915,18 @@ components:
         text:
           type: string
           maxLength: 2000
+        media:
+          type: array
+          items:
+            type: string
+            maxLength: 2000
+          maxItems: 20
+          default: []
+        treated_as:
+          anyOf:
+          - $ref: '#/components/schemas/ReplyKeyword'
+          - type: 'null'
+          default: null
       required:
       - event_id
       - at
@@ -1892,6 +1934,17 @@ components:
       - phone
       - text
       additionalProperties: false
+    ReplyKeyword:
+      title: ReplyKeyword
+      description: |-
+        The meaning that Tidings gave a reply.
+
+        `stop` suppresses the number, and `start` ends that. `unblock` is Twilio's YES, which only ends an opt-out
+        that Twilio itself has recognised.
+      enum:
+      - start
+      - stop
+      - unblock
     AddressReceipt:
       title: AddressReceipt
       description: |-
@@ -1937,6 +1990,9 @@ components:
           - type: string
           - type: 'null'
           default: null
+        is_drop:
+          type: boolean
+          default: false
       required:
       - event_id
       - kind
@@ -1966,6 +2022,12 @@ components:
             format: uuid
           - type: 'null'
           default: null
+        unknown_to_provider:
+          type: boolean
+          default: false
+        only_unblocks:
+          type: boolean
+          default: false
       required:
       - event_id
       - at

@@ -506,6 +506,11 @@ CREATE TABLE notifications (
     reactions smallint,
     retried_in uuid,
     expected_at timestamptz,
+    fallback_delay interval,
+    expects_no_receipt boolean,
+    replace_key text,
+    replace_fingerprint bytea,
+    written_at timestamptz,
     CONSTRAINT notifications_pkey PRIMARY KEY (id)
 )
 PARTITION BY RANGE (id);
@@ -528,6 +533,8 @@ CREATE INDEX notifications_by_reason ON notifications (reason, id DESC) WHERE (r
 CREATE INDEX notifications_by_reason_and_rest ON notifications (reason, id, channel, status, template_id,
         user_id)
     WHERE (reason IS NOT NULL);
+CREATE INDEX notifications_by_replace_key ON notifications (replace_key, user_id)
+    WHERE (replace_key IS NOT NULL);
 CREATE INDEX notifications_by_request ON notifications (request_id, id DESC);
 CREATE INDEX notifications_by_schedule ON notifications (schedule_id, id DESC)
     WHERE (schedule_id IS NOT NULL);
@@ -879,6 +886,16 @@ CREATE TABLE stored_responses (
 CREATE INDEX stored_responses_expired ON stored_responses (expires_at);
 
 
+CREATE TABLE unneeded_fallbacks (
+    id uuid NOT NULL,
+    reason text,
+    detail text NOT NULL,
+    due_at timestamptz NOT NULL,
+    CONSTRAINT unneeded_fallbacks_pkey PRIMARY KEY (id)
+);
+CREATE INDEX unneeded_fallbacks_by_time ON unneeded_fallbacks (due_at);
+
+
 CREATE TABLE withdrawn_digests (
     id uuid NOT NULL,
     user_id text NOT NULL,
@@ -1022,6 +1039,19 @@ CREATE FUNCTION forget_removals() RETURNS trigger
 begin
     delete from past_removals where user_id = new.user_id::text;
     return null;
+end
+$$;
+
+
+CREATE FUNCTION is_cancelled(asked uuid) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'gateway'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+begin
+    return (select status = 'cancelled' from notifications where id = asked limit 1) is true;
 end
 $$;
 

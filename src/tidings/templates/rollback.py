@@ -1,16 +1,36 @@
 """Counts the templates that the previous release cannot handle."""
 
+from typing import Final
+
 from tidings.kit.postgres.urls import connected
 
-_EXPIRING = """
+_COUNT: Final = """
 select count(*) from templates join versions on template_id = id and version = newest
-where archived_at is null and expires_after is not null
+where archived_at is null and {condition}
 """
+_OBSTACLES: Final = {
+    "templates with `expires_after`": (
+        "expires_after is not null",
+        "Their notifications do not expire, and new versions lose the field. Send `expires_at` instead",
+    ),
+    "templates with `unless: reached`": (
+        "fallback ->> 'unless' = 'reached'",
+        "They cannot be read. Publish a version with another `unless`",
+    ),
+    "templates with `android_channel`": (
+        "content @? '$.*.push.manner.android_channel'",
+        "They cannot be read. Publish a version without the field",
+    ),
+}
+"""For each kind of template, the condition on its newest version and the advice."""
 
 
 async def find_obstacles(url: str) -> list[str]:
     """List what a rollback changes. Each line names one kind of data, its count and what to do."""
+    lines = []
     async with connected(url, writable=False, server_settings={"search_path": "templates"}) as connection:
-        count = await connection.fetchval(_EXPIRING)
-    advice = "Their notifications do not expire, and new versions lose the field. Send `expires_at` instead"
-    return [f"templates with `expires_after`: {count:,}. {advice}."] if count else []
+        for kind, (condition, advice) in _OBSTACLES.items():
+            count = await connection.fetchval(_COUNT.format(condition=condition))
+            if count:
+                lines.append(f"{kind}: {count:,}. {advice}.")
+    return lines

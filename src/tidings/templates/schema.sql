@@ -46,6 +46,7 @@ CREATE TABLE drafts (
     chosen_channels jsonb DEFAULT '[]'::jsonb NOT NULL,
     fallback jsonb,
     provided jsonb DEFAULT '[]'::jsonb NOT NULL,
+    expires_after jsonb,
     CONSTRAINT drafts_pkey PRIMARY KEY (template_id),
     CONSTRAINT drafts_template_id_fkey FOREIGN KEY (template_id) REFERENCES templates(id) ON DELETE CASCADE
 );
@@ -109,6 +110,7 @@ CREATE TABLE versions (
     chosen_channels jsonb DEFAULT '[]'::jsonb NOT NULL,
     fallback jsonb,
     provided jsonb DEFAULT '[]'::jsonb NOT NULL,
+    expires_after jsonb,
     CONSTRAINT versions_version_check CHECK ((version > 0)),
     CONSTRAINT versions_pkey PRIMARY KEY (template_id, version),
     CONSTRAINT versions_template_id_fkey FOREIGN KEY (template_id) REFERENCES templates(id)

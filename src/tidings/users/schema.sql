@@ -293,10 +293,12 @@ CREATE TABLE removed_push_tokens (
     reason text,
     created_at timestamptz NOT NULL,
     removed_at timestamptz DEFAULT now() NOT NULL,
+    registered_at timestamptz,
     CONSTRAINT removed_push_tokens_pkey PRIMARY KEY (id),
     CONSTRAINT removed_push_tokens_user_id_fkey FOREIGN KEY (user_id) REFERENCES users(id) ON DELETE CASCADE
 );
 CREATE INDEX removed_push_tokens_by_removal ON removed_push_tokens (removed_at);
+CREATE INDEX removed_push_tokens_by_token ON removed_push_tokens (token_digest(token));
 CREATE INDEX removed_push_tokens_by_user ON removed_push_tokens (user_id);
 
 
@@ -311,6 +313,8 @@ CREATE TABLE replies (
     received_at timestamptz NOT NULL,
     deleted_at timestamptz,
     pending boolean DEFAULT true NOT NULL,
+    media text[],
+    treated_as text,
     CONSTRAINT replies_digest_key UNIQUE (digest),
     CONSTRAINT replies_pkey PRIMARY KEY (id)
 );
@@ -370,6 +374,10 @@ CREATE TABLE suppressions (
     source text NOT NULL,
     created_at timestamptz NOT NULL,
     expires_at timestamptz,
+    allows text,
+    category text,
+    tried_by uuid,
+    next_try_at timestamptz,
     CONSTRAINT suppressions_check CHECK ((num_nonnulls(email, token) = 1)),
     CONSTRAINT suppressions_check1 CHECK (((token IS NULL) = (token_sha256 IS NULL))),
     CONSTRAINT suppressions_pkey PRIMARY KEY (id),
@@ -377,6 +385,9 @@ CREATE TABLE suppressions (
 );
 CREATE UNIQUE INDEX suppressions_by_email ON suppressions (lower(email), reason);
 CREATE INDEX suppressions_by_reason ON suppressions (reason, id);
+CREATE TRIGGER clear_suppression_cause BEFORE UPDATE OF source ON suppressions
+    FOR EACH ROW
+    EXECUTE FUNCTION clear_suppression_cause();
 CREATE TRIGGER normalise_token BEFORE INSERT ON suppressions
     FOR EACH ROW
     WHEN ((new.token IS NOT NULL))
@@ -495,6 +506,19 @@ CREATE FUNCTION boolean_in(value jsonb, reading jsonb) RETURNS boolean
 $$;
 
 
+CREATE FUNCTION clear_suppression_cause() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    new.allows := null;
+    new.category := null;
+    new.tried_by := null;
+    new.next_try_at := null;
+    return new;
+end
+$$;
+
+
 CREATE FUNCTION drop_outdated_readings() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'users'
@@ -529,6 +553,8 @@ begin
     new.phone := null;
     new."to" := null;
     new.text := null;
+    new.media := null;
+    new.treated_as := null;
     new.user_id := null;
     new.pending := true;
     return new;

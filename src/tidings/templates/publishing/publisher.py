@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from tidings.contracts.codes import Reached
 from tidings.contracts.templates import (
     NewTemplate,
     NewVersion,
@@ -191,10 +192,17 @@ class TemplatePublisher:
         return errors.TEMPLATE.found(found, template_id).template
 
     async def _compile(self, content: TemplateContent) -> Compiled:
-        if content.expires_after:
-            # An earlier release would send without the expiry, and drop it from the next version.
-            self.gate.require("`expires_after`", since=FORMAT_OF_1_1)
+        self._require_upgrade_for(content)
         return await self.processes.run(compile_with_advice, content, await self.partials.sources())
+
+    def _require_upgrade_for(self, content: TemplateContent) -> None:
+        """Raise `Unavailable` while a process runs that would ignore a field, or could not read it."""
+        if content.expires_after:
+            self.gate.require("`expires_after`", since=FORMAT_OF_1_1)
+        if content.fallback and content.fallback.unless is Reached.REACHED:
+            self.gate.require("`reached` in `unless`", since=FORMAT_OF_1_1)
+        if any(one.push and one.push.manner.android_channel for one in content.content.values()):
+            self.gate.require("`android_channel`", since=FORMAT_OF_1_1)
 
     @asynccontextmanager
     async def _open(
