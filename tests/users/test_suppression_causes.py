@@ -207,3 +207,13 @@ async def test_check_rejects_bad_category(users, address, category):
     response = await users.post("/suppressions/check", json={"emails": [address], "category": category})
     assert response.status_code == 422
     assert [one["field"] for one in response.json()["errors"]] == ["$.category"]
+
+
+async def test_waiting_complaint_is_audited_once(users, address):
+    """A worker repeats its report every few seconds, until the gateway names the category."""
+    for _ in range(3):
+        await report(users, address, "complaint", is_category_pending=True)
+    await report(users, address, "complaint", **OPTIONAL)
+    (entry,) = await entries(users, address)
+    log = (await users.get("/audit-log", params={"subject": entry["id"]})).json()
+    assert [one["action"] for one in log["entries"]] == ["suppression.extended", "suppression.added"]

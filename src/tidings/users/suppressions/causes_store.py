@@ -65,7 +65,9 @@ class CauseStore:
             (row,) = await connection.fetch(
                 _ADD, entry_id, new.email, new.reason, new.source, at, new.expires_at, allows, cause.category
             )
-            await self._suppressions.record_addition(connection, row, actor, is_new=row["id"] == entry_id)
+            is_new = row["id"] == entry_id
+            if is_new or not cause.is_category_pending:  # such a report is repeated every few seconds
+                await self._suppressions.record_addition(connection, row, actor, is_new=is_new)
             await self._suppressions.forget_owners(connection, [row])
 
     async def claim_try(self, wanted: SecurityTry) -> Obstacle | None:
