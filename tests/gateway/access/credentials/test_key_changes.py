@@ -251,6 +251,21 @@ async def test_cached_key_grants_no_removed_scope(gateway, open_gateway, new_key
             assert status_and_code(refused) == CANNOT_GRANT
 
 
+async def test_cached_key_manages_no_keys_without_the_scope(gateway, open_gateway, new_key):
+    """A gateway that still remembers `api-keys:write` grants nothing, as for a key that was revoked."""
+    key = await new_key(*MANAGER)
+    async with open_gateway() as other:
+        assert await status_of(other, key["key"]) == 200
+        await changed(gateway, key, scopes=["api-keys:read"])
+        post = partial(other.post, headers=bearer(key["key"]))
+        for refused in (
+            await post(KEYS, json={"name": "x", "scopes": ["api-keys:read"]}),
+            await change(other, key, key["key"], name="mine"),
+            await post(f"{KEYS}/{key['id']}/rotate"),
+        ):
+            assert status_and_code(refused) == MISSING_SCOPE
+
+
 async def test_replay_shows_no_secret_with_removed_senders(gateway, new_key):
     """The stored response contains a key that can use all senders."""
     key = await new_key()

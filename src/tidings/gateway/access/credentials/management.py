@@ -7,6 +7,7 @@ from uuid import UUID
 
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.keys import ApiKey, ApiKeyPatch, IssuedApiKey, KeyRotation, NewApiKey
+from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.gateway.access.credentials.endpoints import disable_endpoints, list_active_endpoints
 from tidings.gateway.access.credentials.rules import (
@@ -211,6 +212,7 @@ async def _read_current_rights(caller: Principal, keys: KeyStore | LockedKeys) -
 
     Raises:
         Unauthenticated: the caller's key was revoked or has expired meanwhile.
+        Forbidden: it has lost the scope for managing keys.
     """
     key_id = uuid_of(caller.owner)
     key = None if key_id is None else await keys.key(key_id)
@@ -220,7 +222,10 @@ async def _read_current_rights(caller: Principal, keys: KeyStore | LockedKeys) -
         raise Unauthenticated("Your API key was revoked or has expired", code="unknown_api_key")
     senders = tuple(key.senders or ())
     record = ApiKeyRecord(key.id, frozenset(key.scopes), caller.sandbox, key.expires_at, senders)
-    return limit_to_key(caller, record)
+    current = limit_to_key(caller, record)
+    if not current.may(Scope.API_KEYS_WRITE):
+        raise Forbidden(f"Your API key has lost the scope {Scope.API_KEYS_WRITE}", code="missing_scope")
+    return current
 
 
 def with_secret(key: ApiKey, secret: str) -> IssuedApiKey:
