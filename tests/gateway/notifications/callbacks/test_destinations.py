@@ -10,6 +10,7 @@ import pytest
 from gateway.conftest import Gateway
 from support.servers import provision
 from support.world import World, open_world
+from tidings.contracts.scopes import Role
 from tidings.kit.errors import Unavailable
 
 REMOVED = "destination.removed"
@@ -77,6 +78,22 @@ async def test_each_user_is_announced_to_readers(own):
         }
         assert token not in str(events)
     assert [await own.events(one) for one in others] == [[], []]
+
+
+@pytest.mark.parametrize("role", list(Role))
+async def test_role_is_told_what_it_can_read(own, role):
+    """A live key with a role gets the event. Its test key does not, nor does it after losing `users:read`."""
+    keys = [
+        (await own.gateway.post("/v1/api-keys", json={"name": "shop", "role": role, "mode": mode})).json()
+        for mode in ("live", "test", "live")
+    ]
+    endpoints = [await own.endpoint(owner=key["id"]) for key in keys]
+    changed = await own.gateway.patch(f"/v1/api-keys/{keys[2]['id']}", json={"scopes": ["callbacks:read"]})
+    changed.raise_for_status()
+    await own.lose_destination()
+    read = await own.gateway.get("/v1/users", headers={"Authorization": f"Bearer {keys[0]['key']}"})
+    assert read.status_code == 200
+    assert [len(await own.events(one)) for one in endpoints] == [1, 0, 0]
 
 
 async def test_removal_by_a_caller_is_not_announced(own):
