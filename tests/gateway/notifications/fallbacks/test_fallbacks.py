@@ -96,6 +96,19 @@ async def test_fallback_is_sent_when_due(fallbacks: Fallbacks) -> None:
     await eventually(lambda: fallbacks.times_sent(pair) == 1)
 
 
+async def test_displayed_after_fallback_was_sent(fallbacks: Fallbacks) -> None:
+    """A fallback that was sent stays sent if the first notification is displayed later."""
+    pair = await fallbacks.send()
+    await fallbacks.make_due(pair)
+    await eventually(lambda: fallbacks.times_sent(pair) == 1)
+    await fallbacks.report([step(pair.push, Status.SENT), step(pair.email, Status.SENT)])
+    await fallbacks.reported(pair, 1)
+    await fallbacks.report([step(pair.push, *DISPLAYED[:2], attempt=0)])
+    await fallbacks.reported(pair, 2)
+    email = await fallbacks.read(pair.email)
+    assert (email["status"], email["timeline"][-1]["status"]) == ("sent", "sent")
+
+
 async def test_cancelling_cancels_the_fallback(fallbacks: Fallbacks) -> None:
     """Both notifications have the same reason."""
     pair = await fallbacks.send()

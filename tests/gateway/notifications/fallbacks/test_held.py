@@ -1,7 +1,10 @@
 """A fallback is decided when it would be sent, whatever has held it or the first notification."""
 
+import dataclasses
 from contextlib import asynccontextmanager
 from datetime import datetime, timedelta
+from functools import partial
+from uuid import uuid4
 
 import msgspec
 import pytest
@@ -134,6 +137,33 @@ async def test_held_fallback_follows_a_cancel(fallbacks):
     await eventually(lambda: fallbacks.times_sent(pair) == 1)
     (await fallbacks.gateway.post(f"/v1/notifications/{pair.push}/cancel")).raise_for_status()
     assert await ended(fallbacks, pair) == (("cancelled", None), ["The first notification was cancelled"])
+
+
+async def test_suppression_after_quiet_hours_sends_the_fallback(fallbacks):
+    """A fallback that has moved does not wait for its new time."""
+    pair = await fallbacks.send()
+    await fallbacks.report([quiet(pair.push, now() + timedelta(hours=8))])
+    await fallbacks.reported(pair, 1)
+    await fallbacks.report([step(pair.push, Status.SUPPRESSED, Reason.CHANNEL_SWITCHED_OFF)])
+    await eventually(lambda: fallbacks.times_sent(pair) == 1)
+
+
+@pytest.mark.parametrize("is_published", [False, True], ids=["moved", "parked"])
+async def test_replacing_cancels_a_held_fallback(fallbacks, is_published):
+    """A request with the same `replace_key` stops it, and its own fallback keeps the usual time."""
+    fallbacks = dataclasses.replace(fallbacks, new_body=partial(fallbacks.new_body, replace_key=str(uuid4())))
+    if is_published:
+        earlier = await send_with_parked_fallback(fallbacks)
+    else:
+        earlier = await fallbacks.send()
+        await fallbacks.report([quiet(earlier.push, now() + timedelta(hours=8))])
+        await fallbacks.reported(earlier, 1)
+    later = await fallbacks.send(after_seconds=3_600)
+    state, (detail,) = await ended(fallbacks, earlier)
+    assert state == ("cancelled", None)
+    assert detail.startswith("Replaced by")
+    accepted_at = datetime.fromisoformat((await fallbacks.read(later.push))["accepted_at"])
+    assert await time_of(fallbacks, later) == accepted_at + timedelta(hours=1)
 
 
 @pytest.mark.parametrize("succeeds", [True, False])
