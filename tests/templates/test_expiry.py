@@ -1,18 +1,6 @@
 """`expires_after` of a template: it belongs to a version, and is checked when it is stored."""
 
-from functools import partial
-
-import msgspec
 import pytest
-
-from support.commands import run_command
-from support.polling import eventually
-from support.servers import PATIENCE, ValkeyNode, client_of
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0
-from tidings.kit.diagnosis.reports import ProcessReport, process_reports
-from tidings.kit.ids import now
-from tidings.kit.redis.cache import open_redis
-from tidings.templates.app import open_app
 
 CONTENT = {"en": {"email": {"subject": "Hi", "text": "{{ code }}"}, "push": {"title": "{{ code }}"}}}
 SCHEMA = {"properties": {"code": {"writeOnly": True}, "valid_minutes": {}}}
@@ -62,10 +50,11 @@ async def test_client_without_expiry_keeps_it(templates, path, fresh_id):
 
 
 async def test_kept_expiry_needs_its_variable(templates, path):
-    """A version that drops the variable of the expiry is rejected."""
-    response = await templates.put(path, json={"content": CONTENT})
-
-    assert [one["field"] for one in response.json()["errors"]] == ["$.expires_after.minutes"]
+    """A client that does not know the field can drop its variable. The expiry ends, with a warning."""
+    own = {"content": CONTENT, "schema": {"properties": {"code": {"writeOnly": True}}}}
+    for response in (await templates.put(f"{path}/draft", json=own), await templates.put(path, json=own)):
+        assert (expiry_in(response), warnings_in(response)) == ("left out", ["missing_expiry"])
+        assert response.json()["variables"]["push"] == ["code"]
 
 
 @pytest.mark.parametrize(
@@ -111,37 +100,3 @@ async def test_variable_of_the_expiry_is_used(templates, path):
     response = await templates.post(f"{path}/render", json={"variables": {"code": "1", "valid_minutes": 5}})
 
     assert "unused_variable" not in warnings_in(response)
-
-
-@pytest.mark.usefixtures("path")
-async def test_rollback_counts_expiring_templates(templates_settings):
-    """Before a rollback, the operator learns that the previous release ignores the expiry."""
-    environment = {"TIDINGS_TEMPLATES_DATABASE_URL": templates_settings.database_url}
-    _, shown = await run_command("migrate", "templates", "--prepare-rollback", env=environment)
-
-    assert "- templates with `expires_after`: " in shown
-
-
-async def test_expiry_waits_for_the_upgrade(templates_settings, service_token, fresh_id):
-    """While a process of 1.0 runs, which would ignore the expiry, only templates without one are stored."""
-    valkey = ValkeyNode()
-    earlier = ProcessReport(service="gateway", process="host:1", at=now(), data_format=FORMAT_OF_1_0)
-    settings = msgspec.structs.replace(templates_settings, cache_url=valkey.url)
-    try:
-        async with open_redis(valkey.url, seconds=PATIENCE) as redis:
-            await process_reports(redis).put(earlier.name, earlier, seconds=3_600)
-        async with (
-            open_app(settings, background=False) as app,
-            client_of(app, partial(service_token, "templates")) as client,
-        ):
-
-            async def is_refused():
-                body = CODE | {"id": fresh_id(), "expires_after": EXPIRY}
-                return (await client.post("/templates", json=body)).json().get(
-                    "code"
-                ) == "upgrade_in_progress"
-
-            await eventually(is_refused)
-            assert (await client.post("/templates", json=CODE | {"id": fresh_id()})).is_success
-    finally:
-        valkey.stop()

@@ -44,6 +44,13 @@ def check_kept_fields(content: TemplateContent, compiled: Compiled) -> None:
     _refuse_invalid([*_unfit_channels(content), *_unfit_expiry(content, compiled)])
 
 
+def lacks_expiry_variable(content: TemplateContent, compiled: Compiled) -> bool:
+    """Whether `expires_after` names a variable that the template does not take from requests."""
+    name = content.expires_after.variable if content.expires_after else None
+    known = declared_variables(content.schema).union(*compiled.variables.values())
+    return name is not None and name not in known.difference(compiled.provided)
+
+
 def check_partial(source: str) -> None:
     """Let a partial through that some template could use.
 
@@ -121,8 +128,7 @@ def _unfit_expiry(content: TemplateContent, compiled: Compiled) -> Iterator[Fiel
         yield _fault("$.expires_after", f"`expires_after` needs exactly one of {', '.join(UNITS)}")
         return
     field, name = f"$.expires_after.{next(iter(expiry.amounts))}", expiry.variable
-    known = declared_variables(content.schema).union(*compiled.variables.values())
-    if name is not None and name not in known.difference(compiled.provided):
+    if lacks_expiry_variable(content, compiled):
         advice = "Add it to the schema, or change `expires_after`"
         yield _fault(field, f"`expires_after` names `{name}`, which the template does not require. {advice}")
     elif name is None or name in content.sample:

@@ -22,7 +22,7 @@ from tidings.templates.catalogue.content import content_of, with_channels_of, wi
 from tidings.templates.catalogue.leases import NewestLeases
 from tidings.templates.catalogue.store import StoredSource, TemplateStore
 from tidings.templates.compiling.content import Compiled
-from tidings.templates.compiling.rules import check_kept_fields
+from tidings.templates.compiling.rules import check_kept_fields, lacks_expiry_variable
 from tidings.templates.entity_tags import require_match
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.processes import TemplateProcesses
@@ -226,6 +226,9 @@ def publication_of(new: NewVersion) -> Publication:
 def _following(earlier: StoredSource | None, content: TemplateContent, compiled: Compiled) -> TemplateContent:
     before = earlier.template if earlier else None
     whole = with_expiry_of(before, with_channels_of(before, content))
+    if content.expires_after is msgspec.UNSET and lacks_expiry_variable(whole, compiled):
+        # The author may not know the field, and is replacing a ready-made template that has it.
+        whole = msgspec.structs.replace(whole, expires_after=None)
     check_kept_fields(whole, compiled)
     return whole
 
