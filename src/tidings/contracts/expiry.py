@@ -50,17 +50,21 @@ class ExpiresAfter(Incoming, frozen=True, kw_only=True):
     def lifetime(self, variables: Mapping[str, Any]) -> float:
         """The seconds for which a notification with these variables may be sent.
 
+        A variable above the limit counts as the limit, because callers give such values for "never".
+
         Raises:
-            UnusableExpiry: the variable is missing or is not a number, or the time is too short or too long.
+            UnusableExpiry: the variable is not a number above 0, or a fixed time is too long.
         """
         [(unit, amount)] = self.amounts.items()
         value = variables.get(amount) if isinstance(amount, str) else amount
         if isinstance(value, str) and _DECIMAL.fullmatch(value):
             value = float(value)
+        if isinstance(value, bool) or not isinstance(value, int | float) or not value > 0:
+            raise UnusableExpiry(f"must be a number of {unit} above 0")
         most = LONGEST // timedelta(seconds=UNITS[unit])
-        if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value <= most:
-            raise UnusableExpiry(f"must be a number of {unit} above 0 and at most {most:,}")
-        return float(value * UNITS[unit])
+        if isinstance(amount, int) and amount > most:
+            raise UnusableExpiry(f"must be at most {most:,} {unit}")
+        return float(min(value, most) * UNITS[unit])
 
 
 class StoredExpiresAfter(ExpiresAfter, frozen=True, kw_only=True, forbid_unknown_fields=False):

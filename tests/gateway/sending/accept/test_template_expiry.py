@@ -54,7 +54,7 @@ async def test_expiry_counts_from_the_acceptance(gateway, code, value, seconds):
     assert lifetime_of(notification) == timedelta(seconds=seconds)
 
 
-@pytest.mark.parametrize("value", [0, -1, "ten", "", "nan", True, None, [10], 527_041, 10**18])
+@pytest.mark.parametrize("value", [0, -1, "ten", "", "nan", True, None, [10]])
 async def test_unusable_variable(gateway, code, value):
     """The error names the variable, and nothing is stored."""
     body = code(value)
@@ -62,6 +62,13 @@ async def test_unusable_variable(gateway, code, value):
     assert response.status_code == 422
     assert [one["field"] for one in response.json()["errors"]] == ["$.variables.valid_minutes"]
     assert await sent_for(gateway, body) == []
+
+
+@pytest.mark.parametrize("value", [527_041, 10**18])
+async def test_variable_above_the_limit(gateway, code, value):
+    """A link that is valid for years is accepted, and its notification gets the longest time."""
+    (notification,) = await send(gateway, code(value))
+    assert lifetime_of(notification) == timedelta(days=366)
 
 
 async def test_expiry_of_the_request_wins(gateway, code):
