@@ -5,8 +5,11 @@ from typing import Final
 from tidings.kit.postgres.urls import connected
 
 _COUNT: Final = """
-select count(*) from templates join versions on template_id = id and version = newest
-where archived_at is null and {condition}
+select count(*) from templates
+where archived_at is null and (
+    exists (select from versions where template_id = id and version = newest and {condition})
+    or exists (select from drafts where template_id = id and {condition})
+)
 """
 _OBSTACLES: Final = {
     "templates with `expires_after`": (
@@ -15,14 +18,14 @@ _OBSTACLES: Final = {
     ),
     "templates with `unless: reached`": (
         "fallback ->> 'unless' = 'reached'",
-        "They cannot be read. Publish a version with another `unless`",
+        "They cannot be read. Publish a version with another `unless`, and change or discard the draft",
     ),
     "templates with `android_channel`": (
         "content @? '$.*.push.manner.android_channel'",
-        "They cannot be read. Publish a version without the field",
+        "Their push notifications use the app's default channel, and new versions lose the field",
     ),
 }
-"""For each kind of template, the condition on its newest version and the advice."""
+"""For each kind of template, the condition on its newest version or its draft, and the advice."""
 
 
 async def find_obstacles(url: str) -> list[str]:
