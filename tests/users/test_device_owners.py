@@ -119,6 +119,13 @@ async def test_late_sign_out_leaves_the_device_to_the_next_user(users, ada, bob,
     assert await owners(users, token, ada, bob) == [bob]
 
 
+async def test_sign_out_without_a_device_is_kept_once(users, ada, token):
+    """Repeating it adds no record, and the record shows in the user's export."""
+    assert [await sign_out(users, ada, token) for _ in range(3)] == [404] * 3
+    removed = (await users.get(f"/users/{ada}/export")).json()["removed_tokens"]
+    assert [(one["provider"], one["token"]) for one in removed] == [("unknown", token)]
+
+
 async def test_future_time_blocks_no_sign_in(users, ada, bob, token):
     """A time in the future counts as the time of arrival."""
     await send(users, token, (ada, now() + timedelta(days=1)))
