@@ -91,7 +91,8 @@ WrittenAt = Annotated[
     Meta(
         tz=True,
         description="Time at which you wrote the request, with a UTC offset, if it has waited since then."
-        " Details of the user that were set later stay, and so does a later request with its `replace_key`",
+        " Details of the user that were set later stay, and so does a later request with its `replace_key`."
+        " Without a send time, the `expires_after` of the template counts from it",
     ),
 ]
 OwnChannel = Annotated[
