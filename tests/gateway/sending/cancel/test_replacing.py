@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 from datetime import timedelta
 from uuid import UUID, uuid4
 
@@ -9,13 +10,17 @@ import pytest
 
 from gateway.conftest import TEST_API_KEY
 from gateway.keys import add_key
-from gateway.sending.cancel.conftest import in_a_while, report
+from gateway.sending.cancel.conftest import Caller, in_a_while, report
+from support.commands import run_command
+from support.locks import end_waiting, until_waiting
 from support.polling import eventually
 from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.delivery.ledger.entries import Claim
+from tidings.delivery.ledger.store import open_ledger
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 pytestmark = pytest.mark.background_jobs
 
@@ -149,6 +154,57 @@ async def test_notification_that_is_being_sent(booking, ledger):
     assert (codes(second), second.get("replaced")) == (["earlier_not_cancelled"], None)
 
 
+async def test_redis_is_down(open_gateway, own_valkey, new_body, world):
+    """Requests are accepted. One that is due stays with a warning, and a scheduled one is replaced."""
+    async with open_gateway(background=True, cache_url=own_valkey.url) as http:
+        async with open_redis(own_valkey.url) as redis, open_ledger(redis):
+            booking = Booking(Caller(http, new_body), await world.add_user(email=fresh_address()))
+            due = await booking.post(booking.body(None))
+        own_valkey.stop()
+        second, third = [await booking.post(booking.body(hour)) for hour in (19, 20)]
+        assert (codes(second), second.get("replaced")) == (["earlier_not_cancelled"], None)
+        assert third["replaced"] == [second["id"]]
+        assert await booking.waiting() == {due["id"], third["id"]}
+
+
+async def test_commit_fails_after_the_ledger(booking, admin, ledger):
+    """If the transaction ends after the ledger has barred the old notification, a retry completes it."""
+    first = await booking.post(booking.body(None))
+    moved = booking.named(20)
+    async with admin.transaction():
+        await admin.execute("lock table stored_responses in share mode")
+        posting = asyncio.create_task(booking.caller.http.post(PATH, json=moved))
+        await until_waiting(admin, "insert into stored_responses")
+        assert await ledger.claim(UUID(first["id"]), "email", "smtp") is Claim.CANCELLED
+        assert await end_waiting(admin, "insert into stored_responses")
+    assert (await posting).status_code in {202, 503}  # the gateway may repeat the commit itself
+    second = await booking.post(moved)
+    assert second["replaced"] == [first["id"]]
+    assert await booking.waiting() == {second["id"]}
+
+
+async def test_same_request_after_a_new_version(booking, broker):
+    """A template's expiry, and a new version with further channels, do not make a request another one."""
+    name = f"table-{uuid4().hex}"
+    content = {
+        "en": {"email": {"subject": "Soon", "text": "Soon"}, "push": {"title": "Soon", "body": "Soon"}}
+    }
+    template = {"content": content, "channels": ["email"], "expires_after": {"hours": 1}}
+    http = booking.caller.http
+    created = await http.post(
+        "/v1/templates", json={"id": name} | template, headers={"Idempotency-Key": name}
+    )
+    created.raise_for_status()
+    request = {"template_id": name, "channel": None}
+    first = await booking.post(booking.body(-1, **request))
+    await booking.end(broker, first["id"], Status.SENT)
+    changed = template | {"channels": ["email", "push"], "expires_after": {"hours": 2}}
+    (await http.put(f"/v1/templates/{name}", json=changed)).raise_for_status()
+    assert "others" in await booking.post(booking.body(19, **request, replace_key=None))
+    again = await booking.post(booking.body(-1, **request))
+    assert (again["id"], again.get("deduplicated")) == (first["id"], True)
+
+
 async def test_written_at_orders_requests(booking):
     """A request that was written before the latest is stored as cancelled, and a late retry is a replay."""
     early = booking.named(19, written_at=booking.written(9))
@@ -217,6 +273,32 @@ async def test_list_of_recipients(booking):
     assert len(await booking.waiting()) == 3
 
 
+async def test_followers(booking, world):
+    """A moved event replaces that of each follower. A repeat of it only reaches a new follower."""
+    topic = f"talk:{uuid4()}"
+    followers = f"/v1/topics/{topic}/followers"
+    event = {"user_id": None, "to": {"followers": True}, "topic": topic}
+    bo, cy = [await world.add_user(email=fresh_address()) for _ in range(2)]
+    (await booking.caller.http.post(followers, json={"add": [booking.user_id, bo]})).raise_for_status()
+    await booking.post(booking.body(19, **event))
+    before = await booking.waiting()
+    moved = await booking.post(booking.body(20, **event))
+    assert (moved["recipients"], set(moved["replaced"])) == (2, before)
+    (await booking.caller.http.post(followers, json={"add": [cy]})).raise_for_status()
+    again = await booking.post(booking.body(20, **event))
+    assert (again["recipients"], again.get("replaced")) == (1, None)
+    assert len(await booking.waiting()) == 3
+
+
+async def test_rotated_api_key(booking):
+    """The new secret of an API key replaces a reminder that the old one has scheduled."""
+    http = booking.caller.http
+    old = (await http.post("/v1/api-keys", json={"name": "shop", "scopes": ["notifications:write"]})).json()
+    first = await booking.post(booking.body(19), key=old["key"])
+    new = (await http.post(f"/v1/api-keys/{old['id']}/rotate", json={})).raise_for_status().json()
+    assert (await booking.post(booking.body(20), key=new["key"]))["replaced"] == [first["id"]]
+
+
 async def test_merged_user(booking, world):
     """A request to the remaining user replaces the reminder of a user who was merged."""
     first = await booking.post(booking.body(19))
@@ -269,6 +351,21 @@ async def test_dry_run(booking):
     assert any("would cancel: 1" in step.get("detail", "") for step in back["steps"])
     assert (late["would"], codes(late)) == ("not_send", ["newer_request_exists"])
     assert await booking.waiting() == {second["id"]}
+
+
+async def test_rollback_counts_waiting_reminders(booking, settings):
+    """Before a rollback, the operator learns how many reminders wait. Replaced ones do not count."""
+
+    async def count():
+        environment = {"TIDINGS_GATEWAY_DATABASE_URL": settings.database_url}
+        _, shown = await run_command("migrate", "gateway", "--prepare-rollback", env=environment)
+        return int(re.search(r"waiting notifications with a `replace_key`: (\d+)", shown)[1])
+
+    await booking.post(booking.body(19))
+    before = await count()
+    await booking.post(booking.body(20))
+    await booking.post(booking.body(20, user_id=None, to=fresh_address()))
+    assert await count() == before + 1
 
 
 async def test_repeat_of_cancelled_notification_warns(caller):

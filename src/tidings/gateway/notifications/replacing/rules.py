@@ -226,5 +226,6 @@ def _replacement_of(request: ResolvedRequest) -> Replacement:
 
 def _fingerprint_for(wanted: Replacement, recipient: ResolvedRecipient) -> bytes:
     """The hash of a request together with the addresses that it names for one recipient."""
-    addresses = [row.message.address for row in recipient.rows]
+    # A new version of the template may choose more channels, or another order.
+    addresses = sorted(row.message.address for row in recipient.rows if row.message.address)
     return sha256(wanted.fingerprint + msgspec.json.encode(addresses)).digest()
