@@ -37,3 +37,25 @@ async def test_newer_row_waits_in_the_table(outbox, installation):
     assert [(await outbox.state(row))[0] for row in (old, other, new)] == ["cancelled", "accepted", "waiting"]
     assert (await outbox.row(old))["finished_at"]
     assert not await installation.notifications(old)
+
+
+async def test_newer_row_for_other_followers(outbox):
+    """A row for the followers of a topic is only replaced by a row with the same topic."""
+    rows = [welcome(to={"followers": True}, topic=f"talk:{one}", replace_key="talk") for one in (1, 2)]
+    due = [await outbox.add(one, due_in="-1 minute") for one in rows]
+    await outbox.add(rows[0], due_in="1 hour")
+    await outbox.run("send")
+    assert [(await outbox.row(row))["notification_id"] is None for row in due] == [True, False]
+
+
+async def test_row_that_is_due_later_than_its_successor(outbox, installation):
+    """If a reminder has moved to an earlier time and was passed on, the old row is not sent at its time."""
+    ada = welcome(replace_key="table-17")
+    old = await outbox.add(ada, due_in="1 hour")
+    new = await outbox.add(ada, due_in="-1 minute")
+    await outbox.run("send")
+    await installation.end(*await installation.notifications(new), "sent")
+    await outbox.value("update {} set send_at = now() - interval '1 hour' where id = $1", old)
+    await outbox.run("send")
+    query = "select status from notifications where request_id = $1"
+    assert await installation.admin.fetchval(query, f"outbox-{old}") == "cancelled"

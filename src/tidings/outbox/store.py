@@ -1,6 +1,6 @@
 """SQL on the application's table. No statement waits for a row that the application has locked."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -106,7 +106,7 @@ select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} th
         where jsonb_typeof(outbox.request -> name) <> 'null') as own_fields,
     'null' <> any(array[jsonb_typeof(outbox.request -> 'to'), jsonb_typeof(outbox.request -> 'template_id')])
         as age_matters,
-    outbox.request ->> 'replace_key' is not null as has_replace_key, {_HAS_OWN_TIME} as has_own_time,
+    left(outbox.request ->> 'replace_key', 1000) as replace_key, {_HAS_OWN_TIME} as has_own_time,
     nullif(outbox.request -> 'written_at', 'null')::text as written_at
 from {{table}} as outbox cross join lateral (
     select case when pg_column_size(request) <= {MAX_REQUEST_BYTES} and jsonb_typeof(request) = 'object'
@@ -116,16 +116,18 @@ from {{table}} as outbox cross join lateral (
 ) as written
 where outbox.id = any($1::uuid[])
 """
-_RECIPIENT: Final = "coalesce({0}.request -> 'to', {0}.request -> 'user_id', {0}.request -> 'topic')"
+# Without a join, the unsent rows are read once and only those with these keys are kept, whatever the
+# statistics say.
 _REPLACED: Final = f"""
-select due.id from {{table}} as due
-where due.id = any($1::uuid[]) and exists (
-    select from {{table}} as newer
-    where {UNSENT} and newer.created_at > due.created_at
-        and newer.request -> 'replace_key' = due.request -> 'replace_key'
-        and {_RECIPIENT.format("newer")} = {_RECIPIENT.format("due")}
-        and (due.request -> 'to' -> 'followers' is null or newer.request -> 'topic' = due.request -> 'topic')
-)
+select id from (
+    select id, created_at < max(created_at) over (
+        partition by request -> 'replace_key',
+            coalesce(request -> 'to', request -> 'user_id', request -> 'topic'),
+            case when request -> 'to' -> 'followers' is not null then request -> 'topic' end
+    ) as is_replaced
+    from {{table}} where {UNSENT} and request ->> 'replace_key' = any($2::text[])
+) as with_key
+where is_replaced and id = any($1::uuid[])
 """
 # An acceptance counts even if another relay has taken the row over. Other results are outdated by then.
 _RECORD: Final = """
@@ -288,12 +290,13 @@ class OutboxStore:
         """
         return {row["id"]: row for row in await self._fetch(_READ, ids)}
 
-    async def find_replaced(self, ids: Sequence[UUID]) -> set[UUID]:
+    async def find_replaced(self, keys: Mapping[UUID, str]) -> set[UUID]:
         """Those rows for which a newer row waits with the same `replace_key` and recipient.
 
-        This reads all unsent rows.
+        `keys` maps the ids of claimed rows to their keys. Unless it is empty, this reads all unsent rows.
         """
-        return {row["id"] for row in await self._fetch(_REPLACED, ids)} if ids else set()
+        rows = await self._fetch(_REPLACED, [*keys], [*keys.values()]) if keys else []
+        return {row["id"] for row in rows}
 
     async def record(self, results: Sequence[AttemptResult]) -> None:
         """Store the results. Those of locked rows are kept until `record_skipped`.

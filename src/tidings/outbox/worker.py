@@ -155,14 +155,16 @@ class _Attempt:
             await self._record([rules.rejected(claim, rules.too_large()) for claim in claims])
             return []
         # The gateway orders the rows that it has, but a newer one may wait in the table for its time.
-        timed = [row["id"] for row in rows.values() if row["has_replace_key"] and row["has_own_time"]]
+        timed = {
+            one: row["replace_key"] for one, row in rows.items() if row["replace_key"] and row["has_own_time"]
+        }
         replaced = await self._store.find_replaced(timed)
         requests = []
         results = []
         for claim in claims:
             if (row := rows.get(claim.id)) is None:
                 continue  # deleted since the claim
-            has_key = row["has_replace_key"]
+            has_key = row["replace_key"] is not None
             fits = row["body"] is not None
             if problem := rules.unsendable(
                 row["kind"], row["own_fields"], fits=fits, has_replace_key=has_key
