@@ -727,3 +727,18 @@ async def test_outbox_keeps_the_time_of_a_replacing_email(remote: Remote) -> Non
     await send_waiting()
     first, second = (asked.body for asked in remote.asked)
     assert (second["replace_key"], second["written_at"]) == ("table-17", first["written_at"])
+
+
+async def test_relay_rows_keep_the_order_of_replacing_emails() -> None:
+    """Each email with a `replace_key` has its own time, because rows only have that of their transaction."""
+    message = mail.EmailMessage("Soon", "Soon", to=["ada@example.com"])
+    message.tidings = {"replace_key": "table-17"}
+
+    def send() -> list[tuple[str]]:
+        with override_settings(TIDINGS_OUTBOX_TABLE="reminders"), connections["default"].cursor() as cursor:
+            cursor.execute("create table reminders (request text)")
+            RelayEmailBackend().send_messages([message, message])
+            return cursor.execute("select request from reminders").fetchall()
+
+    first, second = (msgspec.json.decode(text, type=NewNotification) for (text,) in await in_django(send))
+    assert first.written_at < second.written_at

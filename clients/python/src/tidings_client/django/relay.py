@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from datetime import UTC, datetime
 from uuid import UUID, uuid5
 
 from django.conf import settings
@@ -52,6 +53,8 @@ def _requests(email: NewNotification, key: str | None) -> list[str]:
     texts = [email.get(name) for name in ("subject", "text", "html")]
     needs_key = KEY_FOR_EACH in email["metadata"] and not email.get("replace_key")
     content = as_row([texts, email["email"]["attachments"]]) if needs_key else None
+    if email.get("replace_key"):  # a row's `created_at` is only the start of its transaction
+        email.setdefault("written_at", datetime.now(UTC))
     requests = []
     for part in parts_of(email):
         for own in notifications_of(part):
