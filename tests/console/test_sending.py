@@ -101,3 +101,20 @@ async def test_a_time_that_has_passed_is_refused(stack, page):
     await page.get_by_role("button", name="Send", exact=True).click()
     await expect(page.get_by_text("This time has passed.").first).to_be_visible()
     assert await stack.inbox(address) == []
+
+
+async def test_moving_a_reminder(stack, page):
+    """A scheduled notification with a replace key cancels the earlier one."""
+    ids = []
+    for days in (2, 3):
+        await page.goto("/send?user=moved@example.com&template=welcome")
+        await page.get_by_label("Name", exact=True).fill("Ada")
+        await page.get_by_label("Link", exact=True).fill("https://example.com/start")
+        await page.get_by_label("Send at").fill(f"{now() + timedelta(days=days):%Y-%m-%d}T12:00")
+        await page.get_by_label("Replace key").fill("table-17")
+        await page.get_by_role("button", name="Send", exact=True).click()
+        await page.wait_for_url("**/notifications/*")
+        ids.append(page.url.rpartition("/")[2])
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        found = {str(one.id): one.status async for one in tidings.notifications.find(replace_key="table-17")}
+    assert [found[one] for one in ids] == ["cancelled", "scheduled"]

@@ -3,6 +3,7 @@
 import json
 import re
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
 import pytest
@@ -449,6 +450,21 @@ async def test_a_repeat_through_another_entry_point(table):
         assert await visit.arrived() == {"ada": ["Hello Ada"]}
 
     await table.holds(check)
+
+
+async def test_a_reminder_moves(table):
+    """Only the last request with a `replace_key` arrives, and only once."""
+
+    async def check(visit):
+        reminder = {"to": [visit.ada, visit.bo], "replace_key": visit.key, "subject": "Your table"}
+        tomorrow = (datetime.now(UTC) + timedelta(days=1)).isoformat()
+        await visit.send(**reminder, text="Tomorrow", send_at=tomorrow)
+        for _ in range(2):
+            await visit.send(**reminder, text="Now")
+        assert await visit.arrived() == {"ada": ["Now"], "bo": ["Now"]}
+
+    unless = {"SMTP": "it cannot schedule", "dry run": "it sends only what would be sent now"}
+    await table.holds(check, unless)
 
 
 # Values

@@ -52,6 +52,7 @@ class NotificationDraft:
     sender: str
     chosen: Sequence[Channel] = ()
     send_at: datetime | None = None
+    replace_key: str = ""
     shape: Shape = NOTHING
     typed: Typed = field(default_factory=dict)
     variables: Mapping[str, Any] = field(default_factory=dict)
@@ -92,6 +93,7 @@ class NotificationDraft:
             template_id=self.template.id,
             variables=dict(self.variables),
             send_at=self.send_at,
+            replace_key=self.replace_key or None,
             email=EmailOptions(sender=self.sender) if self.sender else None,
         )
 
@@ -128,6 +130,7 @@ async def draft_of(context: RequestContext, form: Form, *, version: int | None =
         sender=form.text("sender") if has_sender else "",
         chosen=chosen,
         send_at=send_at,
+        replace_key=form.text("replace_key").strip(),
         faults=faults,
     )
     return draft if template is None else _filled(draft, template, form)
