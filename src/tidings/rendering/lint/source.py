@@ -17,7 +17,7 @@ from tidings.rendering.lint.mistakes import explain_error, find_unnoticed_mistak
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
 from tidings.rendering.lint.usage import find_variable_uses
-from tidings.rendering.syntax.expressions import VariableUse
+from tidings.rendering.syntax.expressions import Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
 
 Local = LocalContent | LocalForms
@@ -36,6 +36,7 @@ _NEVER_RIGHT = frozenset(
     {"SyntaxError", "UnknownFilter", "UnknownTest", "UnknownFunction", "TemplateNotFound"}
 )
 _USES_PARTIAL = re.compile(r"\{%[-+]?\s*(?:import|from|include|extends)\b")
+_TIME_FILTER = re.compile(r"\|\s*+(?:date|time|datetime)\s*+\(")
 _NUL = "it contains a NUL character, which cannot be stored"
 
 
@@ -136,6 +137,15 @@ class TemplateReader:
                     use.path[0] for use in self._variable_uses(field.source) if use.always_printed
                 }
         return {channel: found - PROVIDED for channel, found in names.items()}
+
+    def formats_times(self) -> bool:
+        """Whether there may be `zoned_times`. This is quick, because it parses nothing."""
+        sources = (*(field.source for field in self._fields), *self._partials.values())
+        return any(map(_TIME_FILTER.search, sources))
+
+    def zoned_times(self) -> list[Path]:
+        """The sorted paths of the variables that a filter shows in a time zone."""
+        return sorted({use.path for use in self._all_variable_uses() if use.is_zoned})
 
     def used_variables(self, source: str | None = None) -> set[str]:
         """The names that the template uses, or only one `source` of it, including its partials."""

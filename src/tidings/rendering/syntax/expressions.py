@@ -39,6 +39,7 @@ _PRINTING: Final = frozenset(
     {"upper", "lower", "title", "capitalize", "trim", "escape", "e", "safe", "urlencode", *_FORMATS}
 )
 """Filters that print any value, in some form."""
+_OF_TIMES: Final = frozenset({"date", "datetime", "time"})
 _DEFAULTS: Final = frozenset({"default", "d", "text"})
 _FOR_MISSING: Final = {"|": _DEFAULTS, "is": frozenset({"defined", "undefined"})}
 """Filters and tests that work for a variable without a value."""
@@ -57,6 +58,7 @@ class VariableUse:
     unknown. `optional` means that the template renders without the variable, and `always_printed` that it
     prints the variable whatever its value. `has_fallback` means that this place tolerates a missing value, as
     with `default`. `is_tested` means that this place is a condition, and so tolerates null.
+    `is_zoned` means that a filter converts the value to a time zone that may differ from UTC.
     """
 
     path: Path
@@ -65,6 +67,7 @@ class VariableUse:
     always_printed: bool = False
     has_fallback: bool = False
     is_tested: bool = False
+    is_zoned: bool = False
 
 
 class Operand(NamedTuple):
@@ -258,6 +261,8 @@ class ExpressionReader:
             return _access_member(use, 0)
         if name in _FORMATS or name in _NUMERIC:
             use.example = _FORMATS.get(name, NUMBER)
+        if name in _OF_TIMES and (zone := arguments.get("zone", arguments.get(1))):
+            use.is_zoned = zone.literal != "UTC"
         return Operand(use) if name in _PRINTING | _DEFAULTS | _NUMERIC else _UNKNOWN
 
 

@@ -12,6 +12,10 @@ import pytest
         ('{{ table.at | time(zone="Europe/Lisbon") }}', "2027-01-31 19:00", True),
         ('{{ table.at|datetime("short", recipient_time_zone) }}', "2027-01-31T19:00:00+01:00", False),
         ('{{ table.at|datetime("short") }}', "2027-01-31T19:00:00", False),
+        ('{{ table.at|datetime("EEE, d MMM HH:mm") }}', "2027-01-31T19:00:00", False),
+        ('{{ table.at|time("short", "UTC") }}', "2027-01-31T19:00:00", False),
+        ('{{ table.at }}{# table.at|time("short", recipient_time_zone) #}', "2027-01-31T19:00:00", False),
+        ('{% set at = table["at"] %}{{ at|time("short", recipient_time_zone) }}', "2027-01-31T19:00", True),
     ],
 )
 async def test_time_without_offset_warns(gateway, new_body, text, at, warns):

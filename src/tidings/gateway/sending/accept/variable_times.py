@@ -1,11 +1,12 @@
 """Warns of times without a UTC offset that a template would shift into another time zone."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from tidings.contracts.templates import CompiledTemplate
+from tidings.contracts.secrets import json_path
 from tidings.contracts.warnings import RequestWarning
+from tidings.rendering.syntax.expressions import Path
 
 _WITHOUT_OFFSET: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?")
 _MESSAGE: Final = (
@@ -14,18 +15,16 @@ _MESSAGE: Final = (
 )
 
 
-def warn_of_naive_times(
-    variables: Mapping[str, Any], template: CompiledTemplate | None
-) -> list[RequestWarning]:
-    """A warning for each such variable. There is none if the template could not be read."""
+def warn_of_naive_times(variables: Mapping[str, Any], zoned_times: Sequence[Path]) -> list[RequestWarning]:
+    """A warning for each such variable among `zoned_times`. Times in lists are not checked."""
     return [
-        RequestWarning(code="time_without_offset", field=f"$.variables.{path}", message=_MESSAGE)
-        for path in (template.zoned_times if template else ())
+        RequestWarning(code="time_without_offset", field=json_path(["variables", *path]), message=_MESSAGE)
+        for path in zoned_times
         if isinstance(value := _value_at(variables, path), str) and _WITHOUT_OFFSET.fullmatch(value)
     ]
 
 
-def _value_at(value: object, path: str) -> object:
-    for name in path.split("."):
+def _value_at(value: object, path: Path) -> object:
+    for name in path:
         value = value.get(name) if isinstance(value, Mapping) else None
     return value
