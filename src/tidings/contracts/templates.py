@@ -1,6 +1,5 @@
 """Requests and responses of the template service: content by version, locale and channel."""
 
-import re
 from datetime import datetime
 from functools import cached_property
 from typing import Annotated, Any, Final, Literal
@@ -112,9 +111,6 @@ class Template(Outgoing, frozen=True, kw_only=True):
     warnings: list[RenderWarning] = []
 
 
-_ZONED_TIME = re.compile(r"(?<![\w.])([\w.]++)\s*+\|\s*+(?:date|time|datetime)\([^)]{0,100}?(?:,|zone)")
-
-
 class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     """A compiled version, which workers render.
 
@@ -146,12 +142,6 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     def locales(self) -> dict[Channel, tuple[str, ...]]:
         """The locales in which each channel has content."""
         return {one: tuple(tag for tag, local in self.forms.items() if local.on(one)) for one in Channel}
-
-    @cached_property
-    def zoned_times(self) -> list[str]:
-        """The paths of the variables that a filter shows in a time zone, such as `booking.at`."""
-        sources = json.encode([self.forms, self.partials]).decode()
-        return sorted(set(_ZONED_TIME.findall(sources)))
 
     @cached_property
     def named_links(self) -> frozenset[str]:

@@ -335,7 +335,8 @@ class RequestResolver:
         """
         skips = policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts)
         delivery_warnings = [SKIPS_DIGEST] if skips else []
-        delivery_warnings += warn_of_naive_times(request.variables, content.template.compiled)
+        zoned_times = await self.templates.zoned_times(content.template.compiled)
+        delivery_warnings += warn_of_naive_times(request.variables, zoned_times)
         if request.to is not None or request.fallback is not None:
             delivery_warnings += await channel_warnings(
                 request, recipients, self.recipients, by_template=content.by_template

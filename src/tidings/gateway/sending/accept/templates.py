@@ -20,6 +20,7 @@ from tidings.rendering.faults import advice_for_missing
 from tidings.rendering.lint.source import TemplateReader
 from tidings.rendering.schemas.secrets import all_paths, secret_paths
 from tidings.rendering.schemas.variables import check_variables
+from tidings.rendering.syntax.expressions import Path
 
 log = structlog.get_logger(__name__)
 
@@ -46,6 +47,7 @@ class TemplateChecks:
     def __init__(self, templates: TemplatesClient) -> None:
         self._templates = templates
         self._unfit_for_null: LRUCache[tuple[str, int], Mapping[Channel, set[str]]] = LRUCache(10_000)
+        self._zoned_times: LRUCache[tuple[str, int], list[Path]] = LRUCache(10_000)
         self._reading = asyncio.Lock()
 
     async def check(
@@ -138,6 +140,21 @@ class TemplateChecks:
             return await self._templates.newest(template_id)
         except (RemoteUnavailable, RemoteProblem):
             return None
+
+    async def zoned_times(self, template: CompiledTemplate | None) -> list[Path]:
+        """The variables that a template shows in a time zone; none if it could not be loaded."""
+        if template is None:
+            return []
+        version = (template.id, template.version)
+        if version in self._zoned_times:
+            return self._zoned_times[version]
+        reader = TemplateReader(template.forms, template.partials)
+        if not reader.formats_times():
+            return self._zoned_times.setdefault(version, [])
+        async with self._reading:
+            if version not in self._zoned_times:
+                self._zoned_times[version] = await asyncio.to_thread(reader.zoned_times)
+            return self._zoned_times[version]
 
     async def _fetch_template(
         self, template_id: str, version: int | None, *, fresh: bool
