@@ -109,6 +109,16 @@ async def test_lint_warns(folder: Path) -> None:
     assert "hello/template.yaml: the email is missing in de" in shown
 
 
+async def test_lint_warns_about_secrets(folder: Path) -> None:
+    """A reset link without a category and an expiry gets a warning for each."""
+    _write(folder, "reset/template.yaml", "schema: {properties: {link: {writeOnly: true}}}\n")
+    _write(folder, "reset/email.en.txt", "---\nsubject: Reset\n---\n{{ link }}\n")
+    code, shown = await _run("lint", "reset", "--folder", str(folder))
+    assert code == 0
+    assert "(optional_category)" in shown
+    assert "(missing_expiry)" in shown
+
+
 async def test_render_files(tmp_path: Path, folder: Path) -> None:
     """Files are rendered without a server, with the sample and with values given."""
     where = ("--file", "--folder", str(folder))

@@ -4,7 +4,7 @@ import pytest
 
 CONTENT = {"en": {"email": {"subject": "Hi", "text": "{{ code }}"}, "push": {"title": "{{ code }}"}}}
 SCHEMA = {"properties": {"code": {"writeOnly": True}, "valid_minutes": {}}}
-CODE = {"content": CONTENT, "schema": SCHEMA}
+CODE = {"content": CONTENT, "schema": SCHEMA, "category": "security"}
 EXPIRY = {"minutes": "valid_minutes"}
 
 
@@ -39,7 +39,7 @@ async def test_expiry_belongs_to_the_version(templates, path):
 async def test_client_without_expiry_keeps_it(templates, path, fresh_id):
     """A version, a draft or a copy that leaves out `expires_after` keeps it, and its variable."""
     same = await templates.put(path, json=CODE)
-    draft = await templates.put(f"{path}/draft", json=CODE | {"category": "security"})
+    draft = await templates.put(f"{path}/draft", json=CODE | {"category": "transactional"})
     published = await templates.post(f"{path}/publish")
     copy = await templates.post(f"{path}/duplicate", json={"id": fresh_id()})
 
@@ -51,7 +51,7 @@ async def test_client_without_expiry_keeps_it(templates, path, fresh_id):
 
 async def test_kept_expiry_needs_its_variable(templates, path):
     """A client that does not know the field can drop its variable. The expiry ends, with a warning."""
-    own = {"content": CONTENT, "schema": {"properties": {"code": {"writeOnly": True}}}}
+    own = CODE | {"schema": {"properties": {"code": {"writeOnly": True}}}}
     for response in (await templates.put(f"{path}/draft", json=own), await templates.put(path, json=own)):
         assert (expiry_in(response), warnings_in(response)) == ("left out", ["missing_expiry"])
         assert response.json()["variables"]["push"] == ["code"]

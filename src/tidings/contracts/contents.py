@@ -111,6 +111,7 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "partial_changed",
         "missing_expiry",
         "expires_before_fallback",
+        "optional_category",
     ]
     field: str
     message: str

@@ -17,7 +17,7 @@ from tidings.rendering import TemplateReader
 from tidings.rendering.faults import split_line_number
 from tidings.rendering.locales import nearest_locale
 from tidings.templates.compiling.rules import check_partial
-from tidings.templates.publishing.advice import expiry_warnings, missing_defaults
+from tidings.templates.publishing.advice import delivery_warnings, missing_defaults
 
 
 @click.command()
@@ -64,7 +64,7 @@ def _tried(template: LocalTemplate) -> Iterator[FileFault]:
     """Warnings from rendering every language with the sample."""
     for warning in (
         *missing_defaults(template.compiled, template.content),
-        *expiry_warnings(template.content),
+        *delivery_warnings(template.content),
     ):
         yield fault_of(template, warning.field, f"{warning.message} ({warning.code})")
     required = {name for names in template.compiled.variables.values() for name in names}

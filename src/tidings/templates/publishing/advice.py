@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from typing import Final
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
@@ -14,6 +15,9 @@ from tidings.templates.compiling.content import Compiled, declared_variables
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.advice import size_warnings
 from tidings.templates.previews.rendered import PLACEHOLDERS, with_provided
+
+_ALWAYS_REQUIRED: Final = frozenset({"security", "transactional"})
+"""Only the user service knows whether another category is required."""
 
 
 def compile_with_advice(content: TemplateContent, partials: Mapping[str, str]) -> Compiled:
@@ -48,7 +52,23 @@ def missing_defaults(template: CompiledTemplate, content: TemplateContent) -> It
                 )
 
 
-def expiry_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
+def delivery_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
+    """Warnings about the fields that decide whether and how a template's notifications arrive."""
+    yield from _category_warnings(content)
+    yield from _expiry_warnings(content)
+
+
+def _category_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
+    """A warning about secrets in a category that recipients may be able to turn off."""
+    if content.category not in _ALWAYS_REQUIRED and has_secrets(content.schema):
+        message = (
+            "the template has secret variables, but an opt-out or a complaint about another email can stop "
+            f"its category `{content.category}`. For a code or a sign-in link, set `category: security`"
+        )
+        yield RenderWarning(code="optional_category", field="$.category", message=message)
+
+
+def _expiry_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
     """Warnings about secrets that never expire, and about a fallback that would come after the expiry."""
     if not content.expires_after:
         if has_secrets(content.schema):

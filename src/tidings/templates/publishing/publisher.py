@@ -26,7 +26,7 @@ from tidings.templates.compiling.rules import check_kept_fields, lacks_expiry_va
 from tidings.templates.entity_tags import require_match
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.processes import TemplateProcesses
-from tidings.templates.publishing.advice import changed_partials, compile_with_advice, expiry_warnings
+from tidings.templates.publishing.advice import changed_partials, compile_with_advice, delivery_warnings
 from tidings.templates.publishing.store import HeldTemplate, PublishingStore
 
 
@@ -234,7 +234,7 @@ def _following(earlier: StoredSource | None, content: TemplateContent, compiled:
 
 
 def _advised(template: Template, compiled: Compiled) -> Template:
-    warnings = [*compiled.warnings, *expiry_warnings(content_of(template))]
+    warnings = [*compiled.warnings, *delivery_warnings(content_of(template))]
     return msgspec.structs.replace(template, warnings=warnings)
 
 
