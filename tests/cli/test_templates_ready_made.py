@@ -95,6 +95,12 @@ def test_codes_and_links_expire(name, seconds) -> None:
     assert content.expires_after.lifetime(content.sample) == seconds
 
 
+@pytest.mark.parametrize("name", ["one-time-code", "password-reset", "email-verification"])
+def test_codes_and_links_are_security_messages(name) -> None:
+    """A complaint about a newsletter stops every other category."""
+    assert CONTENTS.templates[name].category == "security"
+
+
 def test_code_plays_a_sound() -> None:
     """Without a sound, an iPhone shows the code silently."""
     sounds = {local.push.manner.sound for local in CONTENTS.templates["one-time-code"].content.values()}

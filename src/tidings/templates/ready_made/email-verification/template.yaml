@@ -1,5 +1,5 @@
 default_locale: en
-category: transactional
+category: security
 expires_after: {hours: valid_hours}
 schema:
   type: object
