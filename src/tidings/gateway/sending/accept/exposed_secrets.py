@@ -15,7 +15,11 @@ def exposed_secret_warnings(request: NewNotification, paths: list[list[str]] | N
     if not paths:
         return []
     secrets = [text for path in paths if len(text := str(value_at(request.variables, path))) >= SHORTEST]
-    visible = {"request_id": [request.request_id or ""], "metadata": list(request.metadata.values())}
+    visible = {
+        "request_id": [request.request_id or ""],
+        "replace_key": [request.replace_key or ""],
+        "metadata": list(request.metadata.values()),
+    }
     return [
         RequestWarning(
             code="secret_exposed",
