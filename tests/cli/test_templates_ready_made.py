@@ -101,6 +101,32 @@ def test_codes_and_links_are_security_messages(name) -> None:
     assert CONTENTS.templates[name].category == "security"
 
 
+@pytest.mark.parametrize(
+    ("name", "locale", "singular", "plural"),
+    [
+        ("email-verification", "en", "hour", "hours"),
+        ("email-verification", "de", "Stunde", "Stunden"),
+        ("email-verification", "pt-BR", "hora", "horas"),
+        ("password-reset", "en", "minute", "minutes"),
+        ("password-reset", "de", "Minute", "Minuten"),
+        ("password-reset", "pt-BR", "minuto", "minutos"),
+        ("one-time-code", "en", "minute", "minutes"),
+        ("one-time-code", "de", "Minute", "Minuten"),
+        ("one-time-code", "pt-BR", "minuto", "minutos"),
+    ],
+)
+def test_one_hour_or_minute(name, locale, singular, plural) -> None:
+    """A code or link can be valid for one unit, and every channel then uses the singular."""
+    template = LocalTemplate.compile(name, CONTENTS)
+    for amount, unit in ((1, singular), (2, plural)):
+        rendered = template.render(locale, {template.content.expires_after.variable: amount})
+        texts = [rendered.email.text, rendered.email.html]
+        if rendered.sms:
+            texts += [rendered.sms.text, rendered.push.body]
+        for text in texts:
+            assert set(re.findall(rf"\b{amount} ({singular}\w*)", text)) == {unit}
+
+
 def test_code_plays_a_sound() -> None:
     """Without a sound, an iPhone shows the code silently."""
     sounds = {local.push.manner.sound for local in CONTENTS.templates["one-time-code"].content.values()}

@@ -7,7 +7,7 @@ schema:
   properties:
     name: {type: string, minLength: 1}
     link: {type: string, minLength: 1, writeOnly: true}
-    valid_hours: {type: integer, minimum: 2}
+    valid_hours: {type: integer, minimum: 1}
 sample:
   name: Ada
   link: https://example.com/verify?token=b7c1f0

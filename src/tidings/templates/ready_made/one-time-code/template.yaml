@@ -6,7 +6,7 @@ schema:
   required: [code, valid_minutes]
   properties:
     code: {type: string, pattern: '^[0-9A-Za-z-]{4,12}$', writeOnly: true}
-    valid_minutes: {type: integer, minimum: 2}
+    valid_minutes: {type: integer, minimum: 1}
 sample:
   code: '482916'
   valid_minutes: 10
