@@ -119,6 +119,17 @@ async def test_lint_warns_about_secrets(folder: Path) -> None:
     assert "(missing_expiry)" in shown
 
 
+async def test_lint_warns_about_the_manner(folder: Path) -> None:
+    """The warnings name the translation without a sound, and the line of a sound with a variable."""
+    _write(folder, "taxi/template.yaml", "default_locale: en\n")
+    _write(folder, "taxi/push.en.yaml", "title: Taxi\nmanner: {sound: '{{ tone }}'}\n")
+    _write(folder, "taxi/push.de.yaml", "title: Taxi\n")
+    code, shown = await _run("lint", "taxi", "--folder", str(folder))
+    assert code == 0
+    assert "taxi/push.en.yaml:2: `manner.sound` (en) cannot contain variables" in shown
+    assert "taxi/push.de.yaml: the push notification (de) has no `manner.sound`" in shown
+
+
 async def test_render_files(tmp_path: Path, folder: Path) -> None:
     """Files are rendered without a server, with the sample and with values given."""
     where = ("--file", "--folder", str(folder))

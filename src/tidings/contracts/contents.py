@@ -112,6 +112,7 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "missing_expiry",
         "expires_before_fallback",
         "optional_category",
+        "missing_manner",
     ]
     field: str
     message: str

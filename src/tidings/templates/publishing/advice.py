@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from tidings.contracts.broadcasts import PERSON
+from tidings.contracts.codes import Channel
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
 from tidings.contracts.expiry import UNITS, UnusableExpiry
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
@@ -56,6 +57,7 @@ def delivery_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
     """Warnings about the fields that decide whether and how a template's notifications arrive."""
     yield from _category_warnings(content)
     yield from _expiry_warnings(content)
+    yield from _manner_warnings(content)
 
 
 def _category_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
@@ -95,6 +97,24 @@ def _likely_expiry(content: TemplateContent) -> str:
     names = sorted(declared_variables(content.schema))
     fitting = (f"{{{unit}: {name}}}" for name in names for unit in UNITS if name.lower().endswith(unit))
     return next(fitting, "{minutes: 30}")
+
+
+def _manner_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
+    """Warnings about a sound or an Android channel that a translation lacks, or that contains a variable."""
+    manners = {locale: local.push.manner for locale, local in content.content.items() if local.push}
+    default = content.default_locale
+    for locale, manner in manners.items():
+        for name in ("sound", "android_channel"):
+            value, field = getattr(manner, name), field_path(locale, Channel.PUSH, f"manner.{name}")
+            if value and "{{" in value:
+                message = f"`manner.{name}` ({locale}) cannot contain variables, and is sent as it is written"
+                yield RenderWarning(code="not_compiled", field=field, message=message)
+            elif not value and not manner.silent and getattr(manners[default], name):
+                message = (
+                    f"the push notification ({locale}) has no `manner.{name}`, and does not get that of the "
+                    f"default locale {default}. Add it to each language"
+                )
+                yield RenderWarning(code="missing_manner", field=field, message=message)
 
 
 def changed_partials(version: int, old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[RenderWarning]:
