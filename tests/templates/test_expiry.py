@@ -80,6 +80,16 @@ async def test_invalid_expiry(templates, path, changed, field):
     assert (await templates.get(path)).json()["version"] == 1
 
 
+@pytest.mark.parametrize("amount", ["10", "{{ ttl }}"])
+async def test_invalid_amount_is_explained(templates, path, amount):
+    """The error says in words how to write a variable and a number."""
+    response = await templates.put(path, json=CODE | {"expires_after": {"minutes": amount}})
+
+    (error,) = response.json()["errors"]
+    assert "without braces, such as `valid_minutes`, or a number without quotes" in error["message"]
+    assert "regex" not in response.text
+
+
 async def test_warnings_about_the_expiry(templates, path):
     """Publishing names secrets that never expire, with the line to add, and a late fallback."""
     lasting = await templates.put(path, json=CODE | {"expires_after": None})
