@@ -127,7 +127,7 @@ async def test_lint_warns_about_the_manner(folder: Path) -> None:
     code, shown = await _run("lint", "taxi", "--folder", str(folder))
     assert code == 0
     assert "taxi/push.en.yaml:2: `manner.sound` (en) cannot contain variables" in shown
-    assert "taxi/push.de.yaml: the push notification (de) has no `manner.sound`" in shown
+    assert "taxi/push.de.yaml:1: the push notification (de) has no `manner.sound`" in shown
 
 
 async def test_render_files(tmp_path: Path, folder: Path) -> None:

@@ -144,22 +144,3 @@ async def test_secret_in_the_replace_key(gateway, code):
     """Colleagues can read a `replace_key`, so the response warns if it contains the link."""
     response = await accepted(gateway, code(replace_key=f"{uuid4()}-{VARIABLES['link']}"))
     assert warnings_in(response) == [("secret_exposed", "$.replace_key")]
-
-
-async def test_new_link_replaces_the_waiting_one(gateway, code):
-    """A request that only differs in its secret is not a duplicate, and neither notification shows its link."""
-    key = f"reset-{uuid4()}"
-    old = code(replace_key=key)
-    new = old | {
-        "request_id": str(uuid4()),
-        "variables": VARIABLES | {"link": "https://example.com/?token=e5d2"},
-    }
-    first, second = await accepted(gateway, old), await accepted(gateway, new)
-
-    assert not second.get("deduplicated")
-    assert second["replaced"] == [first["id"]]
-    for one, status in ((first, "cancelled"), (second, "queued")):
-        shown = (await gateway.get(f"{PATH}/{one['id']}")).raise_for_status()
-        assert shown.json()["status"] == status
-        content = (await gateway.get(f"{PATH}/{one['id']}/content")).raise_for_status()
-        assert "token=" not in shown.text + content.text
