@@ -29,6 +29,9 @@ WORDS = {
     r"^(https?|discord)://\S+$": "that is an http, https or discord URL without spaces",
     r"^(https?|tg)://\S+$": "that is an http, https or tg URL without spaces",
     r"^[\w.-]{0,100}(?!\n)$": "of at most 100 letters, digits, `_`, `.` and `-`",
+    r"^[A-Za-z_][A-Za-z0-9_]{0,99}(?!\n)$": (
+        "that is the name of a variable without braces, such as `valid_minutes`, or a number without quotes"
+    ),
     r"^[a-z_]{1,100}(?!\n)$": "of 1 to 100 lower-case letters and `_`",
     r"^[^\x00@]{1,500}(?!\n)$": "of 1 to 500 characters, none of them `@` or U+0000, on one line",
     r"^[\w.-]{1,100}(?!\n)$": "of 1 to 100 letters, digits, `_`, `.` and `-`",
