@@ -1,6 +1,7 @@
 """The test double for the unit tests of applications."""
 
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from uuid import uuid4
 
 import pytest
@@ -70,6 +71,7 @@ def test_calls_that_store_something_succeed(fake: FakeTidings) -> None:
     tidings.mute("a/17", "issue:17")
     tidings.unfollow("a/17", "issue:17")
     tidings.remove_device(ada.id, tidings.add_device(ada.id, "fcm", "token").id)
+    assert tidings.add_device(ada.id, "fcm", "token", written_at=datetime.now(UTC)).provider == "fcm"
     tidings.remove_device(ada.id, "https://push.example/w?t=a%2b")
     tidings.remove_destination(ada.id, tidings.add_destination(ada.id, "telegram", -17).id)
     tidings.erase_user(ada.id)

@@ -33,6 +33,7 @@ NEW_FEATURES = [
     ("POST", "notifications", NEWS | {"user_id": "ada"}),
     ("POST", "notifications", NEWS | {"to": "ada"}),
     ("POST", "notifications", {"to": "ada@example.com", "content": ANDROID}),
+    ("POST", "users/ada/tokens", {"provider": "fcm", "token": "t", "written_at": "2020-01-31T09:00:00Z"}),
     ("DELETE", "users/ada/tokens/11111111-2222-4333-8444-555555555555", None),
     ("POST", "tokens/inbox", {"recipient": "ada"}),
     ("POST", "api-keys", KEY),

@@ -1,7 +1,7 @@
 """A device belongs to the user who signed in last, in whichever order the requests arrive."""
 
 import asyncio
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from itertools import permutations
 from uuid import uuid4
 
@@ -126,8 +126,63 @@ async def test_sign_out_without_a_device_is_kept_once(users, ada, token):
     assert [(one["provider"], one["token"]) for one in removed] == [("unknown", token)]
 
 
+async def test_empty_time_registers_a_new_device(users, ada, token):
+    """Some languages write the year 1 for a time that is not set."""
+    await send(users, token, (ada, datetime(1, 1, 1, tzinfo=UTC)))
+    assert await tokens_of(users, ada) == [token]
+
+
 async def test_future_time_blocks_no_sign_in(users, ada, bob, token):
     """A time in the future counts as the time of arrival."""
     await send(users, token, (ada, now() + timedelta(days=1)))
     await send(users, token, (bob, now()))
     assert await owners(users, token, ada, bob) == [bob]
+
+
+@pytest.mark.parametrize(("since", "bob_has_it"), [("out", False), ("bob", True), ("out and bob", True)])
+async def test_outdated_registration_is_refused(users, ada, bob, token, *, since, bob_has_it):
+    """A registration from before the user's sign-out or the next user's sign-in changes nothing."""
+    written_at = now().isoformat()
+    assert (await register(users, ada, token, written_at=written_at)).status_code == 201
+    if "out" in since:
+        await sign_out(users, ada, token)
+    if "bob" in since:
+        await register(users, bob, token)
+    late = await register(users, ada, token, written_at=written_at)
+    assert (late.status_code, late.json()["code"]) == (409, "outdated_sign_in")
+    assert await owners(users, token, ada, bob) == ([bob] if bob_has_it else [])
+    assert (await register(users, ada, token, written_at=now().isoformat())).is_success
+    assert await owners(users, token, ada, bob) == [ada]
+
+
+async def test_late_registration_of_an_own_device(users, ada, token):
+    """The user has the device, so the response shows it, with the details of the later sign-in."""
+    written_at = now().isoformat()
+    latest = await register(users, ada, token, locale="de")
+    late = await register(users, ada, token, locale="en", written_at=written_at)
+    assert (late.status_code, late.json()) == (200, latest.json())
+
+
+async def test_concurrent_registrations_with_times(users, ada, bob, token):
+    """The later sign-in wins."""
+    await asyncio.gather(
+        register(users, bob, token, written_at=now().isoformat()),
+        register(users, ada, token, written_at=(now() - timedelta(minutes=1)).isoformat()),
+    )
+    assert await owners(users, token, ada, bob) == [bob]
+
+
+@pytest.mark.parametrize("written_at", ["0001-01-01T00:00:00Z", "9999-01-01T00:00:00Z"])
+async def test_distant_time_of_a_registration(users, ada, bob, token, written_at):
+    """It registers a new device, and blocks no later sign-in."""
+    assert (await register(users, ada, token, written_at=written_at)).status_code == 201
+    await register(users, bob, token, written_at=now().isoformat())
+    assert await owners(users, token, ada, bob) == [bob]
+
+
+@pytest.mark.parametrize("wrong", ["2020-01-31T09:00:00", "0001-01-01T00:00:00+14:00", "yesterday", True])
+async def test_invalid_time_of_a_registration(users, ada, token, wrong):
+    """The error names the field, and nothing is stored."""
+    response = await register(users, ada, token, written_at=wrong)
+    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, "$.written_at")
+    assert await tokens_of(users, ada) == []

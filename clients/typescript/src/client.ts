@@ -309,7 +309,10 @@ export class Tidings {
     return await this.#ask("PATCH /v1/users/{user_id}/preferences", parts);
   }
 
-  /** Register a device for push notifications, as an app does at each start. */
+  /**
+   * Register a device for push notifications, as an app does at each start. If the call may be late, add `written_at`,
+   * the time of the sign-in. A later sign-in or sign-out then causes the error `outdated_sign_in`.
+   */
   async addDevice(
     user: UserName,
     device: Body<"POST /v1/users/{user_id}/tokens">,

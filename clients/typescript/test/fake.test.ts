@@ -149,6 +149,7 @@ withFake("The fake updates users, keeps their mutes, and forgets erased users", 
   await tidings.updateUser(7, { email: ADA, attributes: { b: null } });
   assert.deepEqual(await tidings.findUser(7), { id, external_id: "7", name: "Ada", email: ADA, attributes: { a: 1 } });
   await tidings.removeDevice(7, (await tidings.addDevice(7, { provider: "fcm", token: "t" })).id);
+  await tidings.addDevice(7, { provider: "fcm", token: "t", written_at: "2020-01-31T09:00:00Z" });
   await tidings.removeDevice(7, "https://push.example/w?t=a%2b");
   for (const topic of ["a/", "b/"]) await tidings.mute(7, topic, { channel: "email" });
   await tidings.unmute(id, "a/", { channel: "email" });

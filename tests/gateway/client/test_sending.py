@@ -219,6 +219,17 @@ async def test_managing_a_user(tidings: Tidings) -> None:
     assert (await tidings.users.read(ada.id)).erased_at is not None
 
 
+async def test_late_registration_of_a_device(tidings: Tidings) -> None:
+    """With `written_at`, a registration undoes no later sign-out."""
+    ada = await tidings.users.add(NewUser(email=fresh_address()))
+    device = NewPushToken(provider="fcm", token=uuid4().hex)
+    signed_in_at = now() - timedelta(minutes=1)
+    added = await tidings.users.add_device(ada.id, device, written_at=signed_in_at)
+    await tidings.users.remove_device(ada.id, added.id)
+    with pytest.raises(RemoteProblem, match="outdated_sign_in"):
+        await tidings.users.add_device(ada.id, device, written_at=signed_in_at)
+
+
 async def test_user_with_external_id(tidings: Tidings) -> None:
     """The same external id is the same user, whatever characters it contains."""
     external_id = f"customer #{uuid4()}?"

@@ -367,7 +367,11 @@ class Tidings:
     def add_device(
         self, user_id: UserName, provider: str, token: str | None = None, **details: object
     ) -> Device:
-        """Register a device, as an app does at each start. `details` are, for browsers, a `subscription`."""
+        """Register a device, as an app does at each start. `details` are, for browsers, a `subscription`.
+
+        If the call may be late, add `written_at`, the time of the sign-in. A later sign-in or sign-out then
+        causes the error `outdated_sign_in`.
+        """
         fields = {"provider": provider, "token": token, **details}
         return self._call(Device, "POST", f"{self._path_of(user_id, by_id=True)}/tokens", fields)
 

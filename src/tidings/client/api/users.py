@@ -7,6 +7,8 @@ from typing import Unpack, cast
 from urllib.parse import quote
 from uuid import UUID
 
+from msgspec import structs
+
 from tidings.client.http import REPEATS, Answer, HttpClient, Unsendable
 from tidings.client.imports import Imported, TableOptions, follow_table, import_each, outline_table
 from tidings.client.paging import Listing, each, query
@@ -34,6 +36,7 @@ from tidings.contracts.users import (
     UserSearch,
 )
 from tidings.contracts.users.choices import Choices
+from tidings.contracts.users.devices import NewSignIn
 from tidings.contracts.users.erasures import ErasureResult, NewErasure
 from tidings.contracts.users.merges import MergeResult, NewMerge
 from tidings.contracts.users.people import ConfirmationResult, Identification, IdentifiedUser, NewConfirmation
@@ -220,11 +223,16 @@ class PeopleClient(HttpClient):
         params = {"by": "recipient"} if by_recipient else {}
         return await self._http.repeatable(Preferences, "PATCH", path, body=patch, params=params)
 
-    async def add_device(self, user_id: UserName, device: NewPushToken) -> PushToken:
+    async def add_device(
+        self, user_id: UserName, device: NewPushToken, *, written_at: datetime | None = None
+    ) -> PushToken:
         """Register a device, as an app does at each start.
 
-        If another user had the device, it moves to this one.
+        If another user had the device, it moves to this one. If the call may be late, `written_at` is the
+        time of the sign-in. A later sign-in or sign-out then causes the error `outdated_sign_in`.
         """
+        if written_at:
+            device = NewSignIn(**structs.asdict(device) | {"written_at": written_at})
         return await self._http.repeatable(PushToken, "POST", path_of(user_id, "tokens"), body=device)
 
     async def remove_device(

@@ -10,6 +10,10 @@ from tidings.contracts.base import Incoming, Locale, Outgoing
 from tidings.contracts.users.fields import TimeZone
 
 MAX_TOKEN_CHARACTERS: Final = 4096
+_SIGNED_IN_AT: Final = (
+    "Time of the sign-in, with a UTC offset, if the request has waited since then. It takes the device from no"
+    " user who signed in later, and undoes no later sign-out"
+)
 
 
 class SubscriptionKeys(Incoming, frozen=True, kw_only=True, forbid_unknown_fields=False):
@@ -44,6 +48,16 @@ class NewPushToken(Incoming, frozen=True, kw_only=True):
     platform: Literal["android", "ios", "web"] | None = None
     locale: Locale | None = None
     time_zone: TimeZone | None = None
+
+
+class NewSignIn(NewPushToken, frozen=True, kw_only=True):
+    """A device on which a user has signed in: a `token`, or a `subscription` for `webpush`.
+
+    If another user has the device, it moves to this user. `locale` and `time_zone` are only stored for you to
+    read: notifications use the user's.
+    """
+
+    written_at: Annotated[datetime, Meta(tz=True, description=_SIGNED_IN_AT)] | None = None
 
 
 class PushToken(Outgoing, frozen=True, kw_only=True):

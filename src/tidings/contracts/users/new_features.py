@@ -15,6 +15,7 @@ from tidings.kit.ids import may_be_ours
 _NEW_CALL: Final = re.compile(
     r"POST /(users/(identify|erase|confirm|.+/merge)|audiences/[^/]+/(un)?subscribe)(/dry-run)?", re.DOTALL
 )
+_ADD_DEVICE: Final = re.compile(r"POST /users/.+/tokens/?", re.DOTALL)
 _REMOVE_DEVICE: Final = re.compile(r"DELETE /users/.+?/tokens/(.+?)/?", re.DOTALL)
 _IMPORT: Final = re.compile(r"POST /users/import(/dry-run)?")
 _WITH_USER: Final = re.compile(r"POST /users|PUT /users/external/.+|PATCH /users/.+", re.DOTALL)
@@ -23,7 +24,7 @@ _WITH_AUDIENCE: Final = re.compile(r"PUT /audiences/[^/]+|POST /audiences/previe
 
 def may_have_new_fields(operation: str) -> bool:
     """Whether `find_new_feature` needs the body of an operation, such as `POST /users`."""
-    return bool(_WITH_USER.fullmatch(operation) or _WITH_AUDIENCE.fullmatch(operation))
+    return any(pattern.fullmatch(operation) for pattern in (_WITH_USER, _WITH_AUDIENCE, _ADD_DEVICE))
 
 
 def find_new_feature(operation: str, parameters: Container[str], body: bytes | None) -> str | None:
@@ -43,6 +44,8 @@ def _find_new_field(operation: str, body: bytes | None) -> str | None:
         fields = msgspec.json.decode(replace_lone_surrogates(body or b"{}"), type=dict[str, Any])
     except (ValueError, RecursionError):
         return None  # the route rejects the body
+    if _ADD_DEVICE.fullmatch(operation):
+        return "a device's `written_at`" if "written_at" in fields else None
     if _compares_one_off(fields.get("filter")):
         return "`one_off`"
     if _WITH_USER.fullmatch(operation):

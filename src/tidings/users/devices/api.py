@@ -7,12 +7,14 @@ from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, QueryParameter
 
-from tidings.contracts.users import NewPushToken, PushToken
+from tidings.contracts.users import PushToken
+from tidings.contracts.users.devices import NewSignIn
 from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.kit.errors import Gone, NotFound
+from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.routes import Routes
-from tidings.kit.ids import uuid_of
+from tidings.kit.ids import now, uuid_of
 from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.devices.rules import checked_device, read_id_or_token
@@ -47,13 +49,14 @@ routes = Routes("/users/{user_id:str}/tokens", guards=[requires("users:write")],
     },
     errors={
         404: "`unknown_user`",
+        409: "`outdated_sign_in`: Another user has signed in since `written_at`, or this user has signed out",
         410: "`erased_user`",
         422: "`invalid_request`: `errors` lists each invalid field",
     },
 )
 async def add_token(
     user_id: UserInPath,
-    data: JSONBody[NewPushToken],
+    data: JSONBody[NewSignIn],
     device_store: Devices,
     store: NamedDependency[UserStore],
     request: AuthenticatedRequest,
@@ -61,11 +64,14 @@ async def add_token(
     """Registers a push token or a Web Push subscription. Apps should do this at every start.
 
     A token that is already registered keeps its id, and moves to this user if another user had it. If a user
-    has too many devices, those that registered least recently are removed.
+    has too many devices, those that registered least recently are removed. If the request may arrive late,
+    set `written_at` to the time of the sign-in.
     """
     device = checked_device(data)
+    # A time in the future would block all sign-ins until then.
+    written_at = data.written_at and min(storable_time("written_at", data.written_at), now())
     token, is_new = await device_store.add_device(
-        await store.id_of(user_id), device, actor=request.user.owner
+        await store.id_of(user_id), device, actor=request.user.owner, written_at=written_at
     )
     return Response(token, status_code=201 if is_new else 200)
 

@@ -1,6 +1,6 @@
 """SQL for devices: registering, moving and removing push tokens."""
 
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Final
 from uuid import UUID
 
@@ -10,6 +10,7 @@ import structlog
 from tidings.contracts.users import PushToken
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
+from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.devices.ownership import SignIn, is_outdated
@@ -22,6 +23,12 @@ OVER_LIMIT = "device_limit"
 """The reason for removing the oldest device of a user with too many."""
 NO_PROVIDER = "unknown"
 """The provider in the record of a sign-out from a device that the user did not have."""
+MIN_SIGN_IN_TIME = datetime(1970, 1, 1, tzinfo=UTC)
+"""The driver stores the first moment of the year 1, Go's empty time, as `-infinity`, which we cannot read."""
+OUTDATED = (
+    "The device was not registered: since `written_at`, another user has signed in on it, or this user has "
+    "signed out. Do not repeat the request"
+)
 
 # One statement, because two users may register a token at the same time. `moved_from` returns the previous
 # owner from the same update that removes the token.
@@ -42,6 +49,10 @@ REGISTER_DEVICE = f"""
 """
 
 HAD_BY = "select user_id from push_tokens where provider = $1 and token_sha256 = $2 for update"
+
+FIND_OWN_DEVICE = f"""
+    select {DEVICE_AS_JSON} from push_tokens where user_id = $1 and provider = $2 and token_sha256 = $3
+"""
 
 _KEEP_REMOVED = """
     insert into removed_push_tokens
@@ -112,7 +123,9 @@ class DeviceStore:
         self._forget = forget
         self._most = most
 
-    async def add_device(self, user_id: UUID, device: Device, *, actor: str) -> tuple[PushToken, bool]:
+    async def add_device(
+        self, user_id: UUID, device: Device, *, actor: str, written_at: datetime | None
+    ) -> tuple[PushToken, bool]:
         """Register a device, or move it from another user; returns whether it is new for this user.
 
         If the user then has too many devices, those not seen for longest are removed. A device that this user
@@ -121,19 +134,22 @@ class DeviceStore:
         Raises:
             NotFound: there is no such user.
             Gone: the user is erased.
+            Conflict: the sign-in is outdated, and the user does not have the device.
         """
         async with self._database.transaction() as connection:
             user_id, had_by = await _lock(connection, user_id, device)
-            (registered,) = await self._store(connection, user_id, device, had_by, actor=actor)
-            return registered
+            sign_in = SignIn(user_id, device, written_at, by_external_id=True, actor=actor)
+            if registered := await self._store(connection, sign_in, had_by):
+                return registered
+            own = await connection.fetchval(FIND_OWN_DEVICE, user_id, device.provider, device.digest)
+        if own is None:
+            raise Conflict(OUTDATED, code="outdated_sign_in")
+        return msgspec.convert(own, PushToken), False
 
     async def register(self, connection: Connection, sign_in: SignIn) -> None:
         """Register the device of a request, unless it is outdated. The transaction must be about to end."""
         user_id, had_by = await _lock(connection, sign_in.user_id, sign_in.device)
-        if not await is_outdated(connection, sign_in._replace(user_id=user_id)):
-            await self._store(
-                connection, user_id, sign_in.device, had_by, actor=sign_in.actor, at=sign_in.written_at
-            )
+        await self._store(connection, sign_in._replace(user_id=user_id), had_by)
 
     async def remove_device(self, user_id: UUID, named: IdOrToken, reason: str | None, *, actor: str) -> bool:
         """Remove a user's device, and store the reason and the time. Removing it twice is not an error.
@@ -154,31 +170,29 @@ class DeviceStore:
             return is_removed
 
     async def _store(
-        self,
-        connection: Connection,
-        user_id: UUID,
-        device: Device,
-        had_by: UUID | None,
-        *,
-        actor: str,
-        at: datetime | None = None,
-    ) -> list[tuple[PushToken, bool]]:
-        """The token and whether it is new. The list is empty if a sign-in after `at` has just been stored."""
+        self, connection: Connection, sign_in: SignIn, had_by: UUID | None
+    ) -> tuple[PushToken, bool] | None:
+        """The token and whether it is new; None if the sign-in is outdated."""
+        if await is_outdated(connection, sign_in):
+            return None
+        user_id = sign_in.user_id
+        device = sign_in.device
+        at = sign_in.written_at and max(sign_in.written_at, MIN_SIGN_IN_TIME)
         proposed = new_id()
         row = await connection.fetchrow(
             REGISTER_DEVICE,
             *(proposed, user_id, device.provider, device.token, device.digest),
             *(device.subscription, device.platform, device.locale, device.time_zone, at),
         )
-        if row is None:
-            return []
+        if row is None:  # a later sign-in has just been stored
+            return None
         token = msgspec.convert(row["device"], PushToken)
         dropped = await connection.fetch(DROP_STALEST, user_id, self._most, OVER_LIMIT)
         actions = [] if had_by == user_id else [_registered(user_id, token, row["moved_from"])]
         actions += [_removed(user_id, stale["id"], OVER_LIMIT) for stale in dropped]
-        await record_all(connection, actor, actions)
+        await record_all(connection, sign_in.actor, actions)
         await self._forget(connection, {user_id, row["moved_from"] or user_id})
-        return [(token, token.id == proposed)]
+        return token, token.id == proposed
 
 
 async def _lock(connection: Connection, user_id: UUID, device: Device) -> tuple[UUID, UUID | None]:
