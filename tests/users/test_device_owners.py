@@ -186,3 +186,21 @@ async def test_invalid_time_of_a_registration(users, ada, token, wrong):
     response = await register(users, ada, token, written_at=wrong)
     assert (response.status_code, response.json()["errors"][0]["field"]) == (422, "$.written_at")
     assert await tokens_of(users, ada) == []
+
+
+@pytest.mark.parametrize("story", ["A a B b", "A B a b", "A B b a", "A B a"])
+async def test_repeated_sign_outs_after_a_third_user(users, add_user, ada, bob, token, *, story):
+    """Earlier users get 204, and a stranger 404. In `story`, capitals sign in, and small letters sign out."""
+    for step in story.split():
+        name = {"a": ada, "b": bob}[step.lower()]
+        if step.isupper():
+            await register(users, name, token)
+        else:
+            assert await sign_out(users, name, token) == 204
+    third = await add_named(add_user)
+    stranger = await add_named(add_user)
+    await register(users, third, token)
+    for _ in range(3):
+        assert [await sign_out(users, name, token) for name in (ada, bob, stranger)] == [204, 204, 404]
+    assert await owners(users, token, ada, bob, third) == [third]
+    assert len((await users.get(f"/users/{ada}/export")).json()["removed_tokens"]) <= 2

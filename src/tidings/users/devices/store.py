@@ -22,7 +22,7 @@ REASON_CHARACTERS = 200
 OVER_LIMIT = "device_limit"
 """The reason for removing the oldest device of a user with too many."""
 NO_PROVIDER = "unknown"
-"""The provider in the record of a sign-out from a device that the user did not have."""
+"""The provider in the record of a sign-out from a device that is unknown, or another user's."""
 MIN_SIGN_IN_TIME = datetime(1970, 1, 1, tzinfo=UTC)
 """The driver stores the first moment of the year 1, Go's empty time, as `-infinity`, which we cannot read."""
 OUTDATED = (
@@ -66,25 +66,25 @@ REMOVE_DEVICE = f"""
     ) {_KEEP_REMOVED}
 """
 
-# No row if the device is unknown. If another user has it, only its previous user signs out late.
+# No row if the device is unknown. If another user has it, only users who had it before can sign out.
 FIND_EARLIER_DEVICE = f"""
     (
-        select id, moved_from is not distinct from $1 as is_signed_out, 1 as place from push_tokens
+        select id, provider, moved_from is not distinct from $1 as is_signed_out, 2 as place from push_tokens
         where id = $2 or provider = any($4) and token_sha256 = token_digest($3)
     ) union all (
-        select id, true, 2 from removed_push_tokens
+        select id, provider, true, case when user_id = $1 then 1 else 3 end from removed_push_tokens
         where provider <> '{NO_PROVIDER}' and (id = $2 or token_digest(token) = token_digest($3))
     )
     order by place, is_signed_out desc limit 1
 """
 
 # The request that registers the device may still be waiting, for example in an outbox.
-NOTE_SIGN_OUT = f"""
+NOTE_SIGN_OUT = """
     with earlier as (
-        delete from removed_push_tokens where user_id = $1 and provider = '{NO_PROVIDER}' and token = $3
+        delete from removed_push_tokens where user_id = $1 and token = $3 and registered_at = '-infinity'
     )
     insert into removed_push_tokens (id, user_id, provider, token, reason, created_at, registered_at)
-    values ($2, $1, '{NO_PROVIDER}', $3, $4, now(), '-infinity')
+    values ($2, $1, $5, $3, $4, now(), '-infinity')
 """
 
 # If another user is just taking over a device, it is locked and skipped, because it leaves anyway.
@@ -154,7 +154,7 @@ class DeviceStore:
     async def remove_device(self, user_id: UUID, named: IdOrToken, reason: str | None, *, actor: str) -> bool:
         """Remove a user's device, and store the reason and the time. Removing it twice is not an error.
 
-        Returns False if the device is unknown, or if it is another user's and did not come from this one.
+        Returns False if the device is unknown, or if it is another user's and has not left this one.
         `reason` is often a provider's response, so it is shortened if necessary, and never rejected.
         """
         kept = reason and reason.replace("\0", "")[:REASON_CHARACTERS]
@@ -207,9 +207,12 @@ async def _sign_out_without_device(
 ) -> bool:
     """Note a sign-out that removed nothing; returns whether the device has left the user before."""
     earlier = await connection.fetchrow(FIND_EARLIER_DEVICE, user_id, named.id, named.token, PROVIDERS)
+    is_signed_out = earlier is not None and bool(earlier["is_signed_out"])
     if earlier is None or earlier["id"] != named.id:
-        await connection.execute(NOTE_SIGN_OUT, user_id, new_id(), named.token, reason)
-    return earlier is not None and earlier["is_signed_out"]
+        # A record with the provider lets a repetition succeed too, whoever has the device by then.
+        provider = earlier["provider"] if earlier and is_signed_out else NO_PROVIDER
+        await connection.execute(NOTE_SIGN_OUT, user_id, new_id(), named.token, reason, provider)
+    return is_signed_out
 
 
 def _registered(user_id: UUID, token: PushToken, moved_from: UUID | None) -> AuditedAction:
