@@ -39,8 +39,15 @@ def test_console_keeps_the_android_channel(manner):
     assert content_of(fields_of(content)) == content
 
 
-@pytest.mark.parametrize("wrong", ["", "a" * 101, "a\0", 7, None])
+@pytest.mark.parametrize("wrong", ["", " ", " a", "a ", "a\nb", "a\rb", "a\n", "a" * 101, "a\0", 7, None])
 def test_invalid_android_channel(wrong):
     """The error names the field."""
     with pytest.raises(msgspec.ValidationError, match=r"\$\.manner\.android_channel"):
         msgspec.convert({"title": "Hi", "manner": {"android_channel": wrong}}, InlinePush)
+
+
+@pytest.mark.parametrize("name", ["a", "Order updates", "Grüße", "a" * 100])
+def test_valid_android_channel(name):
+    """An app can choose any id, also with spaces inside."""
+    push = msgspec.convert({"title": "Hi", "manner": {"android_channel": name}}, InlinePush)
+    assert push.manner.android_channel == name

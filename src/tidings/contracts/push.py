@@ -25,7 +25,14 @@ _MAY_BE_EMPTY = frozenset({"image", "badge", "collapse_key"})
 _LARGEST_BYTES = 4_096
 """The highest size that FCM and APNs accept for a push notification, as JSON."""
 
-AndroidChannel = Annotated[str, Meta(pattern=r"^[^\x00]{1,100}(?!\n)$", examples=["sign-in-codes"])]
+AndroidChannel = Annotated[
+    str,
+    Meta(
+        pattern=r"^[^\s\x00-\x1f\x7f]([^\x00-\x1f\x7f]*[^\s\x00-\x1f\x7f])?(?!\n)$",
+        max_length=100,
+        examples=["sign-in-codes"],
+    ),
+]
 
 
 class PushAction(Incoming, frozen=True, kw_only=True):

@@ -37,6 +37,9 @@ WORDS = {
     r"^[\w.-]{1,100}(?!\n)$": "of 1 to 100 letters, digits, `_`, `.` and `-`",
     r"^[^\x00]*$": "without the character U+0000",
     r"^[^\x00]{1,100}(?!\n)$": "of 1 to 100 characters, none of them U+0000, on one line",
+    r"^[^\s\x00-\x1f\x7f]([^\x00-\x1f\x7f]*[^\s\x00-\x1f\x7f])?(?!\n)$": (
+        "on one line that is not empty, without control characters, and without a space at either end"
+    ),
     r"^[^\x00]{1,255}(?!\n)$": "of 1 to 255 characters, none of them U+0000, on one line",
     r"^[^\x00-\x1f\x7f]{1,200}(?<!/\*)(?!\n)$": (
         "of 1 to 200 characters, none of them a control character. A prefix ends with `/`, not with `/*`"
