@@ -11,8 +11,8 @@ from tidings.contracts.users.fields import TimeZone
 
 MAX_TOKEN_CHARACTERS: Final = 4096
 _SIGNED_IN_AT: Final = (
-    "Time of the sign-in, with a UTC offset, if the request has waited since then. It takes the device from no"
-    " user who signed in later, and undoes no later sign-out"
+    "Time of the sign-in, with a UTC offset, if the request has waited since then. It takes the device from"
+    " no user who signed in later, and undoes no later sign-out"
 )
 
 
