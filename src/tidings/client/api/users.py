@@ -232,7 +232,7 @@ class PeopleClient(HttpClient):
         time of the sign-in. A later sign-in or sign-out then causes the error `outdated_sign_in`.
         """
         if written_at:
-            device = NewSignIn(**structs.asdict(device) | {"written_at": written_at})
+            device = structs.replace(NewSignIn(**structs.asdict(device)), written_at=written_at)
         return await self._http.repeatable(PushToken, "POST", path_of(user_id, "tokens"), body=device)
 
     async def remove_device(
