@@ -152,7 +152,10 @@ class FakeTidings {
       this.#users.erase(this.#users.find(name), name);
       return void mutes.clear();
     }
-    if (is("POST /v1/users/{user_id}/tokens")) return { ...body, id, created_at, last_seen: created_at };
+    if (is("POST /v1/users/{user_id}/tokens")) {
+      const { written_at, ...device } = body;
+      return { ...device, id, created_at, last_seen: written_at ?? created_at };
+    }
     if (is("DELETE /v1/users/{user_id}/tokens/{token_id}")) return undefined;
     if (is("POST /v1/users/{user_id}/destinations")) {
       return { id, provider: body.provider, name: body.name ?? null, shown: "fake", created_at };
