@@ -21,6 +21,7 @@ NOT_MOVED = {
     "merges.user_id": "history",
     "merges.merged_into": "history",
     "push_tokens.moved_from": "history",
+    "replies.sharer_ids": "exports and erasures also look for the merged ids",
     "erasures.user_id": "other services need each id",
     "moves.user_id": "other services need each id",
     "opt_outs_to_spread.user_id": "the merge spreads the opt-outs itself",

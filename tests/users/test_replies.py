@@ -80,3 +80,80 @@ async def test_unconfirmed_phone_gives_an_account_no_replies(users, add_user, co
     assert await texts_from(users, phone) == ([] if confirmed else ["after", "before"])
     (await users.post("/users/erase", json={"addresses": [phone]})).raise_for_status()
     assert await texts_from(users, phone) == []
+
+
+async def add_account(add_user, phone, **more):
+    return await add_user(external_id=uuid4().hex, phone=phone, **more)
+
+
+async def exported(users, user_id):
+    export = (await users.get(f"/users/{user_id}/export")).raise_for_status().json()
+    return [one["text"] for one in export["replies"]]
+
+
+async def erase(users, user_id):
+    name = (await users.get(f"/users/{user_id}")).json()["external_id"]
+    (await users.post("/users/erase", json={"external_id": name})).raise_for_status()
+
+
+async def move(users, user_id):
+    (await users.patch(f"/users/{user_id}", json={"phone": fresh_phone()})).raise_for_status()
+
+
+@pytest.mark.parametrize("stated", [{}, {"confirmed": True}], ids=str)
+@pytest.mark.parametrize("has_moved", [False, True])
+async def test_reply_stays_with_its_user(users, add_user, has_moved, stated):
+    """An account that gets or shares the number later neither exports nor erases it."""
+    phone = fresh_phone()
+    first = await add_account(add_user, phone, **stated)
+    await receive(users, phone, "mine")
+    if has_moved:
+        await move(users, first)
+    second = await add_account(add_user, phone, **stated)
+    assert await exported(users, second) == []
+    await erase(users, second)
+    assert await exported(users, first) == ["mine"]
+
+
+@pytest.mark.parametrize("erased", [0, 1])
+async def test_reply_from_a_shared_number_names_no_user(users, add_user, erased):
+    """No export has it. It is erased with each sharer, even after a move and a merge, but with no other."""
+    phone = fresh_phone()
+    await receive(users, phone, "before")
+    sharers = [await add_account(add_user, phone, confirmed=True) for _ in range(2)]
+    await receive(users, phone, "shared")
+    found = (await users.get("/replies", params={"phone": phone})).json()["replies"]
+    assert [one["user_id"] for one in found] == [None, None]
+    assert [await exported(users, one) for one in sharers] == [[], []]
+    await erase(users, await add_account(add_user, phone, confirmed=True))
+    await move(users, sharers[1 - erased])
+    into = await add_account(add_user, fresh_phone(), confirmed=True)
+    (await users.post(f"/users/{into}/merge", json={"from": sharers[erased]})).raise_for_status()
+    assert [await exported(users, one) for one in (into, sharers[1 - erased])] == [[], []]
+    assert await texts_from(users, phone) == ["shared"]
+    await erase(users, into)
+    assert await texts_from(users, phone) == []
+
+
+async def test_merged_sharers_get_their_reply(users, add_user):
+    """After the merge, it cannot be another user's."""
+    phone = fresh_phone()
+    into, other = [await add_account(add_user, phone, confirmed=True) for _ in range(2)]
+    await receive(users, phone, "shared")
+    (await users.post(f"/users/{into}/merge", json={"from": other})).raise_for_status()
+    assert await exported(users, into) == ["shared"]
+
+
+async def test_account_has_the_replies_of_its_guest(users, add_user):
+    """A pair does not count as two users who share a number."""
+    phone = fresh_phone()
+    guest = await add_user(phone=phone, email=None)
+    await receive(users, phone, "guest")
+    account = await add_account(add_user, fresh_phone())
+    (await users.patch(f"/users/{account}", json={"phone": phone})).raise_for_status()
+    await receive(users, phone, "pair")
+    found = (await users.get("/replies", params={"phone": phone})).json()["replies"]
+    assert [one["user_id"] for one in found] == [guest, guest]
+    assert await exported(users, account) == ["guest", "pair"]
+    await erase(users, account)
+    assert await texts_from(users, phone) == []

@@ -39,7 +39,9 @@ _REMOVE_FORMER = """
     ), '{}')
     where id = any($2) and former_addresses && $1
 """
-_DELETE_REPLIES = "update replies set deleted_at = now() where phone = any($1) and user_id is null"
+_DELETE_REPLIES = """
+    update replies set deleted_at = now() where phone = any($1) and user_id is null and sharer_ids is null
+"""
 _DELETE_EXPIRED_SUPPRESSIONS = [
     f"""
     delete from {kind.suppression_table} where {compared(kind, kind.name)} = any($1) and expires_at <= now()

@@ -66,7 +66,8 @@ _MOVE_OPT_OUTS = f"""
 # Replies from before a user was stored belong to the user by the number alone, which may give way.
 _CLAIM_REPLIES = f"""
     update replies set user_id = into_id from {_PAIRS} join users on users.id = from_id
-    where replies.phone = users.phone and user_id is null and not {is_unconfirmed(PHONE_NUMBER, "users")}
+    where replies.phone = users.phone and user_id is null and sharer_ids is null
+        and not {is_unconfirmed(PHONE_NUMBER, "users")}
 """
 _DROP_DESTINATIONS = f"""
     with owned as (

@@ -14,17 +14,19 @@ from tidings.contracts.sms import PHONE_NUMBER
 from tidings.kit.audit.store import record
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import confirmed_at, is_unconfirmed
+from tidings.users.addresses import is_unconfirmed
 
 BATCH: Final = 2_000
 
+_HOLDS = f"erased_at is null and not {is_unconfirmed(PHONE_NUMBER)}"
 # The lock makes an erasure wait, so that it finds the reply.
-_ADD = f"""
-    insert into replies (id, digest, phone, "to", text, provider, received_at, media, treated_as, user_id)
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, (
-        select id from users where phone = $3 and erased_at is null and not {is_unconfirmed(PHONE_NUMBER)}
-        order by {confirmed_at(PHONE_NUMBER)}, id limit 1 for share
-    ))
+_LOCK_HOLDERS = f"select id from users where phone = $1 and {_HOLDS} order by id for share"
+_PARTNER = "select phone_partner(users) from users where id = $1"
+_ADD = """
+    insert into replies (
+        id, digest, phone, "to", text, provider, received_at, media, treated_as, user_id, sharer_ids
+    )
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)
     on conflict (digest) do nothing
 """
 _PAGE = """
@@ -33,9 +35,17 @@ _PAGE = """
     order by id desc limit $3
 """
 _OF_USER = f"""
-    select * from replies
-    where user_id = $1
-        or phone = (select phone from users where id = $1 and not {is_unconfirmed(PHONE_NUMBER)})
+    with person as (
+        select phone, phone_partner(users) as partner_id from users where id = $1 and {_HOLDS}
+    ), own as (
+        select $1::uuid || array(select id from users where merged_into = $1) as ids
+    )
+    select replies.* from replies where user_id = $1
+    union select replies.* from replies, own where sharer_ids && ids and sharer_ids <@ ids
+    union select replies.* from replies join person using (phone)
+    where user_id = partner_id or user_id is null and sharer_ids is null and not exists (
+        select from users where phone = person.phone and {_HOLDS} and id <> $1 and partner_id is null
+    )
     order by id
 """
 _DELETE = "update replies set deleted_at = now() where id = $1 and deleted_at is null returning id"
@@ -65,7 +75,8 @@ class ReplyStore:
         digest = sha256(f"{new.provider}:{new.event_id}".encode()).digest()
         values = (new.phone, new.to, new.text, new.provider, new.at, new.media or None, new.treated_as)
         async with self._database.transaction() as connection:
-            await connection.execute(_ADD, new_id(), digest, *values)
+            user_id, sharer_ids = await _lock_owners(connection, new.phone)
+            await connection.execute(_ADD, new_id(), digest, *values, user_id, sharer_ids)
 
     async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
         """Replies, newest first, from the one that follows `before`."""
@@ -86,8 +97,16 @@ class ReplyStore:
                         break
 
 
+async def _lock_owners(connection: Connection, phone: str) -> tuple[UUID | None, list[UUID] | None]:
+    """Lock the users with a number; returns its only user, or else all who share it. A pair is one user."""
+    ids = [row["id"] for row in await connection.fetch(_LOCK_HOLDERS, phone)]
+    if len(ids) > 1 and not await connection.fetchval(_PARTNER, ids[0]):
+        return None, ids
+    return next(iter(ids), None), None
+
+
 async def replies_of(connection: Connection, user_id: UUID) -> list[Reply]:
-    """All replies that an erasure of this user would delete."""
+    """The replies that an erasure of this user would delete, except those that may be another user's."""
     return _replies(await connection.fetch(_OF_USER, user_id))
 
 
