@@ -20,11 +20,12 @@ async def test_rejected_reply_is_sent_again_without_newer_fields():
         phone="+447400123456",
         text="End",
         treated_as=ReplyKeyword.STOP,
+        advertising_sender="+12025550102",
     )
     problem = {"title": "Invalid", "status": 422, "code": "invalid_request", "detail": "Unknown field"}
     async with answering(http(422, json.dumps(problem))) as users, open_session() as session:
         with pytest.raises(RemoteProblem):
             await KeptReplies(ServiceHttp(session, users.url, lambda: "token")).add(reply)
     first, second = (json.loads(one.partition(b"\r\n\r\n")[2]) for one in users.requests)
-    assert first == {**second, "treated_as": "stop"}
+    assert first == {**second, "treated_as": "stop", "advertising_sender": "+12025550102"}
     assert second.keys() == {"event_id", "at", "provider", "phone", "text"}

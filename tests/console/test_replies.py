@@ -59,7 +59,7 @@ async def test_doubtful_reply_is_read_and_erased(stack, page, check, receiver):
 
 
 async def test_reply_shows_its_keyword(stack, page):
-    """The list says that a kept reply has also suppressed its number."""
+    """The list says that a kept reply has also suppressed its number, and does not offer to do it again."""
     phone = "+447400123498"
     webhook = f"{stack.gateway}/webhooks/sms/simulator?token=reports-of-the-simulator"
     (await stack.http.post(webhook, json={"from": phone, "text": "Please cancel"})).raise_for_status()
@@ -71,5 +71,7 @@ async def test_reply_shows_its_keyword(stack, page):
         await eventually(kept)
         await page.goto("/replies")
         await expect(page.get_by_text("Tidings treated this reply as STOP")).to_be_visible()
+        card = page.locator(".card", has_text=phone)
+        await expect(card.get_by_role("button")).to_have_text(["Delete reply"])
         await tidings.replies.delete((await kept())[0].id)
         await tidings.suppressions.remove((await anext(tidings.suppressions.find(phone=phone))).id)

@@ -40,6 +40,7 @@ class NewReply(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     text: Annotated[str, Meta(max_length=REPLY_CHARACTERS)]
     media: Annotated[list[MediaUrl], Meta(max_length=MAX_MEDIA)] = []
     treated_as: ReplyKeyword | None = None
+    advertising_sender: str | None = None
 
 
 class Reply(Outgoing, frozen=True, kw_only=True):
@@ -58,6 +59,7 @@ class Reply(Outgoing, frozen=True, kw_only=True):
     received_at: datetime
     media: list[str] | UnsetType = UNSET
     treated_as: ReplyKeyword | UnsetType = UNSET
+    advertising_sender: str | UnsetType = UNSET
 
 
 class Replies(Outgoing, frozen=True, kw_only=True):

@@ -152,13 +152,14 @@ class ReplyReader:
         wanted = keyword is not ReplyKeyword.STOP
         # If STOP and START have the same time, STOP counts as the later one.
         at = (at or now()) - timedelta(microseconds=wanted)
+        scope = scope_of(self.advertising_from, to, service)
         proposed = (
             SubscriptionChange(
                 event_id=event_id,
                 at=at,
                 provider=self.provider,
                 address=one,
-                scope=scope_of(self.advertising_from, to, service),
+                scope=scope,
                 wanted=wanted,
                 unknown_to_provider=self.has_unblock and not wanted and recognised is None,
                 only_unblocks=keyword is ReplyKeyword.UNBLOCK,
@@ -177,6 +178,7 @@ class ReplyReader:
             text=_storable(text, REPLY_CHARACTERS),
             media=[_storable(url, REPLY_CHARACTERS) for url in media[:MAX_MEDIA]],
             treated_as=keyword if changes and numbers else None,
+            advertising_sender=scope or None,
         )
         return [*changes, reply]
 

@@ -18,13 +18,13 @@ from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.sms import RenderedSms
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason
+from tidings.contracts.users.suppressions import describe_unsubscription
 from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.channel import AddedValues, DeliveryChannel
 from tidings.delivery.outcome import Outcome, Refused, Retry, Suppressed, is_unsent
 from tidings.delivery.preparation.consent import sender_of
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.delivery.receipts.suppressions import describe_unsubscription
 from tidings.kit.formats.gsm import without_typography
 from tidings.kit.formats.phone_numbers import country_of
 from tidings.rendering.bounded import BoundedRenderer

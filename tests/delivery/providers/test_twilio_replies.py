@@ -133,6 +133,12 @@ async def test_yes_only_ends_the_block_of_twilio(receive, listed, to, texts, is_
     assert bool(await listed("suppressions")) is is_suppressed
 
 
+async def test_reply_names_its_sender_for_advertising(receive):
+    """The console needs it to treat the reply like a STOP to that sender."""
+    assert (await receive("Enough", to=OFFERS))["advertising_sender"] == OFFERS
+    assert "advertising_sender" not in await receive("Enough")
+
+
 async def test_yes_does_not_end_a_colleagues_entry(world, receive, listed, phone):
     """A reply that a colleague has treated as STOP is not one of Twilio's blocks."""
     await world.users.add("/suppressions", {"phone": phone, "reason": "stopped", "source": "Ada"})

@@ -14,10 +14,11 @@ class KeptReplies(HttpClient):
         try:
             await self._post(reply)
         except RemoteProblem:
-            if not reply.media and reply.treated_as is None:
-                raise
             # During an upgrade, a user service of release 1.0 rejects these fields.
-            await self._post(structs.replace(reply, media=[], treated_as=None))
+            older = structs.replace(reply, media=[], treated_as=None, advertising_sender=None)
+            if older == reply:
+                raise
+            await self._post(older)
 
     async def _post(self, reply: NewReply) -> None:
         await self._http.call("POST", "/reply-changes/received", body=reply, attempts=REPEATS)

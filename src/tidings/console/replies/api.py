@@ -11,6 +11,7 @@ from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
 from tidings.contracts.users import NewSuppression, SuppressionReason
+from tidings.contracts.users.suppressions import UNKNOWN_TO_PROVIDER, describe_unsubscription
 from tidings.kit.http.routes import Routes
 
 REPLIES: Final = 50
@@ -26,9 +27,13 @@ async def replies(context: SignedIn, cursor: FromQuery[str | None] = None) -> Re
 
 @routes.post("/stop")
 async def stop(context: SignedIn) -> Response[Any]:
-    """Suppress the phone as if it had replied STOP, so that its owner can undo it with START."""
+    """Suppress the phone as if it had replied STOP to the same sender, so that a START there undoes it."""
+    reason = SuppressionReason.STOPPED
     source = f"{context.session.person}, after a reply"
-    new = NewSuppression(phone=context.form.text("phone"), reason=SuppressionReason.STOPPED, source=source)
+    if sender := context.form.text("advertising_sender"):
+        reason = SuppressionReason.UNSUBSCRIBE
+        source = describe_unsubscription(context.form.text("provider"), sender) + UNKNOWN_TO_PROVIDER
+    new = NewSuppression(phone=context.form.text("phone"), reason=reason, source=source)
     entry = await submit(context.tidings.suppressions.add(new), only={INVALID_FIELDS})
     if isinstance(entry, Rejection):
         return await _list(context, fault=entry.first_error)

@@ -14,6 +14,13 @@ from tidings.contracts.users.fields import EmailAddress, PhoneNumber
 from tidings.contracts.users.preferences import OptOut
 
 CAUSES_PATH: Final = "/suppression-causes"
+UNKNOWN_TO_PROVIDER: Final = ", in words that the provider does not recognise"
+"""The end of the source of an opt-out that outlasts the provider's own block. Stored entries depend on it."""
+
+
+def describe_unsubscription(provider: str, scope: str) -> str:
+    """The source of an opt-out from one subscription. An opt-in finds the entry by this text."""
+    return f'{provider}: unsubscribed from "{scope}"'
 
 
 class SuppressionReason(StrEnum):

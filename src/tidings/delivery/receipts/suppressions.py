@@ -14,6 +14,7 @@ from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.messages import AnyReceipt, ReceiptKind, SubscriptionChange
 from tidings.contracts.users import SuppressionReason
+from tidings.contracts.users.suppressions import UNKNOWN_TO_PROVIDER, describe_unsubscription
 from tidings.delivery.receipts.causes import CauseFinder
 from tidings.delivery.receipts.memory import SOFT_BOUNCE_LIMIT, ReceiptMemory
 from tidings.delivery.receipts.rejections import RejectedWebhooks
@@ -21,8 +22,6 @@ from tidings.delivery.receipts.rejections import RejectedWebhooks
 T = TypeVar("T")
 
 ADDRESSES_AT_ONCE = 10
-_UNKNOWN_TO_PROVIDER = ", in words that the provider does not recognise"
-"""The end of the source of an opt-out that outlasts the provider's own block. Stored entries depend on it."""
 
 log = structlog.get_logger(__name__)
 
@@ -89,13 +88,13 @@ class SuppressionUpdater:
                 # must replace the entry for that block.
                 block = source or f"{change.provider}: "
                 await self._users.end_suppression(
-                    **argument, reason=reason, source=block, unless=_UNKNOWN_TO_PROVIDER
+                    **argument, reason=reason, source=block, unless=UNKNOWN_TO_PROVIDER
                 )
             elif change.wanted:
                 await self._users.end_suppression(**argument, reason=reason, source=source)
             if not change.wanted:
                 source = source or f"{change.provider}: the recipient asked for it"
-                source += _UNKNOWN_TO_PROVIDER if change.unknown_to_provider else ""
+                source += UNKNOWN_TO_PROVIDER if change.unknown_to_provider else ""
                 await self._users.suppress(
                     **argument, reason=reason, source=source, notification_id=notification_id
                 )
@@ -167,11 +166,6 @@ class SuppressionUpdater:
     def _address_argument(self, address: str) -> dict[str, Any]:
         """The address as the keyword argument `email` or `phone`, for the user service."""
         return {self._rules.address: address}
-
-
-def describe_unsubscription(provider: str, scope: str) -> str:
-    """The source of an opt-out from one subscription. An opt-in finds the entry by this text."""
-    return f'{provider}: unsubscribed from "{scope}"'
 
 
 def _describe_source(receipt: AnyReceipt) -> str:

@@ -24,9 +24,10 @@ _LOCK_HOLDERS = f"select id from users where phone = $1 and {_HOLDS} order by id
 _PARTNER = "select phone_partner(users) from users where id = $1"
 _ADD = """
     insert into replies (
-        id, digest, phone, "to", text, provider, received_at, media, treated_as, user_id, sharer_ids
+        id, digest, phone, "to", text, provider, received_at, media, treated_as, advertising_sender,
+        user_id, sharer_ids
     )
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)
     on conflict (digest) do nothing
 """
 _PAGE = """
@@ -73,10 +74,11 @@ class ReplyStore:
     async def add(self, new: NewReply) -> None:
         """Store a reply. Storing it twice changes nothing."""
         digest = sha256(f"{new.provider}:{new.event_id}".encode()).digest()
-        values = (new.phone, new.to, new.text, new.provider, new.at, new.media or None, new.treated_as)
+        values = (new.phone, new.to, new.text, new.provider, new.at)
+        details = (new.media or None, new.treated_as, new.advertising_sender)
         async with self._database.transaction() as connection:
             user_id, sharer_ids = await _lock_owners(connection, new.phone)
-            await connection.execute(_ADD, new_id(), digest, *values, user_id, sharer_ids)
+            await connection.execute(_ADD, new_id(), digest, *values, *details, user_id, sharer_ids)
 
     async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
         """Replies, newest first, from the one that follows `before`."""
