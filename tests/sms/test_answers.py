@@ -44,6 +44,12 @@ def test_meaning_of_a_reply(text, expected):
         assert (last.text, [last.treated_as]) == (text.strip(), list(map(meaning_of, changes)) or [None])
 
 
+def test_stop_without_an_id_of_its_own_is_never_a_repetition():
+    """STOP, START and STOP within a minute must end with an opt-out."""
+    [change] = ReplyReader("main").events("STOP", event_id="12:00", has_own_id=False, phone=PHONE)
+    assert not change.event_id
+
+
 def test_stop_with_a_picture_is_kept():
     """The picture may say more than the word."""
     media = ["https://media.example.com/1"]

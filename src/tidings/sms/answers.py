@@ -133,6 +133,7 @@ class ReplyReader:
         text: str,
         *,
         event_id: str,
+        has_own_id: bool = True,
         phone: str,
         to: str | None = None,
         service: str | None = None,
@@ -146,6 +147,9 @@ class ReplyReader:
         `to` is our number, and `service` the provider's name for its pool. `recognised` is the keyword on
         which the provider itself has acted. If `phone` has several readings, the change applies to each,
         because the sender's must be among them. A change that is not allowed is left out.
+
+        Without `has_own_id`, a new reply may have the `event_id` of an earlier one. An opt-out then gets no
+        id, so that it is never dropped as a repetition.
         """
         numbers = self.numbers(phone, to)
         keyword = recognised or _meaning_of(text)
@@ -155,7 +159,7 @@ class ReplyReader:
         scope = scope_of(self.advertising_from, to, service)
         proposed = (
             SubscriptionChange(
-                event_id=event_id,
+                event_id=event_id if has_own_id or wanted else "",
                 at=at,
                 provider=self.provider,
                 address=one,

@@ -133,6 +133,20 @@ async def test_yes_only_ends_the_block_of_twilio(receive, listed, to, texts, is_
     assert bool(await listed("suppressions")) is is_suppressed
 
 
+async def test_repeated_opt_out_does_not_undo_a_later_start(world, receive, listed):
+    """Only a new message stops the number again."""
+    sid = f"SM{uuid4().hex}"
+    await receive("Please cancel", MessageSid=sid)
+    await receive("Unstop")
+    await receive("Please cancel", MessageSid=f"{sid}0")
+    assert await listed("suppressions")
+    await receive("Unstop")
+    # A deleted reply is kept again, which shows when the repetition has been handled.
+    await world.users.http.delete(f"/replies/{(await listed('replies'))[-1]['id']}")
+    await receive("Please cancel", MessageSid=sid)
+    assert not await listed("suppressions")
+
+
 async def test_reply_names_its_sender_for_advertising(receive):
     """The console needs it to treat the reply like a STOP to that sender."""
     assert (await receive("Enough", to=OFFERS))["advertising_sender"] == OFFERS

@@ -136,12 +136,12 @@ class ReceiptMemory:
     async def note_subscription(self, change: SubscriptionChange) -> bool:
         """Record the time of an opt-in or opt-out that a provider reports; returns whether to apply it.
 
-        False if a later change is known, or if this opt-in was already applied.
+        False if a later change is known, or if this one was already applied.
         """
         key = _address_key(f"subscription:{change.provider}:{change.scope}", change.address)
         at = change.at
         with _unless_redis_fails(step="note_subscription"):
-            if change.wanted and await self._redis.exists(_opt_in_key(change)):
+            if await self._redis.exists(_change_key(change)):
                 return False
             latest = await self._redis.get(key)
             if latest is not None and float(latest) > at.timestamp():
@@ -150,10 +150,10 @@ class ReceiptMemory:
                 await self._redis.set(key, str(at.timestamp()), ex=KEPT_SECONDS)
         return True
 
-    async def remember_opt_in(self, change: SubscriptionChange) -> None:
-        """Remember an opt-in that was handled, so that its repetition cannot end a later opt-out."""
-        with _unless_redis_fails(step="remember_opt_in"):
-            await self._redis.set(_opt_in_key(change), b"1", ex=KEPT_SECONDS)
+    async def remember_change(self, change: SubscriptionChange) -> None:
+        """Remember an opt-in or opt-out that was handled, so that its repetition cannot undo a later one."""
+        with _unless_redis_fails(step="remember_change"):
+            await self._redis.set(_change_key(change), b"1", ex=KEPT_SECONDS)
 
 
 def _copy_key(notification_id: UUID, address: str) -> str:
@@ -162,8 +162,9 @@ def _copy_key(notification_id: UUID, address: str) -> str:
     return _address_key("copy", f"{notification_id}:{address}")
 
 
-def _opt_in_key(change: SubscriptionChange) -> str:
-    return _address_key(f"opt-in:{change.provider}", f"{change.address}:{change.scope}:{change.event_id}")
+def _change_key(change: SubscriptionChange) -> str:
+    kind = "opt-in" if change.wanted else "opt-out"
+    return _address_key(f"{kind}:{change.provider}", f"{change.address}:{change.scope}:{change.event_id}")
 
 
 def _seen_key(receipt: AnyReceipt) -> str:

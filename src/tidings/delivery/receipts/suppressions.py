@@ -68,10 +68,16 @@ class SuppressionUpdater:
 
     async def note_subscription(self, change: SubscriptionChange) -> None:
         """Suppress an address that unsubscribed at a provider, or end that suppression."""
-        if await self._memory.note_subscription(change):
-            await self._update_opt_out(change)
-        if change.wanted and change.event_id:
-            await self._memory.remember_opt_in(change)
+        try:
+            if await self._memory.note_subscription(change):
+                await self._update_opt_out(change)
+        except RemoteProblem as problem:
+            log.warning("subscription_refused", address=change.address, problem=str(problem))
+            if not change.wanted:
+                self._rejected.count_refused_suppression(change.provider, str(problem))
+                return  # its repetition gets another try
+        if change.event_id:
+            await self._memory.remember_change(change)
 
     async def _update_opt_out(self, change: SubscriptionChange) -> None:
         address = change.address
@@ -82,26 +88,21 @@ class SuppressionUpdater:
         if self._rules.has_subscriptions or change.scope:
             reason = SuppressionReason.UNSUBSCRIBE
             source = describe_unsubscription(change.provider, change.scope)
-        try:
-            if change.only_unblocks or change.unknown_to_provider:
-                # An address has one entry for each reason. So an opt-out that outlasts the provider's block
-                # must replace the entry for that block.
-                block = source or f"{change.provider}: "
-                await self._users.end_suppression(
-                    **argument, reason=reason, source=block, unless=UNKNOWN_TO_PROVIDER
-                )
-            elif change.wanted:
-                await self._users.end_suppression(**argument, reason=reason, source=source)
-            if not change.wanted:
-                source = source or f"{change.provider}: the recipient asked for it"
-                source += UNKNOWN_TO_PROVIDER if change.unknown_to_provider else ""
-                await self._users.suppress(
-                    **argument, reason=reason, source=source, notification_id=notification_id
-                )
-        except RemoteProblem as problem:
-            log.warning("subscription_refused", address=address, problem=str(problem))
-            if not change.wanted:
-                self._rejected.count_refused_suppression(change.provider, str(problem))
+        if change.only_unblocks or change.unknown_to_provider:
+            # An address has one entry for each reason. So an opt-out that outlasts the provider's block
+            # must replace the entry for that block.
+            block = source or f"{change.provider}: "
+            await self._users.end_suppression(
+                **argument, reason=reason, source=block, unless=UNKNOWN_TO_PROVIDER
+            )
+        elif change.wanted:
+            await self._users.end_suppression(**argument, reason=reason, source=source)
+        if not change.wanted:
+            source = source or f"{change.provider}: the recipient asked for it"
+            source += UNKNOWN_TO_PROVIDER if change.unknown_to_provider else ""
+            await self._users.suppress(
+                **argument, reason=reason, source=source, notification_id=notification_id
+            )
 
     async def _apply_for_address(self, receipts: Sequence[AnyReceipt]) -> None:
         """Apply the receipts of one address, kind by kind."""

@@ -132,10 +132,12 @@ class GatewayWebhook:
         text = _text_of(report, replies) or ""
         media = _media_of(report, replies)
         content = "".join([text, *media])[:REPLY_CHARACTERS]
+        own_id = text_at(report, replies.id)
         return self._reader.events(
             text,
             # A gateway that gets no response repeats the request.
-            event_id=f"{phone}:{content}:{text_at(report, replies.id) or format(arrived, '%Y%m%dT%H%M')}",
+            event_id=f"{phone}:{content}:{own_id or format(arrived, '%Y%m%dT%H%M')}",
+            has_own_id=bool(own_id),
             phone=phone,
             to=text_at(report, replies.to),
             at=parse_time(text_at(report, replies.time), arrived),
