@@ -15,7 +15,9 @@ MEANINGS = {
         "Don\u2019t text me again", "No more texts", "Take me off your list", "I want no more messages",
         "I want to receive no more messages", "Make sure I get no more texts", "Can I get no more texts?",
         "Why? No more texts!", "Hi there no more texts", "I said no more texts", "Send me no more messages",
-        "I got no more messages for a while. Now stop texting me",
+        "I got no more messages for a while. Now stop texting me", "STOP ADS", "Stop offers",
+        "No more offers", "Stop sending me offers", "Unsubscribe from offers", "退订", "退訂。",
+        "Please stop marketing texts, thanks",
     ],
     ("start",): ["Start", "START."],
     ("start", "kept"): ["start please", "UNSTOP", "Start?"],
@@ -24,7 +26,9 @@ MEANINGS = {
         "Please don't stop texting me", "I don't want to stop the messages", "When does it start?", "👍",
         "Don't text me before nine", "Thanks", "I get no more messages, why?", "Why no more texts?",
         "I'm receiving no more texts", "Hello, we have had no more messages since May", "", " ",
-        "Why are there no more messages", "There's no more SMS",
+        "Why are there no more messages", "There's no more SMS", "No more offers?", "I have no more offers",
+        "Don't stop the offers", "Cancel the offers", "Bus stop ads", "No more offers on the house",
+        "不要退订", "退订酒店", "Stop offers below 200",
     ],
 }  # fmt: skip
 

@@ -18,15 +18,10 @@ MediaUrl = Annotated[str, Meta(max_length=REPLY_CHARACTERS)]
 
 
 class ReplyKeyword(StrEnum):
-    """The meaning that Tidings gave a reply.
-
-    `stop` suppresses the number, and `start` ends that. `unblock` is Twilio's YES, which only ends an opt-out
-    that Twilio itself has recognised.
-    """
+    """The meaning that Tidings gave a reply: `stop` suppresses the number, and `start` ends that."""
 
     STOP = "stop"
     START = "start"
-    UNBLOCK = "unblock"
 
 
 class NewReply(Incoming, frozen=True, kw_only=True, omit_defaults=True):

@@ -40,6 +40,8 @@ _STOP: Final = {
     "parar sair": "Cancelamos os nossos SMS. Responda START para voltar a receber.",
     "стоп отписаться": "Вы отписались от наших SMS. Чтобы получать их снова, отправьте START.",
     "إيقاف توقف إلغاء": "تم إيقاف رسائلنا. أرسل START لاستلامها مجددا.",
+    "退订": "您已退订我们的短信。回复 START 可重新接收。",
+    "退訂": "您已退訂我們的簡訊。回覆 START 可重新接收。",
 }
 _CONFIRMATIONS: Final = {keyword_of(word): text for words, text in _STOP.items() for word in words.split()}
 """The keywords for an opt-out, each with a reply in its language that says how to undo it."""
@@ -66,6 +68,11 @@ _REQUEST: Final = re.compile(
     r")\b"
 )
 """A request to stop that stays one, whatever else the text says."""
+_NO_ADVERTISING: Final = re.compile(
+    r"(stop( sending)?( me)?|no more|(unsubscribe|opt out) (from|of)) (all )?(these |the |your )?"
+    rf"(ads|adverts|advertising|offers|promos|promotions|marketing)( ({_OUR_TEXTS}))?"
+)
+"""A request to stop only if it is the whole text and not a question, unlike "I have no more offers"."""
 _VERB: Final = (
     "(am|are|is|was|were|do|did|have|has|had|been|get|got|getting|gotten|receive|received|receiving|see|seen)"
 )
@@ -102,6 +109,8 @@ def _asks(text: str) -> bool:
     first = re.split(r"[.!\n]", text, maxsplit=1)[0]
     clauses = [" ".join(_plain_words(one)) for one in re.split(r"[.,;:!?\n]", text)]
     sentence = " ".join(_REMARK.sub("none", one) for one in clauses if one)
+    if "?" not in text and _NO_ADVERTISING.fullmatch(sentence):
+        return True
     return _stop_word(first) not in {None, *_ABOUT_ORDERS} or _REQUEST.search(sentence) is not None
 
 
@@ -140,6 +149,7 @@ class ReplyReader:
         at: datetime | None = None,
         media: Sequence[str] = (),
         recognised: ReplyKeyword | None = None,
+        only_unblocks: bool = False,
         is_allowed: Callable[[SubscriptionChange], bool] = lambda _: True,
     ) -> Sequence[SubscriptionChange | NewReply]:
         """The opt-out or opt-in in a reply, and the reply itself, unless it is just STOP or START.
@@ -147,6 +157,9 @@ class ReplyReader:
         `to` is our number, and `service` the provider's name for its pool. `recognised` is the keyword on
         which the provider itself has acted. If `phone` has several readings, the change applies to each,
         because the sender's must be among them. A change that is not allowed is left out.
+
+        A START that `only_unblocks` ends the provider's own block, and usually finds none. So the kept reply
+        does not name it.
 
         Without `has_own_id`, a new reply may have the `event_id` of an earlier one. An opt-out then gets no
         id, so that it is never dropped as a repetition.
@@ -166,7 +179,7 @@ class ReplyReader:
                 scope=scope,
                 wanted=wanted,
                 unknown_to_provider=self.has_unblock and not wanted and recognised is None,
-                only_unblocks=keyword is ReplyKeyword.UNBLOCK,
+                only_unblocks=only_unblocks,
             )
             for one in numbers or [phone]  # the user service may know the country
         )
@@ -181,7 +194,7 @@ class ReplyReader:
             to=to and _storable(self._ours(to.strip()), NUMBER_CHARACTERS),
             text=_storable(text, REPLY_CHARACTERS),
             media=[_storable(url, REPLY_CHARACTERS) for url in media[:MAX_MEDIA]],
-            treated_as=keyword if changes and numbers else None,
+            treated_as=keyword if changes and numbers and not only_unblocks else None,
             advertising_sender=scope or None,
         )
         return [*changes, reply]

@@ -107,7 +107,7 @@ async def test_replies_are_kept_once_with_their_keyword(receive, listed):
     assert shown == [
         {"text": "Please cancel, thanks", "treated_as": "stop"},
         {"text": "", "media": ["https://media.example.com/1"]},
-        {"text": "Yes", "treated_as": "unblock"},
+        {"text": "Yes"},
         {"text": "No"},
     ]
     assert [one["reason"] for one in await listed("suppressions")] == ["stopped"]

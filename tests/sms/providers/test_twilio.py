@@ -157,14 +157,12 @@ async def test_blocked_by_messaging_service():
     [
         ({"Body": "Cancel"}, "stop"),
         ({"Body": "Unstop"}, "start"),
-        ({"Body": "Yes"}, "unblock"),
         ({"Body": "Yes, at five"}, None),
         ({"Body": "Hello"}, None),
         ({"Body": ""}, None),
         # https://www.twilio.com/docs/messaging/tutorials/advanced-opt-out
         ({"Body": "Genug", "OptOutType": "STOP"}, "stop"),
         ({"Body": "Weiter", "OptOutType": "START"}, "start"),
-        ({"Body": "Yes", "OptOutType": "START"}, "unblock"),
         ({"Body": "Hilfe", "OptOutType": "HELP"}, None),
     ],
     ids=str,
@@ -174,6 +172,13 @@ async def test_replies_from_phones(fields, keyword):
     *changes, kept = await read({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", **fields})
     assert (kept.text, kept.treated_as) == (fields["Body"], keyword)
     assert [(one.address, one.wanted) for one in changes] == [(PHONE, keyword != "stop")] * bool(keyword)
+
+
+@pytest.mark.parametrize("fields", [{}, {"OptOutType": "START"}], ids=str)
+async def test_yes_is_kept_as_an_ordinary_reply(fields):
+    """It only ends Twilio's own block, and most phones have none."""
+    change, kept = await read({"MessageSid": "SM2", "From": PHONE, "Body": "Yes", **fields})
+    assert (change.wanted, change.only_unblocks, kept.treated_as) == (True, True, None)
 
 
 async def test_marketing_stays_out_of_the_messaging_service():

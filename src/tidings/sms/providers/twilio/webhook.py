@@ -126,6 +126,7 @@ class TwilioWebhook:
             service=fields.get("MessagingServiceSid"),
             media=[url for index in range(MAX_MEDIA) if (url := fields.get(f"MediaUrl{index}"))],
             recognised=_recognised_keyword(fields),
+            only_unblocks=_is_yes(fields),
         )
 
 
@@ -135,9 +136,12 @@ def _recognised_keyword(fields: Mapping[str, str]) -> ReplyKeyword | None:
     kind = fields.get("OptOutType")
     if kind == "STOP" or text.strip().casefold() in _CONFIRMED:
         return ReplyKeyword.STOP
-    if keyword_of(text) == "yes":
-        return ReplyKeyword.UNBLOCK
-    return ReplyKeyword.START if kind == "START" else None
+    return ReplyKeyword.START if kind == "START" or _is_yes(fields) else None
+
+
+def _is_yes(fields: Mapping[str, str]) -> bool:
+    """Whether the reply is YES, which ends Twilio's own block, unless you made it a word for opting out."""
+    return keyword_of(fields.get("Body", "")) == "yes" and fields.get("OptOutType") != "STOP"
 
 
 def _fields(request: WebhookRequest) -> dict[str, str]:
