@@ -1,6 +1,7 @@
 """A running system with a browser on its console. All tests of the console share both."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
+from importlib.resources import files
 
 import pytest
 from playwright.async_api import Browser, BrowserContext, Page, StorageState, expect
@@ -12,6 +13,7 @@ from support.ports import free_port
 from support.stack import Stack, default_stack
 from support.timeouts import TIMEOUT
 
+OFFERS = "+12025550102"
 SELDOM = {
     "test_access",
     "test_audiences",
@@ -59,9 +61,16 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 @pytest.fixture(scope="session")
-async def stack(receiver_port: int, provider: OpenIdProviderProcess) -> AsyncIterator[Stack]:
-    """The system of `make up`, but callbacks are retried after an hour."""
+async def stack(
+    receiver_port: int, provider: OpenIdProviderProcess, tmp_path_factory: pytest.TempPathFactory
+) -> AsyncIterator[Stack]:
+    """The system of `make up`, but callbacks are retried after an hour, and one number is for advertising."""
+    usual = files("tidings.cli.up").joinpath("sms-providers.toml").read_text()
+    table = "[providers.simulator]\n"
+    sms_providers = tmp_path_factory.mktemp("console") / "sms-providers.toml"
+    sms_providers.write_text(usual.replace(table, f'{table}advertising_from = ["{OFFERS}"]\n'))
     async with default_stack(
+        TIDINGS_SMS_PROVIDERS_FILE=str(sms_providers),
         TIDINGS_CALLBACK_HOSTS=f"127.0.0.1:{receiver_port}",
         TIDINGS_GATEWAY_CALLBACK_RETRY_DELAYS="3600",
         TIDINGS_OPENID_ISSUER=provider.url,

@@ -2,6 +2,7 @@
 
 from playwright.async_api import expect
 
+from console.conftest import OFFERS
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.callbacks import EventType, NewCallbackEndpoint
@@ -75,3 +76,30 @@ async def test_reply_shows_its_keyword(stack, page):
         await expect(card.get_by_role("button")).to_have_text(["Delete reply"])
         await tidings.replies.delete((await kept())[0].id)
         await tidings.suppressions.remove((await anext(tidings.suppressions.find(phone=phone))).id)
+
+
+async def test_reply_to_advertising_is_treated_as_a_stop_to_that_number(stack, page):
+    """The entry lets required categories through, and a START to that number ends it."""
+    phone = "+447400123497"
+    webhook = f"{stack.gateway}/webhooks/sms/simulator?token=reports-of-the-simulator"
+    reply = {"from": phone, "to": OFFERS}
+    (await stack.http.post(webhook, json={**reply, "text": "Enough"})).raise_for_status()
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+
+        async def kept():
+            return [one async for one in tidings.replies.find(phone=phone)]
+
+        async def reasons():
+            return [one.reason async for one in tidings.suppressions.find(phone=phone)]
+
+        async def is_ended():
+            return not await reasons()
+
+        await eventually(kept)
+        await page.goto("/replies")
+        await page.locator(".card", has_text=phone).get_by_role("button", name="Treat as STOP").click()
+        await expect(page.get_by_role("button", name="Remove from the list")).to_be_visible()
+        await tidings.replies.delete((await kept())[0].id)
+        assert await reasons() == ["unsubscribe"]
+        (await stack.http.post(webhook, json={**reply, "text": "START"})).raise_for_status()
+        await eventually(is_ended)
