@@ -33,3 +33,5 @@ create index opt_outs_by_author on opt_outs (said_by) where said_by is not null;
 create index opt_outs_narrowed on opt_outs (narrowed_from) where narrowed_from is not null;
 
 create index users_by_merged_into on users (merged_into) where merged_into is not null;
+
+create index replies_by_sharer on replies using gin (sharer_ids) with (fastupdate = off) where sharer_ids is not null;
