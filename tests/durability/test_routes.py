@@ -31,6 +31,7 @@ HIDDEN_BODIES = {
         "cause": {},
     },
     "/suppression-causes/tries": {"email": "gone@example.com", "notification_id": NOBODYS},
+    "/suppression-causes/unused-tries": {"email": "gone@example.com", "notification_id": NOBODYS},
     "/reply-changes/received": {
         "event_id": "1",
         "at": now().isoformat(),

@@ -128,6 +128,62 @@ async def test_retry_is_the_same_try_and_test_keys_use_up_nothing(world):
     assert "next_try_at" in await entry_of(world, address)
 
 
+async def bounced_at_relay(world):
+    """An address that the relay of the bulk lane has rejected once."""
+    address = someone("delivered")
+    await world.lead(critical="sendgrid", normal="postmark", bulk="relay")
+    fault = {"provider": "smtp", "match": address, "smtp_code": 550, "text": "5.1.1 no such mailbox"}
+    await world.stack.faults(fault)
+    await world.until(await send(world, address, "general", priority="bulk"), ("failed", "recipient_refused"))
+    return address
+
+
+async def test_email_that_no_provider_took_leaves_the_try(world):
+    """It ends during the provider's outage, and the next security email is sent."""
+    address = await bounced_at_relay(world)
+    await world.stack.faults({"provider": "sendgrid", "match": address, "status": 503})
+    first = await send(world, address, "security", priority="critical")
+
+    async def has_failed_once():
+        return "retrying" in {one["status"] for one in (await world.stack.notification(first))["timeline"]}
+
+    async def is_cancelled():
+        await world.stack.http.post(f"{world.stack.gateway}/v1/notifications/{first}/cancel")
+        return (await world.stack.notification(first))["status"] == "cancelled"
+
+    async def is_try_free():
+        return await dry_run(world, address) == "send"
+
+    await eventually(has_failed_once)
+    await eventually(is_cancelled)
+    await eventually(is_try_free)
+    await world.stack.faults()
+    await world.until(await send(world, address, "security"), DELIVERED)
+
+
+async def test_email_that_may_have_arrived_keeps_the_try(world):
+    """The connection ends before the server responds to the body."""
+    address = await bounced_at_relay(world)
+    await world.stack.faults({"provider": "smtp", "match": address, "stage": "data", "drop_after": True})
+    tried = await send(world, address, "security", priority="bulk")
+
+    async def is_in_doubt():
+        timeline = (await world.stack.notification(tried))["timeline"]
+        return "outcome_unknown" in {one.get("reason") for one in timeline}
+
+    await eventually(is_in_doubt)
+    assert await dry_run(world, address) == "not_send"
+    await world.stack.faults()
+
+
+async def test_rejected_address_uses_up_the_try(world):
+    """The server has answered about the mailbox."""
+    address = await bounced_at_relay(world)
+    tried = await send(world, address, "security", priority="bulk")
+    await world.until(tried, ("failed", "recipient_refused"))
+    await world.until(await send(world, address, "security", priority="bulk"), SUPPRESSED)
+
+
 async def test_try_bypasses_sendgrids_list_and_its_delivery_ends_the_entry(world):
     """The copies do not get the bypass."""
     address, copy = someone("dropped-bounce"), someone("dropped-complaint")

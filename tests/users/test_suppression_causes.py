@@ -158,6 +158,18 @@ async def test_next_security_email_is_tried_after_a_day(users, address, backdate
     assert await try_email(users, address, first) is not None
 
 
+async def test_only_its_holder_gives_the_try_back(users, address):
+    """The next security email is then tried."""
+    holder = uuid4()
+    await report(users, address, "hard_bounce")
+    assert await try_email(users, address, holder) is None
+    for notification_id, expected in ((uuid4(), list(CATEGORIES)), (holder, ALL_BUT_SECURITY)):
+        body = {"email": address.upper(), "notification_id": str(notification_id)}
+        (await users.post("/suppression-causes/unused-tries", json=body)).raise_for_status()
+        assert await stopped(users, address) == expected
+    assert await try_email(users, address) is None
+
+
 async def test_expired_entry_does_not_widen_a_new_one(users, address, backdate):
     """A new bounce after an imported one has its own cause."""
     await users.post("/suppressions", json={"email": address, "reason": "hard_bounce"})

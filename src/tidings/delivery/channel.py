@@ -369,5 +369,8 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         It must be idempotent, because the broker may deliver the same message twice.
         """
 
+    async def after_unsent(self, _outbound: OutboundMessage[Content, Target], _outcome: Outcome, /) -> None:
+        """A hook for a send that neither this attempt nor an earlier one can have delivered."""
+
     async def recipient_refused(self, outbound: OutboundMessage[Content, Target], refused: Refused) -> None:
         """Store that the address or device no longer works."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 import msgspec
+import structlog
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.links import with_inert_links
@@ -18,7 +19,7 @@ from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.contracts.users.consent import find_refusal
 from tidings.contracts.users.suppressions import SecurityTry, SuppressionCause
 from tidings.delivery.channel import AddedValues, DeliveryChannel
-from tidings.delivery.outcome import Failed, Refused, Retry, Suppressed
+from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Suppressed
 from tidings.delivery.preparation.consent import REASON_BY_OBSTACLE, sender_of
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.email.attachments import Attachments
@@ -36,6 +37,8 @@ from tidings.email.providers.sandbox import is_magic
 from tidings.email.senders.sender import EmailSender, SenderLookup
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, UpgradeGate
 from tidings.rendering.bounded import BoundedRenderer
+
+log = structlog.get_logger(__name__)
 
 
 @dataclass(eq=False, repr=False)
@@ -146,16 +149,24 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
     ) -> Suppressed | Retry | None:
         """Claim the one security email that a bounced address gets in 24 hours, which workers compete for."""
         (outbound,) = outbound_messages.values()
-        message = outbound.message
-        is_try = SuppressionReason.HARD_BOUNCE in overridden_suppressions(outbound)
-        if not is_try or not counts or message.sandbox:
+        wanted = _security_try_of(outbound)
+        if wanted is None or not counts:
             return None
-        wanted = SecurityTry(email=outbound.target, notification_id=message.notification_id)
         try:
             obstacle = await self.users.claim_security_try(wanted)
         except (RemoteUnavailable, RemoteProblem) as error:
             return retry_for_service_outage("users", error)
         return Suppressed(Reason.ADDRESS_SUPPRESSED, obstacle.message) if obstacle else None
+
+    async def after_unsent(self, outbound: OutboundEmail, outcome: Outcome, /) -> None:
+        """Give back the try of a bounced address, unless the address was rejected. A retry claims it anew."""
+        unused = _security_try_of(outbound)
+        if unused is None or (isinstance(outcome, Failed) and outcome.reason is Reason.RECIPIENT_REFUSED):
+            return
+        try:
+            await self.users.release_security_try(unused)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            log.warning("security_try_not_released", error=str(error))
 
     async def recipient_refused(self, outbound: OutboundEmail, refused: Refused) -> None:
         """Add the address to the suppression list, if the server is sure that it no longer exists."""
@@ -201,3 +212,11 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
                 )
                 left_out[address] = Failed(REASON_BY_OBSTACLE[obstacle.reason], f"The address {why}")
         return left_out
+
+
+def _security_try_of(outbound: OutboundEmail) -> SecurityTry | None:
+    """The try that an email to a bounced address needs; None for other emails, and for test keys."""
+    message = outbound.message
+    if message.sandbox or SuppressionReason.HARD_BOUNCE not in overridden_suppressions(outbound):
+        return None
+    return SecurityTry(email=outbound.target, notification_id=message.notification_id)

@@ -264,6 +264,10 @@ class UsersClient:
         """Claim the one security email that a bounced address gets in 24 hours. None means send it."""
         return (await self._ask(SecurityTryResult, f"{CAUSES_PATH}/tries", wanted)).obstacle
 
+    async def release_security_try(self, unused: SecurityTry) -> None:
+        """Give back the try of a security email that was certainly not sent."""
+        await self._http.call("POST", f"{CAUSES_PATH}/unused-tries", body=unused, attempts=3)
+
     async def end_suppression(
         self,
         *,

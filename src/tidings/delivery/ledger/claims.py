@@ -113,13 +113,18 @@ class SendClaim:
         return f"{self._id}:{self._key}"
 
     @property
+    def is_in_doubt(self) -> bool:
+        """Whether a request of this attempt or of an earlier one may have arrived."""
+        return (self._unconfirmed or self._before) is not None
+
+    @property
     def may_join_batch(self) -> bool:
         """Whether the message may be sent to the provider in one request together with other messages.
 
         In such a batch, its own idempotency key does not prevent duplicates. So it goes alone if an earlier
         send may have arrived, even one in a batch, or if its policy forbids a retry after an unknown outcome.
         """
-        return self.policy is not WhenAmbiguous.GIVE_UP and (self._unconfirmed or self._before) is None
+        return self.policy is not WhenAmbiguous.GIVE_UP and not self.is_in_doubt
 
     @property
     def retry_window(self) -> float:

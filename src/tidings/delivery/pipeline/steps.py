@@ -248,6 +248,19 @@ class Pipeline(Generic[Content, Target]):
         trace: Trace,
         preferred: str | None,
     ) -> Outcome:
+        """Send to one address or device, and tell the channel if the message has certainly not arrived."""
+        outcome = await self._send_through_router(outbound, claim, trace, preferred)
+        if is_unsent(outcome) and not claim.is_in_doubt:
+            await self.channel.after_unsent(outbound, outcome)
+        return outcome
+
+    async def _send_through_router(
+        self,
+        outbound: OutboundMessage[Content, Target],
+        claim: SendClaim,
+        trace: Trace,
+        preferred: str | None,
+    ) -> Outcome:
         """Send to one address or device through the router, end its claim, and return the outcome."""
         limit = self._send_limits[outbound.message.priority]
         await limit.enter()

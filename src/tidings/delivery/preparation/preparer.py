@@ -363,9 +363,16 @@ def _narrow_to_target(contact: Contact, key: str) -> Contact:
     """Copy a contact, keeping only the device or chat destination that the send `key` goes to.
 
     Comparing such copies shows whether the user has changed while the send waited. Other devices must not
-    count, because other sends of the same message may have removed them.
+    count, because other sends of the same message may have removed them. Nor does the try after a bounce,
+    which the send itself has claimed.
     """
     # The key of a repeated push continues after the id.
     tokens = [one for one in contact.tokens if key.startswith(str(one.id))]
     destinations = [one for one in contact.destinations if key.startswith(str(one.id))]
-    return msgspec.structs.replace(contact, tokens=tokens, destinations=destinations)
+    entries = [
+        msgspec.structs.replace(one, tried_by=None, next_try_at=None)
+        for one in contact.email_suppressions or ()
+    ]
+    return msgspec.structs.replace(
+        contact, tokens=tokens, destinations=destinations, email_suppressions=entries
+    )

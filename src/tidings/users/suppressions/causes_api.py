@@ -37,3 +37,10 @@ async def claim_security_try(
     """Make a notification the one security email that a bounced address gets in 24 hours, if none was."""
     refuse(unstorable(data))
     return SecurityTryResult(obstacle=await cause_store.claim_try(data))
+
+
+@routes.post("/unused-tries", status_code=204)
+async def release_security_try(data: JSONBody[SecurityTry], cause_store: NamedDependency[CauseStore]) -> None:
+    """Give back the try of a notification that was certainly not sent. Doing it twice is not an error."""
+    refuse(unstorable(data))
+    await cause_store.release_try(data)

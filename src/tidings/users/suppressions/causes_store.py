@@ -42,6 +42,10 @@ _CLAIM_TRY = f"""
     where {_AT_ADDRESS} and allows = 'one_security_a_day' and (next_try_at is null or next_try_at <= $3)
     returning *
 """
+_RELEASE_TRY = f"""
+    update suppressions set tried_by = null, next_try_at = null where {_AT_ADDRESS} and tried_by = $2
+    returning *
+"""
 
 
 class CauseStore:
@@ -80,3 +84,9 @@ class CauseStore:
             if claimed:
                 await self._suppressions.forget_owners(connection, claimed)
         return find_suppression(terms.get(wanted.email, ()), SECURITY, at=at, notification_id=notification_id)
+
+    async def release_try(self, unused: SecurityTry) -> None:
+        """Free the address's try, if this notification has it."""
+        async with self._database.transaction() as connection:
+            if released := await connection.fetch(_RELEASE_TRY, unused.email, unused.notification_id):
+                await self._suppressions.forget_owners(connection, released)
