@@ -13,6 +13,7 @@ pytestmark = pytest.mark.journey
 
 DELIVERED = ("delivered", None)
 SUPPRESSED = ("suppressed", "address_suppressed")
+SECURITY_PASSES = "complaint. An email of the category `security` would be sent"
 OWN_LIST = "because the address is on its own suppression list"
 
 
@@ -82,16 +83,19 @@ async def complain_about_newsletter(world, address):
 
 
 async def test_complaint_about_newsletter_stops_all_but_security(world):
-    """A complaint about the security email itself then stops these too."""
+    """The timeline says so. A complaint about the security email itself then stops these too."""
     address = someone("complained")
     await world.until(await send(world, address, "marketing"), ("delivered", "complained"))
     entry = await entry_of(world, address)
     assert (entry["allows"], entry["category"]) == ("security", "marketing")
     for category in ("marketing", "transactional"):
-        await world.until(await send(world, address, category), SUPPRESSED)
+        found = await world.until(await send(world, address, category), SUPPRESSED)
+        assert SECURITY_PASSES in str(found["timeline"])
     assert await dry_run(world, address) == "send"
     await world.until(await send(world, address, "security"), DELIVERED, ("delivered", "complained"))
     await world.until(await send(world, address, "security"), SUPPRESSED)
+    found = await world.until(await send(world, address, "marketing"), SUPPRESSED)
+    assert SECURITY_PASSES not in str(found["timeline"])
 
 
 async def test_one_security_email_is_tried_after_bounce(world):

@@ -10,7 +10,7 @@ from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import NO_CATEGORY, Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
-from tidings.contracts.users.consent import Obstacle, ObstacleReason, find_refusal
+from tidings.contracts.users.consent import SECURITY, Obstacle, ObstacleReason, find_refusal, find_suppression
 from tidings.contracts.users.suppressions import AllowedEmails
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
 from tidings.delivery.preparation.visibility import SHOWS_NOTHING
@@ -70,10 +70,13 @@ def check_consent(
     obstacle = find_refusal(
         contact, category, channel, sender, message.topic, at=at, notification_id=message.notification_id
     )
+    entries = contact.suppression_terms_on(channel)
     if obstacle and obstacle.is_suppression:
         trace.note(Step.SUPPRESSION, Verdict.STOPPED, obstacle.reason)
-        return _suppress(obstacle, category)
-    if entries := contact.suppression_terms_on(channel):
+        has_exception = any(one.allows for one in entries)
+        security_passes = has_exception and find_suppression(entries, SECURITY, at=at) is None
+        return _suppress(obstacle, category, security_passes=security_passes)
+    if entries:
         exceptions = [_EXCEPTIONS[one.allows] for one in entries if one.allows]
         trace.note(Step.SUPPRESSION, Verdict.SKIPPED, "; ".join(exceptions) or REQUIRED)
     elif CHANNELS[channel].single_kind:
@@ -90,8 +93,10 @@ def check_consent(
     return _check_quiet_hours(message, contact, channel, at, trace)
 
 
-def _suppress(obstacle: Obstacle, category: Category) -> Suppressed:
+def _suppress(obstacle: Obstacle, category: Category, *, security_passes: bool = False) -> Suppressed:
     detail = obstacle.message
+    if security_passes:
+        detail += f". An email of the category `{SECURITY.id}` would be sent"
     spares_required = not obstacle.is_suppression or obstacle.reason == SuppressionReason.UNSUBSCRIBE
     if spares_required and isinstance(category, PlaceholderCategory):
         detail += f". {NO_CATEGORY}{category.id}"
