@@ -97,3 +97,14 @@ def test_made_up_outcome(status, test_key, cause):
     found = replace(found, sandbox=test_key, timeline=[replace(found.timeline[0], provider="sandbox")])
 
     assert summary(found, None).startswith(f"It was not sent, because it used {cause}.")
+
+
+@pytest.mark.parametrize("deleted", ["$.variables.code", "$.content"])
+def test_expired_secret(deleted):
+    """Only a notification without secret values can be sent again without its expiry."""
+    expired = after((Status.EXPIRED, {"reason": Reason.EXPIRED}), channel=Channel.EMAIL)
+    with_secret = advice(replace(expired, deleted_secrets=[deleted]))
+
+    assert "without its expiry" in advice(expired)
+    assert "create a new code or link" in with_secret
+    assert "again" not in with_secret

@@ -17,6 +17,10 @@ _ALL_LEFT_OUT: Final = (
 _ALLOW_COUNTRY: Final = (
     "If you have users in this country, add it to `TIDINGS_SMS_COUNTRIES`. Then send the notification again."
 )
+_EXPIRED_SECRET: Final = (
+    "Its secret values were deleted. If it is still needed, create a new code or link, and send a new "
+    "notification from your application."
+)
 
 _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.UNKNOWN_USER: "Check the id. It may be misspelt, or the user was erased.",
@@ -82,6 +86,8 @@ def _advice_for_state(found: Notification, outage: Reason | None) -> str | None:
     reason = outage or found.reason
     if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
         return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
+    if found.status is Status.EXPIRED and found.deleted_secrets:
+        return _EXPIRED_SECRET
     if misses := unreached_targets(found):
         return _partial_delivery_advice(found, misses[0])
     if found.status is Status.SENT and reason is None:
