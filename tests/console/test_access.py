@@ -95,6 +95,33 @@ async def test_editing_an_api_key(page, tidings, check):
     await check()
 
 
+async def test_role_does_not_silently_undo_a_selected_scope(page, tidings):
+    """Both forms name the scope and save nothing. Another role needs no change to the checkboxes."""
+    key = await tidings.api_keys.create(NewApiKey(name="shop", role=Role.DEVELOPER))
+    edit = f"/access/{key.id}/edit"
+    for path, button, scope, fault in (
+        ("/access/new", "Create key", "users:write", "viewer does not include users:write"),
+        (edit, "Save key", "users:write", "developer always includes users:write"),
+        (edit, "Save key", "audit-log:read", "developer does not include audit-log:read"),
+    ):
+        await page.goto(path)
+        await page.get_by_label("Name", exact=True).fill("renamed")
+        await page.get_by_text("Select scopes").click()
+        await page.get_by_label(scope).click()
+        await page.get_by_role("button", name=button).click()
+        await page.get_by_role("alert").filter(has_text=fault).wait_for()
+    assert (await tidings.api_keys.read(key.id)).name == "shop"
+    await page.get_by_role("radio", name="Selected scopes").check()
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("link", name="Edit key").wait_for()
+    assert set((await tidings.api_keys.read(key.id)).scopes) == {*key.scopes, "audit-log:read"}
+    await page.goto(edit)
+    await page.get_by_role("radio", name="Viewer").check()
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("link", name="Edit key").wait_for()
+    assert (await tidings.api_keys.read(key.id)).role == "viewer"
+
+
 async def test_revoking_a_key_disables_its_endpoints(page, tidings, receiver):
     """The form does so unless the colleague turns it off."""
     key = await tidings.api_keys.create(NewApiKey(name="leaked", role=Role.DEVELOPER))

@@ -1,5 +1,6 @@
 """The forms for a new and for a changed API key, as requests to the API."""
 
+from collections.abc import Collection
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
@@ -8,6 +9,7 @@ import msgspec
 from tidings.console.layout import datetimes
 from tidings.console.layout.forms import Form, state_of
 from tidings.contracts.keys import ApiKey, ApiKeyPatch, NewApiKey
+from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
 
 SMTP_FIELDS: Final = ("smtp_category", "smtp_priority", "smtp_confidential")
 
@@ -18,7 +20,7 @@ def new_key_in(form: Form, zone: ZoneInfo) -> NewApiKey:
     Raises:
         ValueError, msgspec.ValidationError: a field is missing or invalid.
     """
-    fields = _shared_fields(form, zone) | {"mode": form.text("mode") or "live"}
+    fields = _shared_fields(form, zone, shown_scopes=()) | {"mode": form.text("mode") or "live"}
     fields |= {name: form.text(name) for name in SMTP_FIELDS if form.text(name)}
     fields["smtp_confidential"] = "smtp_confidential" in fields
     return msgspec.convert(fields, NewApiKey)
@@ -30,7 +32,7 @@ def patch_in(form: Form, key: ApiKey, zone: ZoneInfo) -> ApiKeyPatch:
     Raises:
         ValueError, msgspec.ValidationError: a field is missing or invalid.
     """
-    fields = _shared_fields(form, zone)
+    fields = _shared_fields(form, zone, shown_scopes=key.scopes)
     # The form shows no seconds, so its time would shorten the key's.
     if form.text("until") == datetimes.minutes(key.expires_at, zone):
         del fields["expires_at"]
@@ -58,7 +60,7 @@ def without_use(key: ApiKey) -> ApiKey:
     return msgspec.structs.replace(key, last_used_at=None)
 
 
-def _shared_fields(form: Form, zone: ZoneInfo) -> dict[str, Any]:
+def _shared_fields(form: Form, zone: ZoneInfo, *, shown_scopes: Collection[str]) -> dict[str, Any]:
     fields: dict[str, Any] = {"name": form.text("name").strip()}
     if not fields["name"]:
         raise ValueError("Enter a name for the key")
@@ -67,8 +69,19 @@ def _shared_fields(form: Form, zone: ZoneInfo) -> dict[str, Any]:
         if not fields["scopes"]:
             raise ValueError("Select at least one scope")
     else:
-        fields["role"] = form.text("may")
+        fields["role"] = Role(form.text("may"))
+        _check_scopes_fit_role(fields["role"], set(form.texts("scope")), set(shown_scopes))
     senders = [*filter(None, [form.text("sender")]), *form.texts("senders")]
     fields["senders"] = list(dict.fromkeys(senders)) or None
     fields["expires_at"] = datetimes.typed(form.text("until"), zone) if form.text("until") else None
     return fields
+
+
+def _check_scopes_fit_role(role: Role, selected: set[str], shown: set[str]) -> None:
+    """Reject a change to the checkboxes that the role would undo. The form began with those in `shown`."""
+    granted = set(Scope) if role is Role.ADMIN else ROLE_SCOPES[role]
+    remedy = "Choose “Selected scopes” or another role"
+    if added := sorted(one for one in selected - shown if one not in granted):
+        raise ValueError(f"The role {role} does not include {', '.join(added)}. {remedy}")
+    if removed := sorted(one for one in shown - selected if one in granted):
+        raise ValueError(f"The role {role} always includes {', '.join(removed)}. {remedy}")
