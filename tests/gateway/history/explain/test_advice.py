@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.contracts.tracing import ON_PROVIDERS_LIST
 from tidings.gateway.history.explain.advice import advice
 from tidings.gateway.history.explain.summary import summary
 
@@ -108,3 +109,11 @@ def test_expired_secret(deleted):
     assert "without its expiry" in advice(expired)
     assert "create a new code or link" in with_secret
     assert "again" not in with_secret
+
+
+@pytest.mark.parametrize(("detail", "is_named"), [("452 mailbox full", True), (ON_PROVIDERS_LIST, False)])
+def test_drop_is_not_called_a_soft_bounce(detail, is_named):
+    """The summary only names a soft bounce if the provider has tried to deliver the email."""
+    found = after((Status.BOUNCED, {"reason": Reason.SOFT_BOUNCE, "detail": detail}), channel=Channel.EMAIL)
+
+    assert ("soft_bounce" in summary(found, None)) is is_named

@@ -6,6 +6,7 @@ from datetime import datetime
 from tidings.contracts.channels import CHANNELS, MISSING_ADDRESS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.contracts.tracing import ON_PROVIDERS_LIST
 from tidings.gateway.history.explain.outages import Outage
 from tidings.gateway.history.explain.store import MAX_AHEAD, ExplanationFacts
 from tidings.kit.formats.datetimes import format_time
@@ -226,6 +227,8 @@ def _format_detail_with_reason(detail: str | None, last: TimelineEvent) -> str:
     text = (detail or "").rstrip(".")
     if text and last.provider and last.attempt and last.reason is not Reason.ATTEMPTS_EXHAUSTED:
         text = f'{last.provider} responded "{text}"'
-    if last.reason is None:
+    # A provider's drop has this reason for lack of a better one. No mailbox has rejected the email.
+    is_drop = last.reason is Reason.SOFT_BOUNCE and ON_PROVIDERS_LIST in (detail or "")
+    if last.reason is None or is_drop:
         return text
     return f"{text} ({last.reason})" if text else str(last.reason)
