@@ -28,7 +28,7 @@ async def test_unblocking_an_address(stack, page, check):
         await page.get_by_role("link", name=address).click()
         await expect(page.get_by_text("a message bounced, because the address")).to_be_visible()
         await expect(page.get_by_text("Only security emails are sent there")).to_be_visible()
-        await expect(page.get_by_text("a password reset, is tried in 24 hours")).to_be_visible()
+        await expect(page.get_by_text("a password reset, is tried immediately")).to_be_visible()
         await expect(page.get_by_text("5.1.1 no such mailbox")).to_be_visible()
         link = page.get_by_role("link", name="The notification “welcome”")
         await expect(link).to_have_attribute("href", f"/notifications/{sent}")

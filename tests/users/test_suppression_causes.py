@@ -142,7 +142,7 @@ async def test_one_of_simultaneous_security_emails_is_tried(users, address):
     (before,) = await entries(users, address)
     assert await try_email(users, address, ids[obstacles.index(None)]) is None
     await report(users, address, "hard_bounce")
-    assert "One security email is tried in 24 hours" in (await try_email(users, address))["message"]
+    assert "One security email a day is tried" in (await try_email(users, address))["message"]
     assert await stopped(users, address) == list(CATEGORIES)
     assert (await entries(users, address))[0]["next_try_at"] == before["next_try_at"]
 

@@ -17,7 +17,7 @@ from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import people_known_as
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, or_none, submit
-from tidings.console.suppressions.words import EXCEPTIONS, STANDINGS, words_of_source
+from tidings.console.suppressions.words import STANDINGS, words_of_exception, words_of_source
 from tidings.contracts.channels import SINGLE_FIELDS, kind_of
 from tidings.contracts.notifications import Notification
 from tidings.contracts.push import DEVICE
@@ -165,7 +165,7 @@ def _list(context: RequestContext, text: str, **values: Any) -> Response[str]:  
         "suppressions/suppressions.html",
         text=text,
         standings=STANDINGS,
-        exceptions=EXCEPTIONS,
+        words_of_exception=words_of_exception,
         reasons=[str(reason) for reason in SuppressionReason],
         **values,
     )
@@ -185,7 +185,7 @@ async def _entry(
         "suppressions/suppression.html",
         entry=entry,
         standing=STANDINGS[entry.reason],
-        exceptions=EXCEPTIONS,
+        words_of_exception=words_of_exception,
         words=words,
         about=about,
         notification=await _notification(context, about),

@@ -43,12 +43,16 @@ STANDINGS: Final = {
         "The provider says that it is invalid", "If it is still invalid, the next notification fails."
     ),
 }
-EXCEPTIONS: Final = {
-    AllowedEmails.SECURITY: "Security emails, such as password resets, are still sent",
-    AllowedEmails.ONE_SECURITY_A_DAY: "One security email, such as a password reset, is tried in 24 hours",
-}
-"""The emails that an entry does not stop."""
 _ABOUT = re.compile(r" \(notification ([0-9a-f-]{36})\)$")
+
+
+def words_of_exception(entry: Suppression) -> str:
+    """The emails that an entry with `allows` does not stop."""
+    if entry.allows is AllowedEmails.SECURITY:
+        return "Security emails, such as password resets, are still sent"
+    if entry.next_try_at:
+        return "A security email was tried in the last 24 hours, so others are stopped for now"
+    return "The next security email, such as a password reset, is tried immediately (at most one a day)"
 
 
 def words_of_source(entry: Suppression) -> tuple[str, UUID | None]:

@@ -120,7 +120,7 @@ def find_suppression(
         if not (is_security and entry.allows):
             return Obstacle(reason=entry.reason, message=message)
         if until := _find_end_of_other_try(entry, at or now(), notification_id):
-            message += f". One security email is tried in 24 hours, the next from {format_time(until)}"
+            message += f". One security email a day is tried, the next from {format_time(until)}"
             return Obstacle(reason=entry.reason, message=message)
     return None
 

@@ -25,7 +25,7 @@ _SKIPPED_IF_REQUIRED = [
 ]
 _EXCEPTIONS = {
     AllowedEmails.SECURITY: "a complaint about an optional category does not stop security emails",
-    AllowedEmails.ONE_SECURITY_A_DAY: "after a bounce, one security email is tried in 24 hours",
+    AllowedEmails.ONE_SECURITY_A_DAY: "after a bounce, one security email a day is tried",
 }
 REASON_BY_OBSTACLE: dict[str, Reason] = {
     **{listed.value: Reason.ADDRESS_SUPPRESSED for listed in SuppressionReason},

@@ -100,6 +100,7 @@ async def test_scopes_and_role_replace_each_other(gateway, new_key):
         ({"role": "root"}, "$.role"),
         ({"role": None}, "$.role"),
         ({"name": ""}, "$.name"),
+        ({"name": " "}, "$.name"),
         ({"name": "a\x00"}, "$.name"),
         ({"senders": []}, "$.senders"),
         ({"senders": ["nobody"]}, "$.senders[0]"),

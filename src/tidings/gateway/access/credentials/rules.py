@@ -66,12 +66,14 @@ def apply_patch(key: ApiKey, patch: ApiKeyPatch, caller: Principal) -> ApiKey:
     """The key as the patch leaves it.
 
     Raises:
-        Unprocessable: both scopes and a role are given, or an expiry in the past.
+        Unprocessable: both scopes and a role are given, or a blank name, or an expiry in the past.
         Forbidden: the key exceeds the caller, before or after the change.
         Conflict: the key was revoked or has expired.
     """
     changed = key
     if patch.name is not UNSET:
+        if not patch.name.strip():
+            raise invalid_field("$.name", "Give a name that is not only spaces")
         changed = structs.replace(changed, name=patch.name)
     if patch.scopes or patch.role:
         role = patch.role or None
