@@ -168,7 +168,7 @@ async def test_email_that_no_provider_took_leaves_the_try(world):
 async def test_email_that_may_have_arrived_keeps_the_try(world):
     """The connection ends before the server responds to the body."""
     address = await bounced_at_relay(world)
-    await world.stack.faults({"provider": "smtp", "match": address, "stage": "data", "drop_after": True})
+    await world.stack.faults({"provider": "smtp", "match": address, "drop_response": True})
     tried = await send(world, address, "security", priority="bulk")
 
     async def is_in_doubt():

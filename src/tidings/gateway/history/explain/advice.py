@@ -17,7 +17,7 @@ _ALL_LEFT_OUT: Final = (
 _ALLOW_COUNTRY: Final = (
     "If you have users in this country, add it to `TIDINGS_SMS_COUNTRIES`. Then send the notification again."
 )
-_EXPIRED_SECRET: Final = (
+_NEEDS_NEW_CODE: Final = (
     "Its secret values were deleted. If it is still needed, create a new code or link, and send a new "
     "notification from your application."
 )
@@ -87,7 +87,7 @@ def _advice_for_state(found: Notification, outage: Reason | None) -> str | None:
     if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
         return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
     if found.status is Status.EXPIRED and found.deleted_secrets:
-        return _EXPIRED_SECRET
+        return _NEEDS_NEW_CODE
     if misses := unreached_targets(found):
         return _partial_delivery_advice(found, misses[0])
     if found.status is Status.SENT and reason is None:
