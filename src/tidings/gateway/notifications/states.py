@@ -8,8 +8,10 @@
 | `NotificationStates.decide_fallbacks` | a digest's outcome ends its events' fallbacks, or makes them due |
 
 `advance` and `finish` also write the timeline, decide about fallbacks and store callbacks, in the same
-transaction. So a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it.
-If it becomes unnecessary after that, it is cancelled through the ledger (`unneeded_fallbacks.py`).
+transaction. So a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it,
+unless Tidings itself was late with the first notification (`postpone_early_fallbacks`).
+If it becomes unnecessary after that, it is cancelled through the ledger (`unneeded_fallbacks.py`). So is a
+first notification that still waits when its fallback with `unless: reached` has been sent.
 
 Notifications are locked together with their fallbacks, in the order of their ids. All code that locks several
 notifications does so, which prevents deadlocks.
@@ -24,7 +26,7 @@ from types import MappingProxyType
 from typing import Any, Final
 from uuid import UUID
 
-from tidings.contracts.codes import Reached, Reason, Status
+from tidings.contracts.codes import Channel, Reached, Reason, Status
 from tidings.contracts.decoding import known
 from tidings.contracts.messages import StatusEvent
 from tidings.gateway.notifications import timeline, unneeded_fallbacks
@@ -162,6 +164,20 @@ async def mark_queued(
     _, first, last = span_of(ids)
     statement = _MARK_QUEUED.format("" if waits else "skip locked")
     return [row[0] for row in await database.fetch(statement, ids, first, last, at, limit=BACKGROUND_TIMEOUT)]
+
+
+async def postpone_early_fallbacks(
+    database: Database, ids: Sequence[UUID], starts: Mapping[Channel, datetime], earliest: datetime
+) -> set[UUID]:
+    """Count the time of due fallbacks from when their first notifications, or their digests, were queued.
+
+    If that has not happened yet, it counts from the time in `starts` for the first channel. No fallback stays
+    due before `earliest`, unless the first notification has failed. None is moved beyond its expiry.
+
+    Returns the fallbacks that stay due, without those that another transaction has locked.
+    """
+    values = (*span_of(ids), list(starts), list(starts.values()), earliest, now())
+    return {row["id"] for row in await database.fetch(_POSTPONE_EARLY, *values, limit=BACKGROUND_TIMEOUT)}
 
 
 async def lock(connection: Connection, ids: Iterable[UUID], *, only_tests: bool = False) -> Locked:
@@ -349,6 +365,30 @@ from unnest($1::uuid[], $4::timestamptz[], $5::timestamptz[], $6::text[])
     as quiet (id, first_due_at, ends_at, channels)
 where n.id = quiet.id and n.id between $2 and $3 and {UNTOUCHED}
     and channel = any(string_to_array(channels, ' ')) and send_at < ends_at + {_DELAY}
+"""
+_POSTPONE_EARLY = f"""
+with due as (
+    select id, fallback_of, fallback_delay, message, send_at from notifications
+    where id = any($1::uuid[]) and id between $2 and $3 and {UNTOUCHED} order by id for update skip locked
+), timed as (
+    select id, {_DELAY} as delay, greatest(started_at + {_DELAY}, $6) as ends_at
+    from due cross join lateral (
+        select coalesce(send_at, accepted_at) as first_due_at, coalesce(digest_id, id) as carrier_id
+        from notifications where id = due.fallback_of limit 1
+    ) as first cross join lateral (
+        select coalesce(queued_at, ($5::timestamptz[])[array_position($4::text[], channel)]) as started_at
+        from notifications where id = carrier_id
+            and status in ('accepted', 'scheduled', 'queued', 'retrying', 'parked', 'sent', 'delivered')
+        limit 1
+    ) as carrier
+), moved as (
+    update notifications n
+    set fallback_delay = delay, send_at = ends_at, dispatch_at = ends_at, updated_at = $7
+    from timed where n.id = timed.id and n.id between $2 and $3
+        and ends_at > $7 and ends_at < coalesce((message ->> 'expires_at')::timestamptz, 'infinity')
+    returning n.id
+)
+select id from due except select id from moved
 """
 # Naming `reactions` adds a row to `digest_changes`, even if another device has made the digest `sent` before.
 _EXPECT_NO_RECEIPT = """

@@ -18,6 +18,7 @@ from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.messages import QUEUED_AT, StatusEvent, StatusReport
 from tidings.contracts.queues import CRITICAL_QUEUES, STATUS_QUEUE, WORK_QUEUES, work_queue
 from tidings.gateway.notifications.dispatch.backlog import QueueBacklog, SourceBatch
+from tidings.gateway.notifications.dispatch.fallback_timing import FallbackTimer
 from tidings.gateway.notifications.dispatch.marks import QueuedStatusWriter
 from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
 from tidings.kit.broker import PUBLISH_LIMIT
@@ -62,6 +63,7 @@ class NotificationDispatcher:
         self._broker = broker
         self._next_poll: dict[str, float] = {}
         self._stalled_at: dict[str, float] = {}
+        self._fallbacks = FallbackTimer(store, broker)
         self.marks = QueuedStatusWriter(store)
         self.backlogs = {queue: QueueBacklog(window_size) for queue in WORK_QUEUES}
 
@@ -77,12 +79,16 @@ class NotificationDispatcher:
             count = await self._publish_batches(queue, burst.values())
         except (BrokerUnavailable, Unavailable) as error:
             log.warning("dispatch_failed", queue=queue, count=sum(map(len, burst.values())), error=str(error))
+            if isinstance(error, BrokerUnavailable):
+                self._fallbacks.refused_since.setdefault(queue, now())
             for source, rest in burst.items():
                 if rest:
                     backlog.add_first(source, list(rest))
             await asyncio.sleep(OUTAGE_SECONDS)
             backlog.wakeup.wake_in(OUTAGE_SECONDS)
             return False
+        if count or not backlog:
+            self._fallbacks.refused_since.pop(queue, None)
         if 1 < count < BURST and queue not in CRITICAL_QUEUES:
             await asyncio.sleep(LINGER_SECONDS if count < LARGE_BURST else LONG_LINGER_SECONDS)
         if await self._advance_windows(queue) or (burst and backlog):
@@ -98,13 +104,17 @@ class NotificationDispatcher:
         leave the window. If none has left although the queue is empty, the window is widened.
         """
         windows = self.backlogs[queue].full_windows()
+        if not windows:
+            self._fallbacks.full_since.pop(queue, None)
         if not windows or monotonic() < self._next_poll.get(queue, 0):
             return False
         self._next_poll[queue] = monotonic() + POLL_SECONDS / 2  # each new notification wakes the job
         untried = await self._store.find_untried(one for window in windows for one in window.samples())
         if sum(window.advance(untried) for window in windows):
             self._stalled_at.pop(queue, None)
+            self._fallbacks.full_since.pop(queue, None)
             return True
+        self._fallbacks.full_since.setdefault(queue, now())
         stalled_at = self._stalled_at.setdefault(queue, monotonic())
         if queue in CRITICAL_QUEUES or monotonic() > stalled_at + STALL_TIMEOUT:
             del self._stalled_at[queue]
@@ -124,10 +134,13 @@ class NotificationDispatcher:
         backlogs = {channel: self.backlogs[work_queue(channel, priority)] for channel in Channel}
         swept = [source for backlog in backlogs.values() for source in backlog.swept_sources()]
         found = await self._store.find_due(priority, without=swept, limit=SWEEP_BATCH_SIZE)
-        for channel, source, ids in found:
-            backlogs[channel].add_first(source, ids)
-            backlogs[channel].wakeup.wake()
-        more = sum(len(ids) for *_, ids in found) == SWEEP_BATCH_SIZE
+        fallbacks = [one for row in found for one in row["fallbacks"] or ()]
+        early = set(fallbacks) - await self._fallbacks.release(fallbacks, priority) if fallbacks else set()
+        for channel, source, _, ids in found:
+            if due := [one for one in ids if one not in early]:
+                backlogs[channel].add_first(source, due)
+                backlogs[channel].wakeup.wake()
+        more = sum(len(row["ids"]) for row in found) == SWEEP_BATCH_SIZE
         if not more and (swept or not found):
             # Each search passes over known backlogs and the events of due digests. Their work comes first.
             await asyncio.sleep(min(10 * (monotonic() - began), MAX_SWEEP_PAUSE_SECONDS))

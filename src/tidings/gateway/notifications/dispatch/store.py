@@ -1,6 +1,6 @@
 """SQL of the dispatcher: leases and marks notifications for the broker, and deletes expired keys."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from uuid import UUID
 
@@ -11,7 +11,7 @@ from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.messages import REPUBLISHED, REQUEUED, SOURCE
 from tidings.contracts.queues import work_queue
 from tidings.gateway.notifications.dispatch.overdue_store import WITH_BROKER
-from tidings.gateway.notifications.states import HELD, UNTOUCHED, mark_queued
+from tidings.gateway.notifications.states import HELD, UNTOUCHED, mark_queued, postpone_early_fallbacks
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import DISPATCH_GRACE
@@ -88,11 +88,18 @@ class DispatchStore(SqlStore):
         """Find notifications that are due for publishing; returns their ids by channel and source.
 
         It skips the sources in `without`. Notifications on channels of a newer release are left to its
-        gateways, and those that wait for a digest are left to that digest.
+        gateways, and those that wait for a digest are left to that digest. `fallbacks` are those of the `ids`
+        that need `postpone_early_fallbacks` first.
         """
         return await self._database.fetch(
             _FIND_DUE, now(), without, limit, priority, list(Channel), limit=BACKGROUND_TIMEOUT
         )
+
+    async def postpone_early_fallbacks(
+        self, ids: Sequence[UUID], starts: Mapping[Channel, datetime], earliest: datetime
+    ) -> set[UUID]:
+        """Move the fallbacks whose first notifications need more time; returns those that stay due."""
+        return await postpone_early_fallbacks(self._database, ids, starts, earliest)
 
     async def lease(self, ids: Sequence[UUID], lease: timedelta) -> list[Dispatch]:
         """Lease those of the notifications that are still unpublished, and return their messages in order.
@@ -144,7 +151,9 @@ def next_dispatch(priority: Priority) -> str:
 
 
 _DUE = f"""
-select id, channel, {SOURCE_OF_ROW} as source, dispatch_at, fallback_of from notifications
+select id, channel, {SOURCE_OF_ROW} as source, dispatch_at, fallback_of,
+    fallback_of is not null and {UNTOUCHED} as is_new_fallback
+from notifications
 where message ->> 'priority' = $4 and dispatch_at <= $1 and channel = any($5::text[]) and ({HELD}) is not true
 order by dispatch_at
 """
@@ -153,7 +162,8 @@ with due as (
     select * from (({_DUE} limit {OLDEST}) union all ({_DUE} desc limit {NEWEST})) n
     where source <> all($2::text[]) and (fallback_of is null or {UNDECIDED} is not true) limit $3
 )
-select channel, source, array_agg(id order by dispatch_at, id)
+select channel, source, array_agg(id) filter (where is_new_fallback) as fallbacks,
+    array_agg(id order by dispatch_at, id) as ids
 from (select distinct * from due) n group by 1, 2
 """
 # A row may have changed since it was found. One that was just committed is ours until $5, and the leases of
