@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Self
+from typing import Final, Self
 from uuid import UUID
 
 from tidings.contracts.codes import Reached, Reason, Status
@@ -51,7 +51,7 @@ class PrimaryNotification:
 
 @dataclass(frozen=True, slots=True)
 class CancelFallback:
-    """The decision to cancel a fallback, with the reason."""
+    """The decision to cancel a fallback, or the first notification that it has overtaken, with the reason."""
 
     reason: Reason | None
     detail: str
@@ -65,6 +65,9 @@ class CancelFallback:
             reason=self.reason,
             detail=self.detail,
         )
+
+
+OVERTAKEN: Final = CancelFallback(Reason.NOT_NEEDED, "Its fallback was sent first")
 
 
 class SendFallbackNow:

@@ -16,12 +16,14 @@ REMARKS: Final = frozenset({Reason.DEFERRED, Reason.COMPLAINED, Reason.DISPLAYED
 UNMARKED: Final = [Status.ACCEPTED, Status.SCHEDULED, Status.CANCELLED]
 """States in which a notification that was just queued may be before the gateway marks it."""
 FROM_PROVIDERS: Final = frozenset({Status.SENT, Status.DELIVERED, Status.BOUNCED})
+_TAKEN: Final = frozenset({Status.SENT, Status.DELIVERED})
 
 
 class LockedNotification(msgspec.Struct, frozen=True, gc=False):
     """A notification's row as it was when a transaction locked it.
 
-    `is_untouched`: no worker can have received its message.
+    `is_untouched`: no worker can have received its message. `stands_in_for`: the first notification, if this
+    is a fallback with `unless: reached`.
     """
 
     id: UUID
@@ -36,6 +38,7 @@ class LockedNotification(msgspec.Struct, frozen=True, gc=False):
     broadcast_id: UUID | None
     channel: str
     due_at: datetime
+    stands_in_for: UUID | None
     priority: str
     """Empty unless it was asked for."""
 
@@ -75,6 +78,14 @@ class StateTransitions:
             )
             for one in self.locked.values()
             if one.fallback_id
+        ]
+
+    def overtaken_primaries(self) -> list[UUID]:
+        """The first notifications whose fallbacks with `unless: reached` have just been sent."""
+        return [
+            first
+            for one in self.locked.values()
+            if (first := one.stands_in_for) and one.status not in _TAKEN and self._states[one.id][0] in _TAKEN
         ]
 
     def digests_without_receipt(self) -> list[UUID]:

@@ -32,6 +32,7 @@ from tidings.contracts.messages import StatusEvent
 from tidings.gateway.notifications import timeline, unneeded_fallbacks
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.fallbacks import (
+    OVERTAKEN,
     CancelFallback,
     PrimaryNotification,
     SendFallbackNow,
@@ -119,6 +120,7 @@ class NotificationStates:
         if digests := progress.digests_without_receipt():
             await connection.execute(_EXPECT_NO_RECEIPT, *span_of(digests))
         await _postpone_fallbacks(connection, progress)
+        await _list_overtaken_primaries(connection, progress)
         followed = await _decide_fallbacks(connection, progress.primaries())
         moves = [*progress.moves, *followed]
         await self._callbacks.record(connection, moves=moves, remarks=progress.remarks())
@@ -244,6 +246,16 @@ async def _postpone_fallbacks(connection: Connection, progress: StateTransitions
         await connection.execute(_POSTPONE, *span, due_at, ends, channels, now())
 
 
+async def _list_overtaken_primaries(connection: Connection, progress: StateTransitions) -> None:
+    """Have the waiting first notifications cancelled whose fallbacks were sent in their place.
+
+    An inbox is also a record, so its messages are kept.
+    """
+    if overtaken := progress.overtaken_primaries():
+        rows = await connection.fetch(_WAITING_PRIMARIES, *span_of(overtaken), SETTLED, Channel.INBOX)
+        await unneeded_fallbacks.add(connection, {row["id"]: OVERTAKEN for row in rows})
+
+
 async def _decide_fallbacks(
     connection: Connection, primaries: Iterable[PrimaryNotification]
 ) -> list[StatusEvent]:
@@ -301,6 +313,7 @@ where id = any($1::uuid[]) and id between $2 and $3 and fallback_id is not null
 _LOCK = f"""
 select id, status, reason, ({UNTOUCHED}) is true, fallback_id, redacted_at is not null, shared_part,
     request_id, user_id, broadcast_id, channel, coalesce(send_at, accepted_at),
+    case when fallback_unless = '{Reached.REACHED}' then fallback_of end,
     case when $5::boolean then message ->> 'priority' else '' end
 from notifications
 where id = any($1::uuid[]) and id between $2 and $3 and (not $4::boolean or (message ->> 'sandbox')::boolean)
@@ -354,6 +367,11 @@ _WAITING_FALLBACKS = f"""
 select id, fallback_unless, {UNTOUCHED} as is_untouched from notifications
 where id = any($1::uuid[]) and id between $2 and $3 and status <> all($4::text[]) and fallback_of is not null
 order by id for update
+"""
+# Whoever cancels a first notification also locks its fallback, so that lock is enough here.
+_WAITING_PRIMARIES = """
+select id from notifications
+where id = any($1::uuid[]) and id between $2 and $3 and status <> all($4::text[]) and channel <> $5
 """
 # The delay is stored, so that the next wait for quiet hours, or a repeated report, does not add to it. The
 # `send_at` of a fallback that waits for a digest is the digest's time, and its own is in the message.

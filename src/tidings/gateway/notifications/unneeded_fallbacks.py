@@ -1,7 +1,8 @@
 """SQL for fallbacks that became unnecessary after a sweeper had taken them.
 
 A worker may have such a fallback, so only the delivery ledger can stop it (`sending/fallbacks.py`). It is
-listed here in the transaction that decides about it, and stays until it is finished.
+listed here in the transaction that decides about it, and stays until it is finished. The same goes for
+a first notification that its fallback has overtaken.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -22,7 +23,7 @@ NEXT_UNNEEDED: Final = "select min(due_at) from unneeded_fallbacks"
 
 
 async def add(connection: Connection, verdicts: Mapping[UUID, CancelFallback]) -> None:
-    """List locked fallbacks as unneeded. The first decision about each one is kept."""
+    """List notifications as unneeded, under the fallback's lock. The first decision about each is kept."""
     if verdicts:
         reasons = [one.reason for one in verdicts.values()]
         details = [one.detail for one in verdicts.values()]

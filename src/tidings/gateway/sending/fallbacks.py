@@ -1,4 +1,7 @@
-"""Cancels fallbacks that became unnecessary while they were on their way to a worker, or waited there."""
+"""Cancels fallbacks that became unnecessary while they were on their way to a worker, or waited there.
+
+A first notification that its fallback has overtaken is cancelled in the same way.
+"""
 
 from dataclasses import dataclass
 from datetime import timedelta
