@@ -116,7 +116,7 @@ def _histories_of(rows: Sequence[asyncpg.Record], persons: Mapping[str, str]) ->
                 own[0]["replace_fingerprint"],
                 own[0]["accepted_at"],
                 own[0]["written_at"],
-                all(row["status"] == Status.CANCELLED for row in own if row["fallback_of"] is None),
+                all(row["is_cancelled"] for row in own if row["fallback_of"] is None),
             )
         )
     return histories
@@ -129,12 +129,14 @@ select pg_advisory_xact_lock(hashtext(current_schema || '.replace_keys'), number
     select distinct hashtext(name) & 63 as number from unnest($1::text[]) as name order by number
 ) as locks
 """
+# A notification that was not needed has reached its user on another channel, so a repeat must not send it.
+_IS_CANCELLED = "status = 'cancelled' and reason is distinct from 'not_needed'"
 # `offset 0` keeps one look-up in the index for each recipient, whatever the statistics say.
-_READ = """
+_READ = f"""
 select found.* from unnest($1::text[], $2::text[], $3::text[]) as wanted (owner, key, user_id)
 cross join lateral (
     select id, owner, (message ->> 'sandbox')::boolean as sandbox, replace_key, user_id, request_id, status,
-        fallback_of, accepted_at, written_at, replace_fingerprint
+        fallback_of, accepted_at, written_at, replace_fingerprint, {_IS_CANCELLED} as is_cancelled
     from notifications n
     where n.replace_key = wanted.key and n.user_id = wanted.user_id and n.owner = wanted.owner
         and (replace_fingerprint is not null or status = any($4::text[]))
@@ -151,17 +153,18 @@ from unnest($1::uuid[], $4::timestamptz[]) as confirmed (id, written_at)
 where n.id = confirmed.id and n.id = any($1::uuid[]) and n.id between $2 and $3
 """
 # An erasure removes the key.
-_RENEWABLE = """
+_RENEWABLE = f"""
 select asked.id from unnest($1::uuid[]) as asked (id)
 cross join lateral (
-    select group_id, replace_key, replace_fingerprint, status from notifications where id = asked.id limit 1
+    select group_id, replace_key, replace_fingerprint, status, reason from notifications
+    where id = asked.id limit 1
 ) as first
 where (
-    select bool_and(replace_key is not null) and bool_or(replace_fingerprint is null or status = 'cancelled')
+    select bool_and(replace_key is not null) and bool_or(replace_fingerprint is null or {_IS_CANCELLED})
     from (
-        select first.replace_key, first.replace_fingerprint, first.status
+        select first.replace_key, first.replace_fingerprint, first.status, first.reason
         union all
-        select replace_key, replace_fingerprint, status from notifications
+        select replace_key, replace_fingerprint, status, reason from notifications
         where group_id = first.group_id and fallback_of is null
     ) as of_request
 )
