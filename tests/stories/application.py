@@ -7,11 +7,12 @@ from datetime import datetime, timedelta
 from stories import timetable
 from stories.model.digests import DIGESTED_CATEGORIES, PER_TOPIC
 from stories.model.people import CHANNELS, Place, mailbox_of
-from stories.model.promise import OFF_BY_DEFAULT, REQUIRED, Arrival
+from stories.model.promise import BUILT_IN, OFF_BY_DEFAULT, REQUIRED, Arrival
 
 CATEGORIES = ("news", "offers", OFF_BY_DEFAULT, *REQUIRED, *DIGESTED_CATEGORIES)
 EVENT_TEXT = "{{ name }} r{{ revision }} vVERSION"
 DIGEST_TEXT = "digest vVERSION of {{ count }}{% for event in events %} {{ event.variables.name }}{% endfor %}"
+EXPIRING_SCHEMA = {"type": "object", "properties": {"valid_minutes": {"type": "integer"}}}
 
 
 class UnexpectedResponse(Exception):
@@ -21,6 +22,10 @@ class UnexpectedResponse(Exception):
 def given(**fields) -> dict:
     """The fields that have a value."""
     return {name: value for name, value in fields.items() if value is not None}
+
+
+def _minutes(hours: float | None) -> int | None:
+    return hours and round(hours * 60)
 
 
 @dataclass
@@ -40,7 +45,9 @@ class Application:
     """The ids of broadcasts, schedules, rows, devices and faults, by the story's names for them."""
     requests: dict[str, tuple] = field(default_factory=dict)
     """The step, path and body of each request that sends something."""
+    request_ids: dict[str, list[str]] = field(default_factory=dict)
     links: dict[Arrival, str] = field(default_factory=dict)
+    message_ids: dict[Arrival, str] = field(default_factory=dict)
     hiccups: set[str] = field(default_factory=set)
     """The `match` of each fault that the story must meet."""
 
@@ -132,11 +139,18 @@ class Application:
     def category(self, name: str | None) -> str | None:
         return f"{self.catalogue}-{name}" if name in DIGESTED_CATEGORIES else name
 
-    def content(self, name: str, category: str, revision: int = 0, sender: str | None = None) -> dict:
-        """The fields of a request that say what to send."""
-        variables = given(name=name, revision=revision, sender=sender)
+    def content(
+        self,
+        name: str,
+        category: str,
+        revision: int = 0,
+        sender: str | None = None,
+        valid: float | None = None,
+    ) -> dict:
+        """The fields of a request that say what to send. With `valid` hours, the template has an expiry."""
+        variables = given(name=name, revision=revision, sender=sender, valid_minutes=_minutes(valid))
         return {
-            "template_id": f"{self.catalogue}-{category}",
+            "template_id": f"{self.catalogue}-{category}" + ("-expiring" if valid else ""),
             "variables": variables,
             "metadata": {"name": name},
         }
@@ -152,24 +166,32 @@ class Application:
                 await self.call(
                     "PUT", f"/v1/categories/{self.category(name)}", {"name": name, "digest": digest}
                 )
-            elif name != "transactional" and self.catalogue == "common":
+            elif name not in BUILT_IN and self.catalogue == "common":
                 category = dict.fromkeys(CHANNELS, name != OFF_BY_DEFAULT) | {"required": name in REQUIRED}
                 await self.call("PUT", f"/v1/categories/{name}", category | {"name": name})
         await self.publish(1, CHANNELS)
 
-    async def publish(self, version: int, digest_channels: Iterable[str]) -> None:
+    async def publish(
+        self, version: int, digest_channels: Iterable[str], digest_valid: float | None = None
+    ) -> None:
         for name in self.categories:
-            await self._publish(name, self.category(name), EVENT_TEXT, version, CHANNELS)
+            template = _template(self.category(name), EVENT_TEXT, version, CHANNELS)
+            await self._publish(name, template)
+            expiring = {"expires_after": {"minutes": "valid_minutes"}, "schema": EXPIRING_SCHEMA}
+            await self._publish(f"{name}-expiring", template | expiring)
         if set(self.categories) & set(DIGESTED_CATEGORIES):
-            await self._publish("digest", "news", DIGEST_TEXT, version, digest_channels)
+            template = _template("news", DIGEST_TEXT, version, digest_channels)
+            expiry = digest_valid and {"minutes": _minutes(digest_valid)}
+            await self._publish("digest", template | {"expires_after": expiry})
 
-    async def _publish(self, name: str, category: str, text: str, version: int, channels) -> None:
-        text = (
-            "For {{ person.external_id or person.email|lower }}: "
-            + text.replace("VERSION", str(version))
-            + "."
-        )
-        parts = {"email": {"subject": text, "text": text + " {{ unsubscribe_url }}"}, "sms": {"text": text}}
-        content = {channel: parts.get(channel, {"title": text}) for channel in channels}
-        template = {"category": category, "content": {"en": content}}
+    async def _publish(self, name: str, template: dict) -> None:
         await self.call("PUT", f"/v1/templates/{self.catalogue}-{name}", template)
+
+
+def _template(category: str, text: str, version: int, channels: Iterable[str]) -> dict:
+    text = (
+        "For {{ person.external_id or person.email|lower }}: " + text.replace("VERSION", str(version)) + "."
+    )
+    parts = {"email": {"subject": text, "text": text + " {{ unsubscribe_url }}"}, "sms": {"text": text}}
+    content = {channel: parts.get(channel, {"title": text}) for channel in channels}
+    return {"category": category, "content": {"en": content}}

@@ -13,6 +13,7 @@ from stories.application import CATEGORIES
 from stories.model.digests import DIGESTED_CATEGORIES
 from stories.model.people import CHANNELS, mailbox_of
 from stories.model.promise import OFF_BY_DEFAULT, REQUIRED
+from stories.model.suppressions import SECURITY
 from stories.steps.actions import (
     Cancel,
     CancelFor,
@@ -41,6 +42,8 @@ from stories.steps.facts import (
     Unsubscribe,
 )
 from stories.steps.people import Export, Forget, Identify, Leave, Merge, Subscribe
+from stories.steps.replacing import CancelKey, Race, SendAgain
+from stories.steps.reports import LateComplaint, Report
 from stories.steps.sending import Broadcast, Outbox, Schedule, Send, SendTwice
 from stories.steps.step import Step, Until
 from stories.story import Story
@@ -61,6 +64,10 @@ WAYS = (
     "outage",
 )
 FREQUENCIES = ("now", "hour", "day", "week", None)
+QUIET_HOURS = ((8, 13), (8, 22), (22, 8), (13, 6), (9, 10))
+VALID_HOURS = (0.5, 1.5, 2.5, 4.5, 5.5, 14.5, 30.5)
+THEMES = ("quiet fallbacks", "reminders", "codes", "suppressions")
+"""Features that need several steps which fit together. A story has each theme by chance."""
 LAST_ACT = "thursday"
 """Each act with steps costs time, so the later ones only show what still arrives."""
 
@@ -75,12 +82,20 @@ class _Author:
     def __init__(self, seed: int) -> None:
         self.random = Random(seed)  # noqa: S311 - not a secret
         self.people = ("ada", "bo", "cy")[: self.one_of([1, 2, 2, 2, 3])]
+        self.themes = [theme for theme in THEMES if self.chance(0.25)]
         self.channel = self.one_of([*CHANNELS, "email", "email", "email"])
         self.category = self.one_of([*CATEGORIES, "news", "news", "comments", "comments", "comments"])
+        if "suppressions" in self.themes:
+            self.channel = "email"
+            self.category = self.mostly(SECURITY, [self.category])
+        elif "quiet fallbacks" in self.themes and self.category in REQUIRED:
+            self.category = "news"
         self.topic = self.one_of(TOPICS[:3])
-        self.has_cap = self.chance(0.2)
+        self.has_cap = "quiet fallbacks" not in self.themes and self.chance(0.25)
         options = ("topic", "topic", "address", "also", "fallback", "expires", "copy", "key", "several")
         self.favourites = self.random.sample(options, 3)
+        by_theme = {"quiet fallbacks": "fallback", "reminders": "replaces", "codes": "valid"}
+        self.favourites += [by_theme[theme] for theme in self.themes if theme in by_theme]
         self.only_older_calls = self.chance(0.25)
         self.has_guests = not self.only_older_calls and self.chance(0.8 if self.channel == "email" else 0.3)
         self.act = "morning"
@@ -104,6 +119,9 @@ class _Author:
         later = [act for act, hour in ACTS.items() if hour > ACTS[self.act]]
         return self.one_of([later[0], *later[:3]])
 
+    def past_act(self) -> str:
+        return self.one_of([act for act, hour in ACTS.items() if hour <= ACTS[self.act]][-2:])
+
     def wait(self, act: str | None = None) -> Iterator[Step]:
         act = act or self.later_act()
         if ACTS[self.act] < ACTS[act] <= ACTS[LAST_ACT]:
@@ -113,6 +131,8 @@ class _Author:
     def write(self) -> Iterator[Step]:
         for person in self.people:
             yield from self.introduce(person)
+        if "suppressions" in self.themes:
+            yield from self.get_on_list()
         for _ in range(self.one_of([1, 1, 2])):
             yield from self.scene()
             yield from self.wait()
@@ -133,10 +153,10 @@ class _Author:
             yield Turn(person, True, self.channel, self.category, self.chance(0.5))
         if self.chance(0.4):
             yield Follow(person, self.topic)
-        if self.chance(0.2):
+        if self.chance(0.85 if "quiet fallbacks" in self.themes else 0.2):
             yield QuietHours(
                 person,
-                *self.one_of([(8, 13), (22, 8), (13, 6), (9, 10)]),
+                *self.one_of(QUIET_HOURS),
                 self.mostly(None, [self.channel, *CHANNELS]),
                 self.chance(0.2),
             )
@@ -162,6 +182,7 @@ class _Author:
             yield from self.wait()
         for _ in range(self.one_of([1, 1, 2, 3])):
             yield from self.steer() if way == "broadcast" and self.chance(0.5) else self.change()
+        yield from self.follow_themes()
         if trouble:
             yield from self.wait() if self.chance(0.2) else ()
             yield replace(trouble, kind=None)
@@ -175,6 +196,45 @@ class _Author:
         if self.chance(0.4):
             yield self.request("now")
 
+    def get_on_list(self) -> Iterator[Step]:
+        """An email causes an entry for Ada's address."""
+        send = Send(f"m{next(self.numbers)}", category=self.mostly("news", REQUIRED))
+        if self.chance(0.3):
+            yield from [Trouble("ada", "bounce"), send, Trouble("ada", None)]
+        else:
+            yield from [send, Report(send.name, self.one_of(["bounced", "complained", "complained"]))]
+
+    def follow_themes(self) -> Iterator[Step]:
+        """The steps that follow a scene's requests, now or in a later act."""
+        if self.themes and self.chance(0.4):
+            yield from self.wait()
+        if "quiet fallbacks" in self.themes and self.chance(0.6):
+            yield See("ada") if self.channel == "inbox" else Report(self.recent_name(), "delivered")
+        if "reminders" in self.themes:
+            for _ in range(self.one_of([1, 2])):
+                yield self.move_reminder()
+        if "suppressions" in self.themes and self.chance(0.7):
+            yield from self.report("ada", "email")
+            yield self.request("now")
+
+    def move_reminder(self) -> Step:
+        again = SendAgain(self.recent_name(), self.chance(0.5), self.mostly(None, [self.past_act()]))
+        match self.one_of(["again", "again", "again", "move", "move", "race", "cancel"]):
+            case "move":
+                return self.request(self.one_of(["now", "later", "later", "outbox"]))
+            case "race":
+                plain = Send("", channel=self.channel, category=self.category, replaces="table")
+                return Race(
+                    tuple(replace(plain, name=self.new_name(), at=self.later_act()) for _ in range(2))
+                )
+            case "cancel":
+                return CancelKey("table", self.one_of([None, self.person()]))
+        return again
+
+    def new_name(self) -> str:
+        self.names.append(f"m{next(self.numbers)}")
+        return self.names[-1]
+
     def trouble(self, cause: str | None) -> Trouble | None:
         if cause == "retry" and self.channel == "email" and self.act != "outage":
             return Trouble("ada", "defer")
@@ -184,8 +244,7 @@ class _Author:
         return None
 
     def request(self, way: str) -> Step:
-        self.names.append(f"m{next(self.numbers)}")
-        send = self.send(self.names[-1])
+        send = self.send(self.new_name())
         match way:
             case "later":
                 return replace(send, at=self.later_act(), local=self.chance(0.2), expires=None)
@@ -201,14 +260,14 @@ class _Author:
                         batch=False,
                         expires=None,
                         by=by,
-                    )
+                        written=None,
+                    ),
+                    time_in_request=bool(send.replaces) and self.chance(0.6),
                 )
             case "schedule":
                 first, last = sorted([self.later_act(), self.later_act()], key=ACTS.get)
-                return Schedule(
-                    replace(send, to=(self.recipient("ada"),), at=first, actor=None, expires=None, key=None),
-                    last,
-                )
+                send = replace(send, actor=None, expires=None, key=None, replaces=None, written=None)
+                return Schedule(replace(send, to=(self.recipient("ada"),), at=first), last)
             case "broadcast":
                 once_per_address = self.channel == "email" and self.chance(0.3)
                 at, warm_up = (
@@ -227,6 +286,7 @@ class _Author:
                     once_per_address,
                     audience,
                     skip_one_off=audience is not None and self.chance(0.5),
+                    valid=send.valid,
                 )
         return send
 
@@ -256,7 +316,8 @@ class _Author:
         if self.uses("also"):
             send = replace(send, also=other)
         elif self.uses("fallback") and not self.has_cap:
-            unless = "displayed" if channel == "inbox" else self.mostly("sent", ["sent", "displayed"])
+            usual = self.one_of(["reached", "displayed" if channel == "inbox" else "sent"])
+            unless = self.mostly(usual, ["delivered", "displayed"])
             send = replace(send, fallback=other, unless=unless)
         if self.uses("expires"):
             expires = self.later_act()
@@ -265,6 +326,11 @@ class _Author:
                 send = replace(send, expires=expires)
         if channel == "email" and self.uses("copy"):
             send = replace(send, copy="reader")
+        if self.uses("valid"):
+            send = replace(send, valid=self.one_of(VALID_HOURS))
+        if self.uses("replaces"):
+            written = self.mostly(None, [self.past_act()])
+            return replace(send, replaces=self.mostly("table", ["table", "room"]), written=written)
         return replace(send, key="key") if self.uses("key") and not send.batch else send
 
     def person(self) -> str:
@@ -284,7 +350,7 @@ class _Author:
 
     def change(self) -> Iterator[Step]:
         who, channel = self.person(), self.mostly(self.channel, CHANNELS)
-        facts = [self.move, self.turn, self.turn, self.suppress, self.mute, self.mute]
+        facts = [self.move, self.turn, self.turn, self.suppress, self.mute, self.mute, self.report]
         actions = [self.cancel, self.remove, self.erase, self.again, self.other]
         people = [self.sign_up, self.mistype, self.change_address, self.subscribe, self.forget, self.merge]
         if self.only_older_calls or self.chance(0.45):
@@ -358,11 +424,17 @@ class _Author:
     def suppress(self, who: str, channel: str) -> Iterator[Step]:
         channel = channel.replace("inbox", "email")
         place = self.mostly(who, [f"{who}2", "reader"])
-        reasons = {"email": ["unsubscribe", "complaint"], "sms": ["stopped"]}.get(channel, ["manual"])
+        reasons = {"email": ["unsubscribe", "complaint", "hard_bounce"], "sms": ["stopped"]}.get(
+            channel, ["manual"]
+        )
         entry = Suppress(
             place, channel, self.mostly("manual", reasons), self.mostly(None, [self.later_act()])
         )
         yield from self.there_and_back(entry, Suppress(place, channel, None))
+
+    def report(self, who: str, _channel: str) -> Iterator[Step]:
+        event = self.one_of(["delivered", "delivered", "bounced", "complained"])
+        yield Report(self.recent_name(), event, who) if self.chance(0.9) else LateComplaint(who)
 
     def mute(self, who: str, channel: str) -> Iterator[Step]:
         category = self.mostly(None, [self.category, self.category, "offers"])

@@ -37,6 +37,7 @@ OWN_SOURCE = Path(tidings.__file__).parents[1]
 RETRY_DELAYS = (timedelta(minutes=10), timedelta(hours=1))
 """These delays are so long that no retry becomes due unless a test brings the clock forward."""
 MAX_ATTEMPTS = 3
+REPORTS_SECRET = "reports-of-the-stories"
 
 _LIMITS = ("REQUESTS_PER_SECOND", "NOTIFICATIONS_PER_MINUTE", "RECIPIENT_PER_HOUR", "OWN_REQUESTS_PER_MINUTE")
 _SETTINGS = {
@@ -85,8 +86,9 @@ async def open_installation(
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("TIDINGS_")}
         outbox = {"TIDINGS_OUTBOX_DATABASE_URL": shop_url, "TIDINGS_OUTBOX_API_KEY": state.api_key}
         given = inherited | clock.variables | _SETTINGS | outbox | dict(variables)
-        if resend:
-            given["TIDINGS_EMAIL_PROVIDERS_FILE"] = _write_resend(home, ports)
+        providers = home.root / "email-providers.toml"
+        providers.write_text(_resend(ports) if resend else _relay(ports))
+        given["TIDINGS_EMAIL_PROVIDERS_FILE"] = str(providers)
         environment = service_environment(home, state, ports, engines, given)
 
         async def run(name: str, code: Path, *services: str) -> int:
@@ -103,11 +105,29 @@ async def open_installation(
         yield Installation(clock, processes, ports, state.api_key, database_url, shop_url, log)
 
 
-def _write_resend(home: Home, ports: Ports) -> str:
-    file = home.root / "resend.toml"
+def _relay(ports: Ports) -> str:
+    """The simulator's SMTP server, as a relay with a webhook. Only `Stage.report` calls that webhook."""
+    return f"""
+        [providers.relay]
+        kind = "smtp"
+        host = "{ports.host}"
+        port = {ports.smtp}
+        tls = "none"
+
+        [providers.relay.reports]
+        secret = "{REPORTS_SECRET}"
+        message_id = "message_id"
+        to = "email"
+        status = "event"
+        delivered = "delivered"
+        hard_bounce = "bounced"
+        complained = "complained"
+    """
+
+
+def _resend(ports: Ports) -> str:
     url = f"{ports.url('simulator')}/resend"
-    file.write_text(f'[providers.resend]\nkind = "resend"\napi_key = "simulator-key"\nurl = "{url}"\n')
-    return str(file)
+    return f'[providers.resend]\nkind = "resend"\napi_key = "simulator-key"\nurl = "{url}"\n'
 
 
 @contextmanager

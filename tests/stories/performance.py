@@ -74,7 +74,14 @@ class Performance:
                 if step.starts_work:
                     return
 
-    def receive(self, channel: str, address: str, text: str, links: tuple[str, ...] = ()) -> None:
+    def receive(
+        self,
+        channel: str,
+        address: str,
+        text: str,
+        links: tuple[str, ...] = (),
+        message_id: str | None = None,
+    ) -> None:
         found = TEXT.search(text)
         arrival = Arrival(
             self.app.places.get(address.lower(), Place(channel, address)), found["person"], found["text"]
@@ -82,6 +89,8 @@ class Performance:
         self._arrivals.append(arrival)
         if links:
             self.app.links.setdefault(arrival, links[0])
+        if message_id:
+            self.app.message_ids.setdefault(arrival, message_id)
 
     async def check_arrivals(self) -> None:
         if self._has_changed or self._arrivals:

@@ -110,7 +110,8 @@ class _Director:
     async def _check_arrivals(self) -> None:
         for arrival in await self.stage.arrivals():
             owner = self.cast[int(TEXT.search(arrival.text)["story"])]
-            owner.receive(arrival.channel, arrival.place, arrival.text, arrival.links)
+            message_id = arrival.raw.get("message_id")
+            owner.receive(arrival.channel, arrival.place, arrival.text, arrival.links, message_id)
         await self._all(Performance.check_arrivals)
 
     async def _all(self, work: Callable[[Performance], Awaitable]) -> None:

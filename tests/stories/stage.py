@@ -19,7 +19,7 @@ import aiohttp
 import asyncpg
 
 from stories.arrivals import Arrival, take_arrivals
-from stories.installation import OWN_SOURCE, RETRY_DELAYS, Installation, open_installation
+from stories.installation import OWN_SOURCE, REPORTS_SECRET, RETRY_DELAYS, Installation, open_installation
 from stories.settling import Settler
 
 CONNECTIONS = 16
@@ -150,6 +150,12 @@ class Stage:
     async def arrivals(self) -> list[Arrival]:
         """The messages that have reached the simulator since the last call, oldest first."""
         return await take_arrivals(self.http, self.simulator, self._seen)
+
+    async def report(self, event: str, address: str, message_id: str | None = None) -> None:
+        """Report as the relay that an email was `delivered`, `bounced` or `complained` about."""
+        report = {"event": event, "email": address, "message_id": message_id}
+        status, response = await self.api("POST", "/webhooks/relay", report, key=REPORTS_SECRET)
+        assert status < 300, response
 
     def chat_url(self, name: str) -> str:
         """The URL of a chat destination with the provider `webhook`."""

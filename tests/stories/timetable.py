@@ -6,6 +6,7 @@ below end at half past, and no two acts are exactly an hour, a day or a week apa
 """
 
 HOUR, DAY, WEEK = 1, 24, 168
+HALF_HOUR = 0.5
 PERIODS = {"hour": HOUR, "day": DAY, "week": WEEK}
 
 ACTS = {
@@ -35,4 +36,4 @@ DEDUPE_WINDOW = 5.5
 
 def just_before(act: str) -> float:
     """The time that a story means if it names an act in `send_at`, `expires_at` or a schedule."""
-    return ACTS[act] - 0.5
+    return ACTS[act] - HALF_HOUR

@@ -24,6 +24,8 @@ class Mailing:
     """The recipients who have no message yet."""
     audience: str | None
     skip_one_off: bool
+    valid: float | None
+    """The hours after which its template lets each message expire."""
     revision: int = 1
     has_started: bool = False
     paused: bool = False
@@ -130,6 +132,7 @@ class Mailing:
                 self.category,
                 accepted=world.now,
                 due=world.now,
+                expires=self.valid and world.now + self.valid,
                 **content,
             )
         )

@@ -1,9 +1,9 @@
-"""The rules for messages that are due: attempts, frequency caps and fallbacks."""
+"""The rules for messages that are due: attempts, bounces and frequency caps."""
 
 from itertools import permutations
 
-from stories.model import digests, identity
-from stories.model.people import Place, Suppression, User
+from stories.model import digests, fallbacks, identity
+from stories.model.people import Place, User
 from stories.model.promise import Arrival, Message, State, copy_is_sent, open_places, verdict
 from stories.model.world import World
 from stories.timetable import MAX_ATTEMPTS, RETRY_DELAY
@@ -21,17 +21,19 @@ def settle(world: World) -> None:
         _do_due_work(world)
     for message in world.messages:
         message.is_parked = world.is_due(message)
+    world.fresh_bounces.clear()
 
 
 def _do_due_work(world: World) -> None:
-    for fallback in world.having(State.STANDBY, State.HELD):
-        if fallback.first:
-            _decide_fallback(world, fallback)
+    fallbacks.decide(world)
     digests.close_due(world)
     for broadcast in world.broadcasts.values():
         broadcast.proceed(world)
-    for message in _due_in_order(world):
+    due = _due_in_order(world)
+    for message in due:
         if world.is_down(message) and not _is_probed(world, message):
+            continue
+        if fallbacks.is_overtaken(world, message, due):
             continue
         if not message.events or digests.still_stands(world, message):
             _attempt(world, message)
@@ -40,7 +42,7 @@ def _do_due_work(world: World) -> None:
 
 
 def _due_in_order(world: World) -> list[Message]:
-    """Messages that are due together have no order. That matters under a cap, and before a bounce."""
+    """Messages that are due together have no order. That matters under a cap, and around a bounce."""
     due, first = [message for message in world.messages if world.is_due(message)], []
     for user in (user for user in world.stored_users if user.cap):
         sendable = [
@@ -55,35 +57,18 @@ def _due_in_order(world: World) -> list[Message]:
     bouncing = [one for one in due if any(world.troubles.get(place) == "bounce" for place in one.places)]
     if len(bouncing) > 1:
         first.insert(0, world.doubts.choose(bouncing))
+    trying = [one for one in due if _needs_try(world, one) and not world.is_down(one)]
+    for place in sorted({place for one in trying for place in one.places}):
+        first.append(world.doubts.choose([one for one in trying if place in one.places]))
     return list({one.number: one for one in first + due}.values())
 
 
-def _decide_fallback(world: World, fallback: Message) -> None:
-    """The table in docs/reference/sending.md. If the first message is in a digest, that one counts."""
-    first = world.carrier(fallback.first)
-    reached = first.seen if fallback.unless == "displayed" else first.state is State.SENT
-    if reached or first.state is State.CANCELLED:
-        fallback.state = State.CANCELLED
-    elif fallback.state is State.HELD or first.state is State.HELD:
-        return
-    elif first.state in (State.FAILED, State.STOPPED, State.REPLACED):
-        _release(world, fallback)
-    elif fallback.due <= world.now and (not world.is_due(first) or world.doubts.maybe()):
-        _release(world, fallback)  # If a jump of the clock passes both times, either can be first.
-
-
-def _release(world: World, fallback: Message) -> None:
-    fallback.state, fallback.due = State.WAITING, world.now
-    if fallback.may_be_held:
-        digests.hold(fallback, fallback.accepted)
-
-
 def _is_probed(world: World, message: Message) -> bool:
-    """During an outage, a worker looks at only some messages. That only matters for those that would end."""
+    """In an outage, a worker looks at only some messages. That matters if they would end or begin a try."""
     changes = verdict(message, world.consent, world.now) is not State.SENT or any(
         event.is_muted for event in message.events
     )
-    return (changes or _is_capped(world, message)) and world.doubts.maybe()
+    return (changes or _needs_try(world, message) or _is_capped(world, message)) and world.doubts.maybe()
 
 
 def _attempt(world: World, message: Message) -> None:
@@ -92,6 +77,7 @@ def _attempt(world: World, message: Message) -> None:
         state = State.FAILED
     if state is State.WAITING:
         message.due = message.quiet_until(world.now)
+        fallbacks.postpone(world, message)
     elif state is State.SENT and _is_capped(world, message):
         message.state = State.STOPPED
     elif state is State.SENT:
@@ -103,10 +89,22 @@ def _attempt(world: World, message: Message) -> None:
 
 def _may_not_know_bounce(world: World, message: Message) -> bool:
     """Emails that are sent together can all bounce, before the first one has suppressed the address."""
-    together = (other for other in world.messages if other.attempted == world.now)
-    if any(other.bounced & message.places for other in together) and world.doubts.maybe():
+    if world.fresh_bounces & message.places and world.doubts.maybe():
         message.bounced |= message.places
     return bool(message.bounced)
+
+
+def _needs_try(world: World, message: Message) -> bool:
+    """Whether an attempt would use the one try that a bounced address has in a day."""
+    return message.is_security_email and any(
+        world.consent.suppressions.needs_try(place, message.number, world.now) for place in message.places
+    )
+
+
+def _begin_try(world: World, message: Message) -> None:
+    [place] = message.places
+    if place not in world.fresh_bounces or not world.doubts.maybe():
+        world.consent.suppressions.begin_try(place, message.number, world.now)
 
 
 def _is_under_cap(message: Message) -> bool:
@@ -144,6 +142,8 @@ def _is_capped(world: World, message: Message) -> bool:
 
 
 def _hand_to_provider(world: World, message: Message) -> None:
+    if _needs_try(world, message):
+        _begin_try(world, message)
     if world.is_down(message):
         return
     message.attempts, message.attempted = message.attempts + 1, world.now
@@ -155,7 +155,9 @@ def _hand_to_provider(world: World, message: Message) -> None:
             _arrive(world, message, place)
         elif trouble == "bounce":
             message.bounced.add(place)
-            world.consent.suppressions[place] = Suppression("hard_bounce")
+            if "hard_bounce" not in world.consent.suppressions.of(place, world.now):
+                world.fresh_bounces.add(place)
+            world.consent.suppressions.add_bounce(place, world.now)
     if "defer" in responses.values() and message.attempts < MAX_ATTEMPTS:
         message.due = world.now + RETRY_DELAY
         return

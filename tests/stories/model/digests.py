@@ -103,6 +103,7 @@ def still_stands(world: World, digest: Message) -> bool:
         replace(world, digest, wanted)
     else:
         digest.named, digest.version = wanted[0].named, world.version
+        digest.expires = world.digest_valid and digest.accepted + world.digest_valid
     return digest.is_open
 
 

@@ -63,7 +63,7 @@ def confirm(world: World, user: User, address: Place, *, merges: bool) -> None:
     user.confirmed.setdefault(address, world.confirmations)
     release_former(world, address)
     guest = find_guest(world, address)
-    if guest and merges and not world.consent.has_entry(address, "hard_bounce", world.now):
+    if guest and merges and "hard_bounce" not in world.consent.suppressions.of(address, world.now):
         merge(world, user, guest)
 
 
@@ -127,8 +127,8 @@ def subscribe(world: World, user: User, switch: Switch, other_categories: set[st
     whole_channel = Switch(switch.channel, None)
     others = [Switch(switch.channel, category) for category in sorted(other_categories)]
     for address in user.places_on(switch.channel) - user.unconfirmed:
-        if world.consent.has_entry(address, "unsubscribe", world.now):
-            del world.consent.suppressions[address]
+        if "unsubscribe" in world.consent.suppressions.of(address, world.now):
+            world.consent.suppressions.remove(address, "unsubscribe")
             world.consent.opt_out(user, whole_channel)
     if user.switches.pop(whole_channel, True) is False:
         user.switches |= dict.fromkeys(others, False)

@@ -1,8 +1,5 @@
 """People, and the facts about them that decide what they get (docs/users.md)."""
 
-import math
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -137,70 +134,3 @@ class User:
         last_start = self.next_time(now, quiet.start, period) - period
         end = last_start + (quiet.end - quiet.start) % DAY
         return end if now < end else None
-
-
-@dataclass
-class Refusal:
-    """An opt-out. It holds for its users, and for everyone at its addresses."""
-
-    switch: Switch
-    author: int | None
-    users: set[int]
-    addresses: set[Place]
-
-    def binds(self, user: User) -> bool:
-        return user.number in self.users or bool(self.addresses & user.own_places)
-
-
-class Suppression(NamedTuple):
-    reason: str
-    until: float = math.inf
-
-
-@dataclass
-class Consent:
-    """The facts that outlive users: opt-outs, and the suppression list."""
-
-    refusals: list[Refusal] = field(default_factory=list)
-    suppressions: dict[Place, Suppression] = field(default_factory=dict)
-
-    def is_suppressed(self, place: Place, now: float, *, required: bool) -> bool:
-        entry = self.suppressions.get(place)
-        return entry is not None and now < entry.until and not (required and entry.reason == "unsubscribe")
-
-    def has_entry(self, place: Place, reason: str, now: float) -> bool:
-        entry = self.suppressions.get(place)
-        return entry is not None and now < entry.until and entry.reason == reason
-
-    def has_refused(self, places: set[Place], channel: str, category: str, user: User | None = None) -> bool:
-        return any(
-            refusal.switch.covers(channel, category)
-            and (refusal.addresses & places or (user and refusal.binds(user)))
-            for refusal in self.refusals
-        )
-
-    def opt_out(self, user: User, switch: Switch, *addresses: Place) -> None:
-        present = set() if user.erased else user.addresses_for(switch)
-        self.refusals.append(Refusal(switch, user.number, {user.number}, {*present, *addresses}))
-
-    def opt_out_address(self, address: Place, switch: Switch) -> None:
-        self.refusals.append(Refusal(switch, None, set(), {address}))
-
-    def opt_in(self, user: User, switch: Switch, sharing: list[User]) -> None:
-        """A yes ends the user's own opt-outs everywhere, and those of others at the user's addresses."""
-        self.refusals = [one for one in self.refusals if (one.switch, one.author) != (switch, user.number)]
-        for refusal in self.refusals:
-            if refusal.switch == switch:
-                refusal.addresses -= user.own_places
-                refusal.users -= {one.number for one in (user, *sharing)}
-
-    @contextmanager
-    def following(self, user: User, *merged: User) -> Iterator[None]:
-        """The block changes a user's addresses. The opt-outs then hold at the old and the new ones."""
-        binding = [one for one in self.refusals if any(map(one.binds, (user, *merged)))]
-        yield
-        for refusal in binding:
-            refusal.users.add(user.number)
-            refusal.addresses |= user.addresses_for(refusal.switch)
-            if any(refusal.author == other.number for other in merged):
-                refusal.author = user.number

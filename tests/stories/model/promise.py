@@ -4,9 +4,12 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
-from stories.model.people import Consent, Place, Switch, User
+from stories.model.consent import Consent
+from stories.model.people import Place, Switch, User
+from stories.model.suppressions import SECURITY
 
-REQUIRED = ("transactional", "receipts")
+BUILT_IN = ("transactional", SECURITY)
+REQUIRED = (*BUILT_IN, "receipts")
 OFF_BY_DEFAULT = "deals"
 """A category that users only get if they turn it on."""
 
@@ -87,6 +90,8 @@ class Message:
     """Whether it already waits for the end of an outage."""
     reached: set[Place] = field(default_factory=set)
     bounced: set[Place] = field(default_factory=set)
+    reports: set[str] = field(default_factory=set)
+    """The events that the email provider has reported."""
     has_dead_letter: bool = False
     """Whether it has failed, and has not been sent again."""
     seen: bool = False
@@ -96,6 +101,10 @@ class Message:
     @property
     def required(self) -> bool:
         return self.category in REQUIRED
+
+    @property
+    def is_security_email(self) -> bool:
+        return self.category == SECURITY and self.channel == "email"
 
     @property
     def is_open(self) -> bool:
@@ -124,7 +133,11 @@ class Message:
 
 
 def open_places(message: Message, consent: Consent, now: float) -> set[Place]:
-    return {one for one in message.places if not consent.is_suppressed(one, now, required=message.required)}
+    def is_open(place: Place) -> bool:
+        entries = consent.suppressions.stopping(place, now, required=message.required)
+        return all(message.is_security_email and one.lets_through(message.number, now) for one in entries)
+
+    return set(filter(is_open, message.places))
 
 
 def is_turned_off(message: Message, consent: Consent) -> bool:
@@ -151,6 +164,6 @@ def verdict(message: Message, consent: Consent, now: float) -> State:
 
 def copy_is_sent(message: Message, consent: Consent, now: float) -> bool:
     """Whether the copy of an email that is sent arrives too (docs/reference/email-messages.md, "Copies")."""
-    if message.copy is None or consent.is_suppressed(message.copy, now, required=message.required):
+    if message.copy is None or consent.suppressions.stopping(message.copy, now, required=message.required):
         return False
     return message.required or not consent.has_refused({message.copy}, "email", message.category)

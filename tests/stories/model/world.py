@@ -1,11 +1,32 @@
 """Everything that the model knows about one story at one time."""
 
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
+from stories.model.consent import Consent
 from stories.model.doubts import Doubts
-from stories.model.people import Consent, Place, User
+from stories.model.people import Place, User
 from stories.model.promise import Arrival, Message, State
 from stories.timetable import ACTS, DOWN
+
+
+class Written(NamedTuple):
+    """When a request was written. The clock stands still in an act, so `position` orders its requests."""
+
+    time: float
+    position: int = 0
+
+
+@dataclass
+class KeyedRequest:
+    """One recipient's part of a request with a `replace_key`."""
+
+    key: str
+    name: str
+    named: set[Place]
+    written: Written
+    has_time: bool
+    messages: list[Message]
 
 
 @dataclass
@@ -16,15 +37,25 @@ class World:
     consent: Consent = field(default_factory=Consent)
     troubles: dict[Place, str] = field(default_factory=dict)
     """How providers respond for some places: `defer`, `reject` or `bounce`."""
+    fresh_bounces: set[Place] = field(default_factory=set)
+    """The places that have bounced since Tidings last settled. A worker may not know that yet."""
+    late_complaints: set[Place] = field(default_factory=set)
     version: int = 1
     """The newest version of all the story's templates."""
     digest_channels: tuple[str, ...] = ("email", "sms", "push", "chat")
+    digest_valid: float | None = None
+    """The hours after which the template for digests lets them expire."""
     messages: list[Message] = field(default_factory=list)
     broadcasts: dict = field(default_factory=dict)
     later: dict = field(default_factory=dict)
     """The outbox rows and schedules, which become messages later, by their names."""
     dedupe_keys: dict[tuple[str, int], float] = field(default_factory=dict)
     """Until when a user has had a key."""
+    keyed: list[KeyedRequest] = field(default_factory=list)
+    """The requests that are or were the latest with their `replace_key`."""
+    sent_with_key: dict = field(default_factory=dict)
+    """The requests with a `replace_key` that the application can send again, by their names."""
+    writes: int = 0
     sequences: list[list[str]] = field(default_factory=list)
     """The names of messages that must reach each place in this order."""
     arrivals: list[Arrival] = field(default_factory=list)
@@ -65,6 +96,11 @@ class World:
         self.users.append(User(person, len(self.users), {*places, Place("inbox", person)}))
         return self.users[-1]
 
+    def write(self) -> Written:
+        """The time of a request or a row that is written now."""
+        self.writes += 1
+        return Written(self.now, self.writes)
+
     def add(self, message: Message) -> Message:
         message.number = len(self.messages)
         message.created_for = message.user.number
@@ -82,6 +118,7 @@ class World:
             "is_parked": False,
             "reached": set(),
             "bounced": set(),
+            "reports": set(),
         }
         return self.add(
             replace(

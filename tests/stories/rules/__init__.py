@@ -7,9 +7,26 @@ from stories.rules.broadcasts import BROADCASTS
 from stories.rules.channels import ON_CHANNELS
 from stories.rules.consent import CONSENT
 from stories.rules.digests import DIGESTS
+from stories.rules.expiry import EXPIRY
+from stories.rules.fallbacks import FALLBACKS
 from stories.rules.people import PEOPLE
+from stories.rules.replacing import REPLACING
 from stories.rules.requests import REQUESTS
+from stories.rules.suppressions import SUPPRESSIONS
 from stories.rules.times import TIMES
 from stories.rules.topics import TOPICS
 
-RULES = [*ON_CHANNELS, *CONSENT, *TOPICS, *TIMES, *REQUESTS, *DIGESTS, *BROADCASTS, *PEOPLE]
+RULES = [
+    *ON_CHANNELS,
+    *CONSENT,
+    *SUPPRESSIONS,
+    *TOPICS,
+    *TIMES,
+    *EXPIRY,
+    *REQUESTS,
+    *FALLBACKS,
+    *REPLACING,
+    *DIGESTS,
+    *BROADCASTS,
+    *PEOPLE,
+]

@@ -1,4 +1,4 @@
-"""Stories about requests: addresses, keys, cancellations, fallbacks, repeats, schedules and the outbox."""
+"""Stories about requests: addresses, keys, cancellations, repeats, schedules and the outbox."""
 
 from stories.rules.parts import ACCEPT, BOTH, DEFER, NAMED, NO, REJECT, story
 from stories.steps.actions import (
@@ -8,7 +8,6 @@ from stories.steps.actions import (
     Repeat,
     Replay,
     ReplayInJob,
-    See,
     SteerSchedule,
 )
 from stories.steps.facts import (
@@ -16,7 +15,6 @@ from stories.steps.facts import (
     Move,
     Mute,
     Publish,
-    QuietHours,
     Store,
     Suppress,
 )
@@ -67,16 +65,6 @@ REQUESTS = [
         CancelFor("ada", "m"),
     ),
     story("a cancellation of a repeat", Send("m"), DEFER, Repeat("ada", "m"), Cancel("m"), ACCEPT),
-    story("a fallback that is not needed", Send("m", channel="push", fallback="email")),
-    story("a fallback after a suppression", NO, Send("m", fallback="sms")),
-    story("a fallback after a failure", REJECT, Send("m", fallback="sms"), ACCEPT, Replay("ada")),
-    story("a fallback during quiet hours", QuietHours("ada", 8, 20), Send("m", fallback="inbox")),
-    story("a fallback counts from send_at", Send("m", at="afternoon", fallback="sms", unless="displayed")),
-    story(
-        "a fallback of what was seen",
-        Send("m", BOTH, "inbox", fallback="email", unless="displayed"),
-        See("ada"),
-    ),
     story(
         "repeats and addresses",
         *[Send("m", by=NAMED), Send("n"), Move("ada", ("new",)), Repeat("ada", "m"), Repeat("ada", "n")],

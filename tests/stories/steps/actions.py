@@ -27,7 +27,7 @@ class Cancel(Action):
         return known and self.name not in world.broadcasts
 
     async def perform(self, app, world):
-        step, _, body = app.requests[self.name]
+        step = app.requests[self.name][0]
         if isinstance(step, Schedule):
             chosen = {"schedule_id": app.created[self.name]}
         elif isinstance(step, Outbox):
@@ -35,7 +35,7 @@ class Cancel(Action):
                 await app.stage.delete_from_outbox(app.created[self.name])
             chosen = {"request_ids": [f"outbox-{app.created[self.name]}"]}
         else:
-            chosen = {"request_ids": [item["request_id"] for item in body.get("notifications", [body])]}
+            chosen = {"request_ids": app.request_ids[self.name]}
         await app.call("POST", "/v1/notifications/cancel", chosen)
 
     def apply(self, world):

@@ -4,8 +4,9 @@ import math
 
 from stories.application import given
 from stories.model import digests, identity
-from stories.model.people import CHANNELS, FrequencyCap, Muting, Place, Quiet, Suppression, Switch
+from stories.model.people import CHANNELS, FrequencyCap, Muting, Place, Quiet, Switch
 from stories.model.promise import State
+from stories.model.suppressions import Allows
 from stories.stage import refusal
 from stories.steps.step import Step
 from stories.timetable import PERIODS, just_before
@@ -138,7 +139,7 @@ class Unsubscribe(Step):
 
 
 class Suppress(Step):
-    """Put a place on the suppression list. Without a reason, remove it from the list."""
+    """Put a place on the suppression list. Without a reason, remove all its entries."""
 
     place: str
     channel: str = "email"
@@ -146,28 +147,37 @@ class Suppress(Step):
     until: str | None = None
 
     def is_possible(self, world):
-        entry = world.consent.suppressions.get(Place(self.channel, self.place))
-        return entry is None if self.reason else entry is not None and world.now < entry.until
+        """The manual does not say which expiry an entry gets if it is added twice."""
+        place = Place(self.channel, self.place)
+        if self.reason is None:
+            return bool(world.consent.suppressions.of(place, world.now))
+        entry = world.consent.suppressions.entries.get((place, self.reason))
+        return entry is None or (entry.until == math.inf and self.until is None)
 
-    async def perform(self, app, _):
+    async def perform(self, app, world):
         place = Place(self.channel, self.place)
         kind = {"email": "email", "sms": "phone", "push": "token", "chat": "destination"}[self.channel]
         if self.reason:
             entry = given(reason=self.reason, expires_at=app.just_before(self.until))
             entry[kind] = app.address(place).upper() if kind == "email" else app.address(place)
-            app.created["suppression", place] = (await app.call("POST", "/v1/suppressions", entry))["id"]
+            app.created[place, self.reason] = (await app.call("POST", "/v1/suppressions", entry))["id"]
             return
-        if self.channel == "email":  # A bounce may have added the entry.
+        if self.channel == "email":  # A bounce or a complaint may have added an entry.
             found = await app.call("GET", f"/v1/suppressions?email={app.address(place)}")
-            app.created["suppression", place] = found["suppressions"][0]["id"]
-        await app.call("DELETE", f"/v1/suppressions/{app.created['suppression', place]}")
+            ids = [entry["id"] for entry in found["suppressions"]]
+        else:
+            ids = [app.created[place, reason] for reason in world.consent.suppressions.of(place, world.now)]
+        for entry_id in ids:
+            await app.call("DELETE", f"/v1/suppressions/{entry_id}")
 
     def apply(self, world):
+        place, suppressions = Place(self.channel, self.place), world.consent.suppressions
         if self.reason:
             until = just_before(self.until) if self.until else math.inf
-            world.consent.suppressions[Place(self.channel, self.place)] = Suppression(self.reason, until)
+            suppressions.add(place, self.reason, world.now, Allows.NOTHING, until)
         else:
-            del world.consent.suppressions[Place(self.channel, self.place)]
+            for reason in suppressions.of(place, world.now):
+                suppressions.remove(place, reason)
 
 
 class Mute(Step):
@@ -252,13 +262,16 @@ class Publish(Step):
     """Publish a new version of all templates. The one for digests gets content for these channels."""
 
     digest_channels: tuple[str, ...] = ("email", "sms", "push", "chat")
+    digest_valid: float | None = None
+    """The hours of its `expires_after`."""
     starts_work = True
 
     async def perform(self, app, world):
-        await app.publish(world.version + 1, self.digest_channels)
+        await app.publish(world.version + 1, self.digest_channels, self.digest_valid)
 
     def apply(self, world):
         world.version, world.digest_channels = world.version + 1, self.digest_channels
+        world.digest_valid = self.digest_valid
 
 
 class Trouble(Step):

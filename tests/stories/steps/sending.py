@@ -4,13 +4,13 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from stories.application import UnexpectedResponse, given
-from stories.model import digests, identity
+from stories.model import digests, identity, replacing
 from stories.model.broadcasts import Mailing
 from stories.model.people import Place, User, mailbox_of
 from stories.model.promise import Message, State, is_turned_off
-from stories.model.world import World
+from stories.model.world import KeyedRequest, World, Written
 from stories.steps.step import Step
-from stories.timetable import ACTS, DEDUPE_WINDOW, FALLBACK_AFTER, PERIODS, just_before
+from stories.timetable import ACTS, DEDUPE_WINDOW, FALLBACK_AFTER, HALF_HOUR, PERIODS, just_before
 
 
 class Send(Step):
@@ -35,9 +35,15 @@ class Send(Step):
     local: bool = False
     """Whether that time is on each user's clock."""
     expires: str | None = None
+    valid: float | None = None
+    """The hours after which its template lets it expire. They end at half past, as all durations do."""
     critical: bool = False
     copy: str | None = None
     key: str | None = None
+    replaces: str | None = None
+    """The `replace_key`."""
+    written: str | None = None
+    """The act for `written_at`."""
     batch: bool = False
     sender: str | None = None
     """A variable with this name, which the templates do not use."""
@@ -79,7 +85,7 @@ class Send(Step):
             "after_seconds": int(FALLBACK_AFTER * 3600),
             "unless": self.unless,
         }
-        return app.content(self.name, self.category, sender=self.sender) | given(
+        return app.content(self.name, self.category, sender=self.sender, valid=self.valid) | given(
             to=to[0] if len(to) == 1 else to or {"followers": True},
             channel=self.channel,
             topic=app.own(self.topic),
@@ -91,6 +97,8 @@ class Send(Step):
             email=self.copy and {"cc": [app.address(Place("email", self.copy))]},
             dedupe_key=app.own(self.key),
             dedupe_seconds=self.key and int(DEDUPE_WINDOW * 3600),
+            replace_key=app.own(self.replaces),
+            written_at=app.just_before(self.written),
         )
 
     async def perform(self, app, world):
@@ -106,17 +114,39 @@ class Send(Step):
             path, body = f"{path}/batch", {"defaults": body, "notifications": items}
         else:
             body["request_id"] = app.own(self.name)
+            items = [body]
         response = await app.call("POST", path, body)
         if response.get("refused"):
             raise UnexpectedResponse(f"The batch got {response}")
         app.created[self.name] = response.get("id")
         app.requests[self.name] = (self, path, body)
+        app.request_ids[self.name] = [item["request_id"] for item in items]
+        if self.replaces and not self.batch:
+            return ["a replaced notification" for _ in response.get("replaced", [])]
+        return None
 
     def apply(self, world):
-        self.accept(world, self.addresses(world))
+        addresses = self.addresses(world)
+        users = {person: world.last_user(person).number for person in self.to if not mailbox_of(person)}
+        known = len(world.messages)
+        self.accept(world, addresses)
+        if self.replaces:
+            recipients = {message.user.number for message in world.messages[known:]}
+            world.sent_with_key[self.name] = SentWithKey(self, addresses, users, recipients, world.now)
 
-    def accept(self, world: World, addresses: dict[str, set[Place]]) -> None:
-        """Create the messages (recipients.md and idempotency.md in docs/reference)."""
+    def written_at(self, world: World) -> Written:
+        """A request without `written_at`, or with a future one, is written when it is accepted."""
+        now = world.write()
+        return min(Written(just_before(self.written)), now) if self.written else now
+
+    def accept(self, world: World, addresses: dict[str, set[Place]], written: Written | None = None) -> None:
+        """Create the messages (recipients.md and idempotency.md in docs/reference).
+
+        `written` is the time of an outbox row.
+        """
+        races = written is not None and written.time < world.now
+        written = written or self.written_at(world)
+        world.response = []
         recipients = self._find_recipients(world, addresses)
         had_key = [
             world.users[user].remaining.number
@@ -128,12 +158,19 @@ class Send(Step):
         for user, named in recipients:
             if user is world.user(self.actor) or user.number in had_key:
                 continue
-            messages = [self._message(world, user, one, named) for one in self.channels]
+            messages = [self._message(world, user, one, named, written) for one in self.channels]
             if all(message.is_muted for message in messages):
                 continue
             if self.key:
                 world.dedupe_keys[self.key, user.number] = world.now + DEDUPE_WINDOW
+            if self.replaces and replacing.repeats_latest(world, self.replaces, user, self.name, named):
+                replacing.keep_latest(world, self.replaces, user, written)
+                continue
             self._enter(world, messages)
+            if self.replaces:
+                request = KeyedRequest(self.replaces, self.name, named, written, bool(self.at), messages)
+                replaced = replacing.take_over(world, request, races=races)
+                world.response += ["a replaced notification" for _ in replaced]
 
     def _find_recipients(self, world: World, addresses: dict) -> list[tuple[User, set[Place]]]:
         """The users, with their named addresses. If a list has a user twice, the first entry counts."""
@@ -146,8 +183,9 @@ class Send(Step):
                 recipients.append((user, addresses.get(person, set())))
         return recipients
 
-    def _message(self, world: World, user: User, channel: str, addresses) -> Message:
+    def _message(self, world: World, user: User, channel: str, addresses, written: Written) -> Message:
         due = just_before(self.at) - (user.zone if self.local else 0) if self.at else world.now
+        due = max(due, world.now)
         copy = Place("email", self.copy) if self.copy and channel == "email" else None
         return Message(
             self.name,
@@ -156,17 +194,23 @@ class Send(Step):
             self.category,
             world.version,
             accepted=world.now,
-            due=max(due, world.now),
+            due=due,
             topic=self.topic,
             named=next((place for place in addresses if place.channel == channel), None),
             copy=copy,
             critical=self.critical,
-            expires=self.expires and just_before(self.expires),
+            expires=self._expiry(due, written),
             may_be_held=self.category in digests.DIGESTED_CATEGORIES
             and channel in world.digest_channels
             and user.every.get(self.category) != "now"
-            and not (self.at or self.expires or self.critical or copy),
+            and not (self.at or self.expires or self.valid or self.critical or copy),
         )
+
+    def _expiry(self, due: float, written: Written) -> float | None:
+        """The table in docs/reference/templates.md, "Expiry"."""
+        if self.expires:
+            return just_before(self.expires)
+        return self.valid and self.valid + (due if self.at else written.time)
 
     def _enter(self, world: World, messages: list[Message]) -> None:
         first = messages[0]
@@ -184,14 +228,29 @@ class Send(Step):
                 digests.hold(message, world.now)
 
 
+@dataclass
+class SentWithKey:
+    """A request with a `replace_key`, as the application has sent it."""
+
+    send: Send
+    addresses: dict[str, set[Place]]
+    users: dict[str, int]
+    """The number of the user whom each person in `to` meant."""
+    recipients: set[int]
+    """The numbers of the users for whom it has created messages."""
+    id_used: float
+    """When its `request_id` last began a new request."""
+
+
 class SendTwice(Step):
-    """The same request again, as after a lost response. It changes nothing."""
+    """The same request again, as after a lost response. Without a `replace_key`, it changes nothing."""
 
     name: str
     starts_work = True
 
     def is_possible(self, world):
-        return any(one.name == self.name and one.accepted == world.now for one in world.messages)
+        is_new = any(one.name == self.name and one.accepted == world.now for one in world.messages)
+        return is_new and self.name not in world.sent_with_key
 
     async def perform(self, app, _):
         step, path, body = app.requests[self.name]
@@ -203,20 +262,24 @@ class Outbox(Step):
     """Write a request into the outbox. Its `at` is the row's `send_at`."""
 
     send: Send
+    time_in_request: bool = False
+    """Whether `send_at` is in the request instead, which needs a `replace_key`."""
     starts_work = True
 
     def is_possible(self, world):
         return self.send.is_possible(world)
 
     async def perform(self, app, world):
-        send_at = self.send.at and datetime.fromisoformat(app.just_before(self.send.at))
-        app.created[self.send.name] = await app.stage.write_to_outbox(
-            self.send.body(app, world), send_at=send_at
-        )
+        request, time = self.send.body(app, world), app.just_before(self.send.at)
+        if self.time_in_request:
+            request, time = request | given(send_at=time), None
+        send_at = time and datetime.fromisoformat(time)
+        app.created[self.send.name] = await app.stage.write_to_outbox(request, send_at=send_at)
         app.requests[self.send.name] = (self, None, None)
 
     def apply(self, world):
-        world.later[self.send.name] = Row(self.send, self.send.addresses(world))
+        due = just_before(self.send.at) if self.send.at and not self.time_in_request else world.now
+        world.later[self.send.name] = Row(self.send, self.send.addresses(world), due, world.write())
 
 
 @dataclass
@@ -225,21 +288,33 @@ class Row:
 
     send: Send
     addresses: dict[str, set[Place]]
+    due: float
+    written: Written
 
     def may_send_on(self, channel: str) -> bool:
         return channel in self.send.channels
 
     def proceed(self, world: World) -> None:
-        if self.send.at is None or just_before(self.send.at) <= world.now:
-            del world.later[self.send.name]
-            for person, places in self.addresses.items():
-                if (places or self.send.channel == "inbox") and not (
-                    mailbox_of(person) or world.user(person)
-                ):
-                    _store_again(world, person, places)
-                elif not mailbox_of(person) and world.user(person) and world.last_user(person).merged_into:
-                    _fill_gaps(world, world.user(person), places)
-            self.send.accept(world, self.addresses)
+        if world.now < self.due:
+            return
+        del world.later[self.send.name]
+        if any(isinstance(other, Row) and other.supersedes(self) for other in world.later.values()):
+            return
+        for person, places in self.addresses.items():
+            if (places or self.send.channel == "inbox") and not (mailbox_of(person) or world.user(person)):
+                _store_again(world, person, places)
+            elif not mailbox_of(person) and world.user(person) and world.last_user(person).merged_into:
+                _fill_gaps(world, world.user(person), places)
+        self.send.accept(world, self.addresses, self.written)
+
+    def supersedes(self, other: "Row") -> bool:
+        """Whether this row is newer, and has the same `replace_key` and exactly the same recipients."""
+        has_same_key = self.send.replaces is not None and self.send.replaces == other.send.replaces
+        return has_same_key and self._recipients == other._recipients and other.written < self.written
+
+    @property
+    def _recipients(self) -> list | str:
+        return list(self.addresses.items()) or self.send.topic
 
 
 def _fill_gaps(world: World, user: User, places: set[Place]) -> None:
@@ -299,7 +374,11 @@ class Recurrence:
         if world.now in self.times:
             self.times.remove(world.now)
             if not self.paused and not self.user.erased:
-                replace(self.send, to=(self.user.remaining.person,)).accept(world, {})
+                send = replace(self.send, to=(self.user.remaining.person,))
+                known = len(world.messages)
+                send.accept(world, {})
+                for message in world.messages[known:]:
+                    message.expires = send.valid and world.now - HALF_HOUR + send.valid
 
 
 class Broadcast(Step):
@@ -315,6 +394,7 @@ class Broadcast(Step):
     audience: str | None = None
     """`subscribers`, or `everyone` with an email address. It replaces the list of the people in `to`."""
     skip_one_off: bool = False
+    valid: float | None = None
     starts_work = True
 
     @property
@@ -325,7 +405,7 @@ class Broadcast(Step):
         return bool(self.audience) or all(world.user(person) for person in self.to)
 
     def notification(self, app, revision: int) -> dict:
-        return app.content(self.name, self.category, revision) | given(
+        return app.content(self.name, self.category, revision, valid=self.valid) | given(
             channel=self.channel, topic=app.own(self.topic)
         )
 
@@ -361,6 +441,7 @@ class Broadcast(Step):
             remaining=[] if self.audience else [world.user(person) for person in self.to],
             audience=self.audience,
             skip_one_off=self.skip_one_off,
+            valid=self.valid,
         )
 
 

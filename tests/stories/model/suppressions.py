@@ -1,0 +1,73 @@
+"""The suppression list, and the `security` emails that it lets through (docs/reference/bounces.md)."""
+
+import math
+from dataclasses import dataclass, field
+from enum import IntEnum, auto
+
+from stories.model.people import Place
+from stories.timetable import DAY
+
+SECURITY = "security"
+
+
+class Allows(IntEnum):
+    """The emails that an entry lets through, from the fewest to the most."""
+
+    NOTHING = auto()
+    ONE_SECURITY_A_DAY = auto()
+    SECURITY = auto()
+
+
+@dataclass
+class Entry:
+    allows: Allows
+    until: float
+    next_try: float = 0
+    tries: set[int] = field(default_factory=set)
+    """The numbers of the messages that have begun a try."""
+
+    def lets_through(self, number: int, now: float) -> bool:
+        """Whether the `security` email with this number may be attempted."""
+        if self.allows is Allows.ONE_SECURITY_A_DAY:
+            return number in self.tries or self.next_try <= now
+        return self.allows is Allows.SECURITY
+
+
+@dataclass
+class SuppressionList:
+    """A place has one entry for each reason."""
+
+    entries: dict[tuple[Place, str], Entry] = field(default_factory=dict)
+
+    def of(self, place: Place, now: float) -> dict[str, Entry]:
+        """The entries of a place that have not expired, by their reasons."""
+        own = {reason: entry for (other, reason), entry in self.entries.items() if other == place}
+        return {reason: entry for reason, entry in own.items() if now < entry.until}
+
+    def stopping(self, place: Place, now: float, *, required: bool) -> list[Entry]:
+        """The entries that stop a message, unless it is a `security` email."""
+        entries = self.of(place, now).items()
+        return [entry for reason, entry in entries if not (required and reason == "unsubscribe")]
+
+    def add(self, place: Place, reason: str, now: float, allows: Allows, until: float = math.inf) -> None:
+        """A later cause can make an entry stop more, but never less. No story lasts a bounce's 30 days."""
+        if entry := self.of(place, now).get(reason):
+            entry.allows = min(entry.allows, allows)
+            entry.until = max(entry.until, until)
+        else:
+            self.entries[place, reason] = Entry(allows, until)
+
+    def add_bounce(self, place: Place, now: float) -> None:
+        self.add(place, "hard_bounce", now, Allows.ONE_SECURITY_A_DAY)
+
+    def remove(self, place: Place, reason: str) -> None:
+        self.entries.pop((place, reason), None)
+
+    def needs_try(self, place: Place, number: int, now: float) -> bool:
+        entry = self.of(place, now).get("hard_bounce")
+        return entry is not None and entry.allows is Allows.ONE_SECURITY_A_DAY and number not in entry.tries
+
+    def begin_try(self, place: Place, number: int, now: float) -> None:
+        entry = self.entries[place, "hard_bounce"]
+        entry.tries.add(number)
+        entry.next_try = now + DAY

@@ -1,0 +1,93 @@
+"""Steps for requests with a `replace_key`: retries, races and cancellations (docs/reference/replacing.md)."""
+
+import asyncio
+from dataclasses import replace
+from itertools import permutations
+
+from stories.application import given
+from stories.model import replacing
+from stories.model.people import mailbox_of
+from stories.model.world import World
+from stories.steps.actions import Action
+from stories.steps.sending import Send
+from stories.timetable import DAY
+
+
+class SendAgain(Action):
+    """An earlier request with a key comes again, because a job runs twice or a booking moves back."""
+
+    name: str
+    new_id: bool = False
+    written: str | None = None
+
+    def is_possible(self, world):
+        """The request must still be valid, and must not change the users that it names."""
+        if self.name not in world.sent_with_key:
+            return False
+        sent = world.sent_with_key[self.name]
+        people = [person for person in sent.send.to if not mailbox_of(person)]
+        return (
+            sent.send.expires is None
+            and sent.send.is_possible(world)
+            and sent.send.addresses(world) == sent.addresses
+            and all(world.last_user(person).number == sent.users[person] for person in people)
+        )
+
+    async def perform(self, app, _):
+        step, path, body = app.requests[self.name]
+        ids = app.request_ids[self.name]
+        fields = body.get("defaults", body) | {"written_at": app.just_before(self.written)}
+        items = body.get("notifications", [{"request_id": body.get("request_id")}])
+        if self.new_id:
+            items = [item | {"request_id": f"{item['request_id']}/again-{len(ids)}"} for item in items]
+            ids += [item["request_id"] for item in items]
+        batch = {"defaults": given(**fields), "notifications": items}
+        await app.call("POST", path, batch if step.batch else given(**fields) | items[0])
+
+    def apply(self, world):
+        sent = world.sent_with_key[self.name]
+        send = replace(sent.send, written=self.written)
+        if not self.new_id and world.now < sent.id_used + DAY and self._is_retry(world, send):
+            return
+        send.accept(world, sent.addresses)
+        if not self.new_id:
+            sent.id_used = world.now
+
+    def _is_retry(self, world: World, send: Send) -> bool:
+        """Whether the repeated `request_id` gets its first response."""
+        users = [world.users[number].remaining for number in world.sent_with_key[self.name].recipients]
+        latest = [replacing.find_latest(world, send.replaces, user) for user in users if not user.erased]
+        if self.written:
+            return all(send.written_at(world) <= one.written for one in latest)
+        return all(one.name == self.name and not replacing.is_cancelled(one) for one in latest)
+
+
+class Race(Action):
+    """Requests with one key and a later `at` arrive at the same moment. Any of them can be the last."""
+
+    sends: tuple[Send, ...]
+
+    def is_possible(self, world):
+        return all(send.is_possible(world) for send in self.sends)
+
+    async def perform(self, app, world):
+        await asyncio.gather(*(send.perform(app, world) for send in self.sends))
+
+    def apply(self, world):
+        for send in world.doubts.choose(list(permutations(self.sends))):
+            send.apply(world)
+
+
+class CancelKey(Action):
+    """Cancel the messages with a key, for one user or for all."""
+
+    key: str
+    who: str | None = None
+
+    async def perform(self, app, _):
+        chosen = given(replace_key=app.own(self.key), user_id=self.who and app.user_id(self.who))
+        await app.call("POST", "/v1/notifications/cancel", {"filter": chosen})
+
+    def apply(self, world):
+        messages = [message for one in world.keyed if one.key == self.key for message in one.messages]
+        world.cancel([one for one in messages if self.who is None or one.user is world.user(self.who)])
