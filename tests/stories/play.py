@@ -11,7 +11,7 @@ from stories.clock import START
 from stories.performance import TEXT, Performance
 from stories.stage import Stage, open_stage
 from stories.story import Story
-from stories.timetable import ACTS, DOWN, LONGEST_ACT, MAX_ATTEMPTS, RETRY_DELAY
+from stories.timetable import ACT_BEGINS, ACTS, DOWN, LONGEST_ACT, MAX_ATTEMPTS, RETRY_DELAY
 
 MONDAY = START.replace(hour=0)
 SETTINGS = {
@@ -84,7 +84,7 @@ class _Director:
     async def direct(self) -> None:
         await self._all(Performance.prepare)
         for act, hour in ACTS.items():
-            start = MONDAY + timedelta(hours=hour, minutes=2)
+            start = MONDAY + timedelta(hours=hour + ACT_BEGINS)
             await self.stage.advance_and_recover(max(start - self.stage.now(), timedelta(0)))
             for one in self.cast:
                 one.enter(act)

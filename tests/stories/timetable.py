@@ -1,6 +1,6 @@
 """The times at which stories happen. All stories share one clock, so they share its jumps.
 
-The model counts hours from a Monday at 00:00 UTC. An act begins two minutes after its hour and lasts some
+The model counts hours from a Monday at 00:00 UTC. An act begins four minutes after its hour and lasts some
 minutes, in which the model's clock stands still. No deadline may fall into these minutes. So the durations
 below end at half past, and no two acts are exactly an hour, a day or a week apart.
 """
@@ -24,7 +24,9 @@ ACTS = {
 }
 
 DOWN = ("email", "sms", "push")
-LONGEST_ACT = 0.45
+ACT_BEGINS = 4 / 60
+"""By then, the messages and fallbacks that have waited for quiet hours are due."""
+LONGEST_ACT = 0.42
 
 RETRY_DELAY = 1
 """Even with its jitter, this delay is shorter than every jump. So each retry comes in the next act."""
