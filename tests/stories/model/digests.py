@@ -12,7 +12,7 @@ PER_TOPIC = "reviews"
 
 def digest_time(event: Message, since: float) -> float:
     """When an event is due. A fallback first leaves its time to the first message."""
-    earliest = max(since, event.accepted + FALLBACK_AFTER) if event.first else since
+    earliest = max(since, event.accepted + FALLBACK_AFTER, event.earliest) if event.first else since
     match event.user.every.get(event.category):
         case "now":
             return earliest
@@ -59,7 +59,7 @@ def close_due(world: World) -> None:
 
 def _is_overtaken(world: World, events: list[Message]) -> bool:
     """If a jump of the clock makes a held fallback due with its first message, either can be first."""
-    firsts = [event.first for event in events if event.first]
+    firsts = [world.carrier(event.first) for event in events if event.first]
     return any(world.is_due(first) and not world.is_down(first) for first in firsts) and world.doubts.maybe()
 
 

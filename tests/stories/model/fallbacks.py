@@ -31,6 +31,8 @@ def _has_reached(first: Message, unless: str) -> bool:
     match _BEST_SIGNS[first.channel] if unless == "reached" else unless:
         case "displayed":
             return first.seen
+        case "delivered" if first.channel == "inbox":
+            return first.seen
         case "delivered" if first.channel == "email":
             return bool(first.reports & {"delivered", "complained"})
         case "delivered" if first.channel in ("push", "chat"):
@@ -45,10 +47,11 @@ def _release(world: World, fallback: Message) -> None:
 
 
 def postpone(world: World, first: Message) -> None:
-    """Quiet hours hold a message. If they cover its fallbacks too, their time begins at its next attempt."""
+    """If the quiet hours that hold a message cover its fallback too, that one waits for the next attempt."""
     for fallback in world.having(State.STANDBY, State.HELD):
-        if fallback.first and world.carrier(fallback.first) is first and fallback.quiet_until(world.now):
-            fallback.due = max(fallback.due, first.due + FALLBACK_AFTER)
+        if fallback.first is first and fallback.quiet_until(world.now):
+            fallback.earliest = first.due + FALLBACK_AFTER
+            fallback.due = max(fallback.due, fallback.earliest)
 
 
 def is_overtaken(world: World, message: Message, due: list[Message]) -> bool:

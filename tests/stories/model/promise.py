@@ -73,6 +73,8 @@ class Message:
     first: "Message | None" = None
     """The message whose fallback this is."""
     unless: str | None = None
+    earliest: float = 0
+    """The time to which quiet hours have moved this fallback, because they hold its first message."""
     follows_digest: bool = False
     """Whether it is the fallback of an event whose digest has closed. It then only joins others like it."""
     origin: "Message | None" = None

@@ -3,7 +3,7 @@
 from stories.model.people import CHANNELS
 from stories.rules.parts import ACCEPT, BOTH, DEFER, NO, REJECT, events, story
 from stories.steps.actions import Cancel, CancelFor, Replay, See
-from stories.steps.facts import QuietHours, Trouble, Turn
+from stories.steps.facts import Every, QuietHours, Trouble, Turn
 from stories.steps.reports import Report
 from stories.steps.sending import Outbox, Schedule, Send
 from stories.steps.step import Until
@@ -82,6 +82,15 @@ FALLBACKS = [
     story(
         "quiet hours hold a message whose fallback waits for a digest",
         *[QUIET_DAY, *events("m", "n", copy="reader", fallback="sms")],
+    ),
+    story(
+        "a new frequency keeps the time to which quiet hours have moved a fallback",
+        *[
+            QUIET_DAY,
+            *events("m", "n", copy="reader", fallback="sms"),
+            Until("afternoon"),
+            Every("ada", "hour"),
+        ],
     ),
     story(
         "quiet hours move a fallback beyond its expiry",
