@@ -146,6 +146,29 @@ async def test_quiet_hours_end_after_a_jump(stage: Stage, ada: Person) -> None:
     assert await ada.received_at(tomorrow_at(stage, 7)) == ["push"]
 
 
+async def test_digest_goes_ahead_of_its_fallbacks_after_quiet_hours(stage: Stage, ada: Person) -> None:
+    """Quiet hours hold a digest's retry and its fallbacks. A story's jump would pass both of their times."""
+    digest = {"template_id": "nightly", "every": "10m"}
+    await ada.call("PUT", "/v1/categories/nightly", {"name": "Nightly", "digest": digest})
+    for name in ("nightly", "remark"):
+        content = {"en": {channel: CONTENT[channel] for channel in ("email", "sms")}}
+        await ada.call("POST", "/v1/templates", {"id": name, "category": "nightly", "content": content})
+    night = {"quiet_hours": [{"start": "22:00", "end": "07:00"}]}
+    await ada.call("PATCH", f"/v1/users/{ada.id}/preferences", night)
+    evening = tomorrow_at(stage, 22)
+    await stage.advance(evening - timedelta(minutes=20) - stage.now())
+    fault = await stage.add_fault(refusal("email", ada.places["email"]))
+    fallback = {"channel": "sms", "after_seconds": 1200, "unless": "sent"}
+    for _ in range(2):
+        await ada.send({"user_id": ada.id, "template_id": "remark", "channel": "email", "fallback": fallback})
+    await stage.advance(evening - MARGIN - stage.now())
+    await stage.remove_fault(fault)
+    morning = evening + timedelta(hours=9)
+    for moment in (evening + timedelta(hours=1), morning, morning + timedelta(minutes=1), morning + MARGIN):
+        await stage.advance(max(moment - stage.now(), timedelta(0)))
+    assert await ada.received() == ["email"]
+
+
 async def test_frequency_cap_is_free_again_after_a_jump(stage: Stage, ada: Person) -> None:
     """The counts in Valkey follow the clock too."""
     cap = {"frequency_caps": [{"most": 1, "per": "hour"}]}
