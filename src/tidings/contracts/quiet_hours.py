@@ -10,6 +10,8 @@ from tidings.kit.formats.wall_clock import moment_of, zone_named
 
 LONGEST = timedelta(days=8)
 """Adjacent quiet hours end after this time at the latest."""
+FALLBACK_LAG = timedelta(minutes=2)
+"""How much longer a fallback waits after quiet hours, which may also hold the first notification."""
 
 _DAY = timedelta(days=1)
 _WEEKDAYS = tuple(Weekday)

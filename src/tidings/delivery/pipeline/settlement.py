@@ -9,6 +9,7 @@ from typing import Any
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.ledger import KEPT_SECONDS
 from tidings.contracts.messages import QUEUED_AT, DeliveryMessage, StatusEvent
+from tidings.contracts.quiet_hours import FALLBACK_LAG
 from tidings.delivery.outcome import (
     DETAIL_CHARS,
     Attempt,
@@ -27,8 +28,7 @@ from tidings.kit.ids import now
 JITTER = 0.2
 JITTER_SECONDS = 60.0
 """The longest random delay after a requested wait: eight quiet hours must not become nine and a half."""
-FALLBACK_LAG_SECONDS = 2 * JITTER_SECONDS
-"""How much longer a fallback waits after quiet hours, which may also hold the first notification."""
+FALLBACK_LAG_SECONDS = FALLBACK_LAG.total_seconds()
 QUEUE_SECONDS = 3600.0
 """The time allowed for a message that is due to get through its queue."""
 _ACKNOWLEDGE = Acknowledge()

@@ -375,14 +375,18 @@ where id = any($1::uuid[]) and id between $2 and $3 and status <> all($4::text[]
 """
 # The delay is stored, so that the next wait for quiet hours, or a repeated report, does not add to it. The
 # `send_at` of a fallback that waits for a digest is the digest's time, and its own is in the message.
-_DELAY = "coalesce(fallback_delay, coalesce((message ->> 'due_at')::timestamptz, send_at) - first_due_at)"
+_OWN_TIME = "coalesce((message ->> 'due_at')::timestamptz, send_at)"
+_DELAY = f"coalesce(fallback_delay, {_OWN_TIME} - first_due_at)"
 _POSTPONE = f"""
 update notifications n
-set fallback_delay = {_DELAY}, send_at = ends_at + {_DELAY}, dispatch_at = ends_at + {_DELAY}, updated_at = $7
+set fallback_delay = {_DELAY}, updated_at = $7,
+    send_at = greatest(send_at, ends_at + {_DELAY}), dispatch_at = greatest(send_at, ends_at + {_DELAY}),
+    message = case when message ->> 'due_at' is null then message
+        else message || jsonb_build_object('due_at', ends_at + {_DELAY}) end
 from unnest($1::uuid[], $4::timestamptz[], $5::timestamptz[], $6::text[])
     as quiet (id, first_due_at, ends_at, channels)
 where n.id = quiet.id and n.id between $2 and $3 and {UNTOUCHED}
-    and channel = any(string_to_array(channels, ' ')) and send_at < ends_at + {_DELAY}
+    and channel = any(string_to_array(channels, ' ')) and {_OWN_TIME} < ends_at + {_DELAY}
 """
 _POSTPONE_EARLY = f"""
 with due as (

@@ -13,6 +13,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
+from tidings.contracts.quiet_hours import FALLBACK_LAG
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
@@ -74,7 +75,9 @@ class _ClosingPlan:
             else:
                 rest.append(event)
         if end := quiet_hours_end(category, contact, channel, now()):
-            self.postponed |= {one: end for one in rest if one.send_at < end}
+            self.postponed |= {
+                one: end + FALLBACK_LAG if one.has_fixed_time else end for one in rest if one.send_at < end
+            }
         elif len(rest) > 1 and category and category.digest and not category.required:
             self.digests.append((category.digest.template_id, rest))
         else:
