@@ -1,6 +1,6 @@
 """`replace_key` in the Python client and its test double."""
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, timezone
 from uuid import uuid4
 
 import pytest
@@ -47,3 +47,22 @@ def test_double_replaces_reminders():
         assert tidings.cancel_many(filter={"replace_key": "table-17"}).cancelled == 1
         with pytest.raises(Refused, match="replace_key"):
             remind(19, dedupe_key="table-17")
+
+
+def test_double_sends_one_reminder_if_a_job_runs_twice():
+    """Offsets never count. Times and metadata only count while a reminder waits, or for a future one."""
+    today = datetime.now(UTC)
+    later = today + timedelta(hours=19)
+
+    def remind(send_at, run="1", key="table-17"):
+        return tidings.send(ADA, "reminder", replace_key=key, send_at=send_at, metadata={"run": run})
+
+    with fake_tidings() as fake:
+        remind(today - timedelta(hours=1))
+        assert remind(today, run="2").deduplicated
+        waiting = remind(later)
+        assert remind(later.astimezone(timezone(timedelta(hours=1)))).deduplicated
+        assert remind(later, run="2").replaced == [waiting.id]
+        assert len(fake.sent) == 3
+        with pytest.raises(Refused, match="replace_key"):
+            remind(later, key=" ")

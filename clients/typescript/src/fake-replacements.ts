@@ -1,9 +1,16 @@
-// The `replace_key`s of the test double. Only requests with a time count as waiting, and the last one wins.
+// The `replace_key`s of the test double. Only requests with a future time wait, and the last one wins.
 import type { Json } from "./values.js";
 
-/** A request that is the latest one with its key for the recipients in `names`. `compared` is its JSON. */
+/** A request as JSON: its times and metadata in `details`, and the rest in `message`. */
+export interface Compared {
+  message: string;
+  details: string;
+  isDue: boolean;
+}
+
+/** A request that is the latest one with its key for the recipients in `names`. */
 interface Latest {
-  compared: string;
+  compared: Compared;
   names: Set<string>;
   notification: Json;
 }
@@ -12,16 +19,17 @@ export class FakeReplacements {
   readonly #latest: Latest[] = [];
 
   /** The recipients whose latest request is the same and is not cancelled, each with the response. */
-  findSame(compared: string): { name: string; response: Json }[] {
+  findSame({ message, details, isDue }: Compared): { name: string; response: Json }[] {
     return this.#latest
-      .filter((one) => one.compared === compared && one.notification.status !== "cancelled")
+      .filter((one) => one.compared.message === message && one.notification.status !== "cancelled")
+      .filter((one) => one.compared.details === details || (isDue && !isWaiting(one.notification)))
       .flatMap(({ names, notification: { id, accepted_at } }) =>
         [...names].map((name) => ({ name, response: { id, accepted_at, status: "accepted" } }))
       );
   }
 
   /** Make a request the latest for some recipients. Returns the ids that this cancels. */
-  add(compared: string, names: string[], notification: Json): unknown[] {
+  add(compared: Compared, names: string[], notification: Json): unknown[] {
     const replaced = [];
     for (const one of this.#withKey(notification.replace_key)) {
       const shared = names.filter((name) => one.names.delete(name));
@@ -48,6 +56,10 @@ export class FakeReplacements {
   }
 }
 
-function isWaiting({ send_at, send_at_local, status }: Json): boolean {
-  return (send_at ?? send_at_local) != null && status !== "cancelled";
+export function hasFutureTime({ send_at, send_at_local }: { send_at?: unknown; send_at_local?: unknown }): boolean {
+  return send_at_local != null || Date.parse(`${send_at}`) > Date.now();
+}
+
+function isWaiting(notification: Json): boolean {
+  return hasFutureTime(notification) && notification.status !== "cancelled";
 }

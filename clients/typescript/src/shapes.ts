@@ -47,6 +47,7 @@ export function checkContent({ template_id, variables, content, category, channe
 /** Throw `Refused` for two times to be sent, a local time with an offset, or keys that do not fit together. */
 export function checkTime({ send_at, send_at_local, dedupe_key, dedupe_seconds, replace_key }: Json): void {
   if (replace_key != null && dedupe_key != null) reject("$.replace_key", "Give either `replace_key` or `dedupe_key`");
+  if (/^\s+$/.test(`${replace_key}`)) reject("$.replace_key", "A `replace_key` needs more than white space");
   if (dedupe_seconds != null && dedupe_key == null) reject("$.dedupe_seconds", "This needs a `dedupe_key`");
   if (send_at_local == null) return;
   if (send_at != null) reject("$.send_at_local", "Give either `send_at` or `send_at_local`, not both");

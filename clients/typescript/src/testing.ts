@@ -1,6 +1,6 @@
 /** A test double for your unit tests: `fakeTidings()` replaces the gateway for all clients. */
 import { Refused, type TidingsError, Unavailable } from "./errors.js";
-import { FakeReplacements } from "./fake-replacements.js";
+import { type Compared, FakeReplacements, hasFutureTime } from "./fake-replacements.js";
 import { FakeUsers } from "./fake-users.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
 import type { Operation, Schemas } from "./operations.js";
@@ -327,8 +327,14 @@ function namesOf({ to, user_id, topic, actor }: Fields): Set<string> {
 }
 
 /** A request as it is compared with the latest one that has its `replace_key`. */
-function compared(request: Fields): string {
-  return sorted({ ...request, request_id: undefined, written_at: undefined, to: undefined, user_id: undefined });
+function compared(request: Fields): Compared {
+  const { send_at, send_at_local, expires_at, metadata, ...rest }: Json = { ...request };
+  const instants = [send_at, expires_at].map((time) => Date.parse(`${time}`));
+  return {
+    message: sorted({ ...rest, request_id: undefined, written_at: undefined, to: undefined, user_id: undefined }),
+    details: sorted({ instants, send_at_local, metadata }),
+    isDue: !hasFutureTime({ send_at, send_at_local }),
+  };
 }
 
 function nameOf(user: unknown): string {

@@ -141,7 +141,7 @@ ReplaceKey = Annotated[
     Meta(
         min_length=1,
         max_length=255,
-        pattern=r"^[^\x00]*$",
+        pattern=r"^\s*[^\s\x00][^\x00]*$",
         description="Cancels each recipient's waiting notifications with this key, such as the reminder of"
         " a booking that has moved. If the latest request with the key was the same, nothing new is sent",
         examples=["table-17-reminder"],

@@ -1,10 +1,14 @@
-"""The `replace_key`s of the test double. Only requests with a time wait, and the last one wins."""
+"""The `replace_key`s of the test double. Only requests with a future time wait, and the last one wins."""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import Any
 
+import msgspec
+
 _NOT_COMPARED = {"request_id", "written_at", "to", "user_id"}
+_DETAILS = {"send_at", "send_at_local", "expires_at", "metadata"}
 
 
 @dataclass(slots=True, eq=False)
@@ -17,8 +21,13 @@ class _Latest:
 
     @property
     def is_waiting(self) -> bool:
-        has_time = "send_at" in self.request or "send_at_local" in self.request
-        return has_time and self.notification["status"] != "cancelled"
+        return not _is_due(self.request) and self.notification["status"] != "cancelled"
+
+    def is_same(self, request: Mapping[str, Any]) -> bool:
+        """Whether a request would only send this one a second time."""
+        ignored = _DETAILS if _is_due(self.request) and _is_due(request) else set()
+        names = {*self.request, *request} - ignored
+        return all(self.request.get(name) == request.get(name) for name in names)
 
 
 class FakeReplacements:
@@ -32,7 +41,7 @@ class FakeReplacements:
         return {
             name: {field: one.notification[field] for field in ("id", "accepted_at")} | {"status": "accepted"}
             for one in self._latest
-            if one.request == _compared(request) and one.notification["status"] != "cancelled"
+            if one.is_same(_compared(request)) and one.notification["status"] != "cancelled"
             for name in one.names
         }
 
@@ -63,4 +72,13 @@ class FakeReplacements:
 
 
 def _compared(request: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: value for name, value in request.items() if name not in _NOT_COMPARED}
+    return {
+        name: msgspec.convert(value, datetime) if value and name in {"send_at", "expires_at"} else value
+        for name, value in request.items()
+        if name not in _NOT_COMPARED
+    }
+
+
+def _is_due(compared: Mapping[str, Any]) -> bool:
+    send_at = compared.get("send_at")
+    return not compared.get("send_at_local") and (send_at is None or send_at <= datetime.now(UTC))

@@ -321,6 +321,8 @@ def _faults_of_times(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
         yield "$.send_at_local", "Give either `send_at` or `send_at_local`, not both"
     if "dedupe_seconds" in request and "dedupe_key" not in request:
         yield "$.dedupe_seconds", "`dedupe_seconds` only works with a `dedupe_key`"
+    if str(request.get("replace_key")).isspace():
+        yield "$.replace_key", "A `replace_key` needs more than white space"
     if "replace_key" in request and "dedupe_key" in request:
         yield "$.replace_key", "Give either `replace_key` or `dedupe_key`"
 

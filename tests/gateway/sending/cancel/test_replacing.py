@@ -3,7 +3,7 @@
 import asyncio
 import json
 import re
-from datetime import timedelta
+from datetime import timedelta, timezone
 from uuid import UUID, uuid4
 
 import pytest
@@ -117,6 +117,59 @@ async def test_job_runs_twice(booking, broker):
     assert not await booking.waiting()
 
 
+@pytest.mark.parametrize("field", ["send_at", "expires_at", "metadata"])
+async def test_job_runs_twice_with_other_details(booking, broker, field):
+    """Other times or metadata replace a reminder that waits, but do not send a sent one again."""
+
+    def run(number):
+        value = {"send_at": booking.written(number), "expires_at": booking.written(-60 * number)}
+        return booking.post(booking.body(None, **{field: value.get(field, {"run": str(number)})}))
+
+    first, second = await run(1), await run(2)
+    assert second["replaced"] == [first["id"]]
+    await booking.end(broker, second["id"], Status.SENT)
+    third = await run(3)
+    assert (third["id"], third["deduplicated"]) == (second["id"], True)
+
+
+@pytest.mark.parametrize(
+    ("status", "hour", "changed"),
+    [
+        (Status.SENT, 19, {}),
+        (Status.SENT, None, {"variables": {"name": "Ada", "link": "/new"}}),
+        (Status.FAILED, -1, {}),
+    ],
+)
+async def test_new_message_after_a_finished_one(booking, broker, status, hour, changed):
+    """A future time or other variables are sent, and so is another time after a failure."""
+    first = await booking.post(booking.body(None))
+    await booking.end(broker, first["id"], status)
+    second = await booking.post(booking.body(hour, **changed))
+    assert await booking.waiting() == {second["id"]}
+
+
+async def test_same_instants_with_another_offset(booking):
+    """The offset of a time does not make a request another one."""
+
+    def written_in(hours):
+        at = (booking.created + timedelta(hours=19)).astimezone(timezone(timedelta(hours=hours)))
+        return booking.body(None, send_at=at.isoformat(), expires_at=(at + timedelta(hours=1)).isoformat())
+
+    first = await booking.post(written_in(0))
+    assert (await booking.post(written_in(1)))["id"] == first["id"]
+
+
+async def test_local_time_in_a_new_time_zone(booking):
+    """The same request replaces a waiting reminder if the user's time zone has changed."""
+    ada = {"external_id": f"own-{uuid4()}", "email": fresh_address()}
+    local = f"{booking.created + timedelta(days=3):%F}T09:00:00"
+    first, same, moved = [
+        await booking.post(booking.body(None, user_id=None, to=ada | {"time_zone": zone}, send_at_local=local))
+        for zone in ("Europe/Lisbon", "Europe/Lisbon", "Asia/Tokyo")
+    ]
+    assert (same["id"], moved["replaced"]) == (first["id"], [first["id"]])
+
+
 @pytest.mark.parametrize(("hour", "is_duplicate"), [(-1, True), (None, False)])
 async def test_same_request_days_later(booking, broker, admin, hour, is_duplicate):
     """Only a request that names its time is still a duplicate."""
@@ -221,6 +274,7 @@ async def test_written_at_orders_requests(booking):
     ("changed", "field"),
     [
         ({"replace_key": ""}, "$.replace_key"),
+        ({"replace_key": " "}, "$.replace_key"),
         ({"replace_key": "k" * 256}, "$.replace_key"),
         ({"replace_key": "a\0"}, "$.replace_key"),
         ({"replace_key": ["a"]}, "$.replace_key"),

@@ -50,14 +50,18 @@ class Slot(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class LatestRequest:
-    """A recipient's notifications from their latest request with a key. The main one is first in `ids`."""
+    """A recipient's notifications from their latest request with a key. The main one is first in `ids`.
+
+    `fingerprint` is the hash of the message, followed by that of the request's times and metadata.
+    """
 
     ids: list[UUID]
     request_id: str
     fingerprint: bytes
-    accepted_at: datetime
+    due_at: datetime
     written_at: datetime
     is_cancelled: bool = False
+    is_sent: bool = False
 
 
 @dataclass(slots=True)
@@ -155,8 +159,8 @@ class ReplacePlan:
             self.successors |= dict.fromkeys(ids, newest.ids[0])
             decision.outdated += ids
             return [replace(row, replace_key=wanted.key, written_at=own_time) for row in recipient.rows]
-        fingerprint = _fingerprint_for(wanted, recipient)
-        latest = LatestRequest(ids, first.request_id, fingerprint, first.accepted_at, written_at)
+        fingerprint = _hash_message(wanted, recipient) + wanted.details
+        latest = LatestRequest(ids, first.request_id, fingerprint, _due_at(recipient), written_at)
         history.waiting += ids
         decision.replaced += self._keep_only(latest, history)
         return [
@@ -177,11 +181,17 @@ class ReplacePlan:
         self, wanted: Replacement, recipient: ResolvedRecipient, history: KeyHistory
     ) -> LatestRequest | None:
         """The latest request, if the new one would only send it a second time."""
-        fingerprint = _fingerprint_for(wanted, recipient)
-        oldest = recipient.rows[0].message.accepted_at - self._lifetime
+        message = _hash_message(wanted, recipient)
+        at = recipient.rows[0].message.accepted_at
+        is_due = recipient.rows[0].send_at is None
         for one in history.latest:
-            still_counts = wanted.has_time or one.accepted_at > oldest or one.ids[0] in history.waiting
-            if one.fingerprint == fingerprint and still_counts and not one.is_cancelled:
+            is_waiting = one.ids[0] in history.waiting
+            # A local time moves with the user's time zone.
+            has_moved = wanted.has_time and is_waiting and max(one.due_at, at) != _due_at(recipient)
+            is_equal = one.fingerprint == message + wanted.details and not has_moved
+            sends_again = is_due and one.is_sent and one.fingerprint.startswith(message)
+            still_counts = wanted.has_time or is_waiting or one.due_at > at - self._lifetime
+            if (is_equal or sends_again) and still_counts and not one.is_cancelled:
                 return one
         return None
 
@@ -224,8 +234,13 @@ def _replacement_of(request: ResolvedRequest) -> Replacement:
     return request.replacement
 
 
-def _fingerprint_for(wanted: Replacement, recipient: ResolvedRecipient) -> bytes:
-    """The hash of a request together with the addresses that it names for one recipient."""
+def _due_at(recipient: ResolvedRecipient) -> datetime:
+    main = recipient.rows[0]
+    return max(main.send_at or main.message.accepted_at, main.message.accepted_at)
+
+
+def _hash_message(wanted: Replacement, recipient: ResolvedRecipient) -> bytes:
+    """Hash what a request sends, together with the addresses that it names for one recipient."""
     # A new version of the template may choose more channels, or another order.
     addresses = sorted(row.message.address for row in recipient.rows if row.message.address)
     return sha256(wanted.fingerprint + msgspec.json.encode(addresses)).digest()

@@ -25,6 +25,7 @@ from tidings.kit.postgres.database import Connection
 
 BlockSends = Callable[[Connection, Sequence[LockedNotification]], Awaitable[Collection[UUID]]]
 """Keeps workers from sending locked notifications; returns those for which that is not too late."""
+_SENT = (Status.SENT, Status.DELIVERED, Status.BOUNCED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,9 +115,10 @@ def _histories_of(rows: Sequence[asyncpg.Record], persons: Mapping[str, str]) ->
                 [row["id"] for row in own],
                 own[0]["request_id"],
                 own[0]["replace_fingerprint"],
-                own[0]["accepted_at"],
+                own[0]["due_at"],
                 own[0]["written_at"],
                 all(row["is_cancelled"] for row in own if row["fallback_of"] is None),
+                any(row["status"] in _SENT for row in own),
             )
         )
     return histories
@@ -136,7 +138,8 @@ _READ = f"""
 select found.* from unnest($1::text[], $2::text[], $3::text[]) as wanted (owner, key, user_id)
 cross join lateral (
     select id, owner, (message ->> 'sandbox')::boolean as sandbox, replace_key, user_id, request_id, status,
-        fallback_of, accepted_at, written_at, replace_fingerprint, {_IS_CANCELLED} as is_cancelled
+        fallback_of, greatest(accepted_at, send_at) as due_at, written_at, replace_fingerprint,
+        {_IS_CANCELLED} as is_cancelled
     from notifications n
     where n.replace_key = wanted.key and n.user_id = wanted.user_id and n.owner = wanted.owner
         and (replace_fingerprint is not null or status = any($4::text[]))

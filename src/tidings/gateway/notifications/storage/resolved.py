@@ -112,12 +112,14 @@ def leave_out(
 class Replacement(msgspec.Struct, frozen=True, kw_only=True):
     """The `replace_key` of a request, with the facts by which it is compared with earlier requests.
 
-    `fingerprint` leaves out the idempotency key and the recipients. `has_time`: the request names its time of
-    sending. `batch_keys` are the idempotency keys of its batch.
+    `details` is the hash of its times and metadata. `fingerprint` is that of the rest, without the
+    idempotency key and the recipients. `has_time`: the request names its time of sending. `batch_keys` are
+    the idempotency keys of its batch.
     """
 
     key: str
     fingerprint: bytes
+    details: bytes
     written_at: datetime | None
     has_time: bool
     batch_keys: frozenset[str]

@@ -1,6 +1,8 @@
 """Checks the `replace_key` of a request."""
 
 import asyncio
+from datetime import UTC, datetime
+from hashlib import sha256
 
 import msgspec
 
@@ -10,6 +12,8 @@ from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import invalid_field
 from tidings.kit.formats.datetimes import storable_time
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 async def resolve_replacement(
@@ -28,6 +32,7 @@ async def resolve_replacement(
         raise invalid_field("$.replace_key", message)
     gate.require("`replace_key`", since=FORMAT_OF_1_1)
     common = msgspec.structs.replace(request, request_id=None, to=None, user_id=None)
+    common = msgspec.structs.replace(common, send_at=None, send_at_local=None, expires_at=None, metadata={})
     if request.email and request.email.attachments:
         fingerprint = await asyncio.to_thread(fingerprint_of, common, "")
     else:
@@ -35,7 +40,16 @@ async def resolve_replacement(
     return Replacement(
         key=request.replace_key,
         fingerprint=fingerprint,
+        details=_hash_details(request),
         written_at=request.written_at and storable_time("written_at", request.written_at),
         has_time=bool(request.send_at or request.send_at_local),
         batch_keys=batch_keys,
     )
+
+
+def _hash_details(request: NewNotification) -> bytes:
+    """Hash the times and the metadata of a request. The UTC offset of a time makes no difference."""
+    times = [request.send_at, request.send_at_local, request.expires_at]
+    # These times are not validated yet, and a conversion to UTC fails at the ends of the calendar.
+    instants = [one - _EPOCH if one and one.tzinfo else one for one in times]
+    return sha256(msgspec.json.encode([instants, request.metadata], order="deterministic")).digest()
