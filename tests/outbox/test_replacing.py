@@ -1,12 +1,19 @@
 """Rows with a `replace_key`."""
 
 from datetime import timedelta
+from email.utils import format_datetime
+from time import time
+from uuid import uuid4
 
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
 from outbox.conftest import welcome
 from support.world import fresh_address
+from tidings.client.http import open_session
 from tidings.kit.ids import now
+from tidings.outbox.client import RelayClient
 
 
 @pytest.mark.parametrize("first_is_late", [False, True])
@@ -51,7 +58,7 @@ async def test_newer_row_for_other_followers(outbox):
 async def test_row_that_is_due_later_than_its_successor(outbox, installation):
     """If a reminder has moved to an earlier time and was passed on, the old row is not sent at its time."""
     ada = welcome(replace_key="table-17")
-    old = await outbox.add(ada, due_in="1 hour")
+    old = await outbox.add(ada | {"variables": ada["variables"] | {"name": "Old"}}, due_in="1 hour")
     new = await outbox.add(ada, due_in="-1 minute")
     await outbox.run("send")
     await installation.end(*await installation.notifications(new), "sent")
@@ -59,3 +66,39 @@ async def test_row_that_is_due_later_than_its_successor(outbox, installation):
     await outbox.run("send")
     query = "select status from notifications where request_id = $1"
     assert await installation.admin.fetchval(query, f"outbox-{old}") == "cancelled"
+
+
+@pytest.mark.parametrize("due_in", ["0", "1 hour"])
+async def test_cancel_stops_a_row_in_the_table(outbox, installation, due_in):
+    """A row from before a cancel by key is cancelled when it arrives. One from just after it is accepted."""
+    ada = welcome(replace_key=f"table-{uuid4()}")
+    before = await outbox.add(ada, due_in=due_in)
+    cancel = {"filter": {"replace_key": ada["replace_key"]}}
+    (await installation.api.post("/v1/notifications/cancel", json=cancel)).raise_for_status()
+    after = await outbox.add(ada | {"to": fresh_address()})
+    await outbox.value("update {} set send_at = least(send_at, now())")
+    await outbox.run("send")
+    query = "select status = 'cancelled' from notifications where request_id = $1"
+    assert [await installation.admin.fetchval(query, f"outbox-{row}") for row in (before, after)] == [
+        True,
+        False,
+    ]
+
+
+@pytest.mark.parametrize("seconds", [-0.5, 0.5])
+async def test_slightly_different_clock(seconds):
+    """After a batch, the relay knows the gateway's clock to within the duration of that call."""
+    lead = timedelta(seconds=seconds)
+
+    async def respond(_request):
+        at = now() + lead
+        items = [{"index": 0, "accepted_at": at.isoformat()}]
+        body = {"accepted": 1, "refused": 0, "items": items, "notifications": []}
+        return web.json_response(body, headers={"Date": format_datetime(at, usegmt=True)})
+
+    async with RawTestServer(respond) as gateway, open_session() as session:
+        client = RelayClient(session, str(gateway.make_url("")), "key")
+        began = now()
+        await client.send([b"{}"])
+        await client.look_up("request_ids", ["one"])
+    assert abs(client.on_gateway_clock(time()) - now() - lead) <= now() - began

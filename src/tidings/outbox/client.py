@@ -45,8 +45,19 @@ class RelayClient:
         if date := clock_in(response.headers):
             theirs = date.timestamp()
             answered = time()
-            self._lead = 0 if asked - 1 - NOTICED <= theirs <= answered else theirs - answered
+            least, most = theirs - answered, theirs + 1 + NOTICED - asked
+            if not least <= self._lead <= most:
+                self._lead = 0 if least <= 0 <= most else least
         return response
+
+    def _refine_lead(self, items: Sequence[BatchItem], asked: float) -> None:
+        """Compare the clocks more exactly than `Date` can, because a row may closely follow a cancel."""
+        times = [
+            one.accepted_at for one in items if one.accepted_at and not (one.replayed or one.deduplicated)
+        ]
+        if times:
+            least, most = max(times).timestamp() - time(), min(times).timestamp() - asked
+            self._lead = min(max(self._lead, least), most)
 
     async def missing_scopes(self) -> list[str]:
         """The scopes that the relay needs, and that its key does not have."""
@@ -62,7 +73,9 @@ class RelayClient:
     async def send(self, requests: Sequence[bytes]) -> list[BatchItem]:
         """Send requests in JSON as one batch. Returns a result for each."""
         body = {"notifications": [msgspec.Raw(one) for one in requests]}
+        asked = time()
         items = (await self._call("POST", f"{PATH}/batch", body)).read(BatchAnswer).items
+        self._refine_lead(items, asked)
         for warning in (one for item in items for one in item.warnings):
             log_request_warning(warning.code, warning.message)
         return items

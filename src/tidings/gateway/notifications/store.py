@@ -216,7 +216,7 @@ class NotificationStore:
             IdempotencyKeyConflict: only with `all_or_nothing`.
         """
         if replacing := [one for one in ordered if one.replacement]:
-            await lock_keys(connection, replacing)
+            await lock_keys(connection, [one.replacement.key for one in replacing if one.replacement])
         claimed = await connection.fetch(_CLAIM_KEYS, *_key_columns(ordered, self.lifetime))
         fresh = {row["notification_id"] for row in claimed}
         taken = [one for one in ordered if one.first.notification_id not in fresh]

@@ -164,7 +164,9 @@ async def test_local_time_in_a_new_time_zone(booking):
     ada = {"external_id": f"own-{uuid4()}", "email": fresh_address()}
     local = f"{booking.created + timedelta(days=3):%F}T09:00:00"
     first, same, moved = [
-        await booking.post(booking.body(None, user_id=None, to=ada | {"time_zone": zone}, send_at_local=local))
+        await booking.post(
+            booking.body(None, user_id=None, to=ada | {"time_zone": zone}, send_at_local=local)
+        )
         for zone in ("Europe/Lisbon", "Europe/Lisbon", "Asia/Tokyo")
     ]
     assert (same["id"], moved["replaced"]) == (first["id"], [first["id"]])
@@ -311,6 +313,48 @@ async def test_booking_is_called_off_and_made_again(booking):
     assert not await booking.waiting()
     again = await booking.post(booking.named(19))
     assert await booking.waiting() == {again["id"]}
+
+
+@pytest.mark.parametrize("was_scheduled", [True, False])
+async def test_request_from_before_a_cancel(booking, was_scheduled):
+    """It loses, whether or not the cancel has found a reminder. Without `written_at`, it is a new booking."""
+    written = {"written_at": booking.written(1)}
+    if was_scheduled:
+        await booking.post(booking.body(19, **written))
+    await booking.post({"filter": {"replace_key": booking.key}}, "/cancel")
+    assert (await booking.post(booking.named(19, **written), "/dry-run"))["would"] == "not_send"
+    late = await booking.post(booking.named(19, **written))
+    assert (late["status"], codes(late)) == ("cancelled", ["newer_request_exists"])
+    assert await booking.post(booking.named(19, **written)) == late
+    assert not await booking.waiting()
+    again = await booking.post(booking.named(19))
+    assert await booking.waiting() == {again["id"]}
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+async def test_cancel_for_one_user(booking, world, is_stored):
+    """It stops only that user's late request, even if the request creates the user."""
+    ada = {"external_id": f"own-{uuid4()}", "email": fresh_address()}
+    if is_stored:
+        await world.add_user(**ada)
+    await booking.post({"filter": {"replace_key": booking.key, "user_id": ada["external_id"]}}, "/cancel")
+    await booking.post(
+        booking.body(19, user_id=None, to=[fresh_address(), ada], written_at=booking.written(1))
+    )
+    (waiting,) = await booking.waiting()
+    other = await booking.post(booking.body(19, written_at=booking.written(1)))
+    assert await booking.waiting() == {waiting, other["id"]}
+
+
+async def test_cancels_that_stop_no_late_request(booking, admin):
+    """A dry run, a narrower filter and the cancels of other API keys leave a late request alone."""
+    by_key = {"replace_key": booking.key}
+    await booking.post({"filter": by_key, "dry_run": True}, "/cancel")
+    await booking.post({"filter": by_key | {"channel": "sms"}}, "/cancel")
+    for key in (TEST_API_KEY, await add_key(admin, "notifications:write")):
+        await booking.post({"filter": by_key}, "/cancel", key)
+    late = await booking.post(booking.body(19, written_at=booking.written(1)))
+    assert await booking.waiting() == {late["id"]}
 
 
 async def test_list_of_recipients(booking):

@@ -43,6 +43,17 @@ async def test_removals_from_topics_are_deleted(opened: OpenGateway, stored: Sto
     assert await stored.connection.fetchval("select array_agg(topic) from past_removals") == ["after"]
 
 
+async def test_cancelled_keys_are_deleted(opened: OpenGateway, stored: Stored) -> None:
+    """A cancel by `replace_key` stays for 400 days, because an outbox row may wait that long."""
+    for days in (399, 401):
+        await stored.connection.execute(
+            "insert into cancelled_keys values ('', $1, $2)", str(days), days_ago(days)
+        )
+    async with opened() as gateway:
+        await gateway.run("retention")
+    assert await stored.connection.fetchval("select array_agg(owner) from cancelled_keys") == ["399"]
+
+
 async def test_unfinished_notifications_are_kept(opened: OpenGateway, stored: Stored) -> None:
     """Waiting, parked and recently changed ones stay. The others in their week are deleted individually."""
     week = await stored.week(OLD)

@@ -28,8 +28,8 @@ from tidings.gateway.notifications.storage.resolved import (
 NEWER_EXISTS: Final = RequestWarning(
     code="newer_request_exists",
     field="$.written_at",
-    message="A request that was written later has the same `replace_key` and recipient. It stays, and this "
-    "notification is cancelled",
+    message="A later request or cancel has the same `replace_key` and recipient, so this notification is "
+    "cancelled",
 )
 NOT_CANCELLED: Final = RequestWarning(
     code="earlier_not_cancelled",
@@ -66,10 +66,20 @@ class LatestRequest:
 
 @dataclass(slots=True)
 class KeyHistory:
-    """The latest request of a slot, and its waiting notifications. After a merge, each id has a latest."""
+    """The latest request of a slot, and its waiting notifications. After a merge, each id has a latest.
+
+    `cancelled_at` is the time of the last cancel by the key. It is only read for requests with `written_at`.
+    `lost` has the `request_id`s that are being repeated, and whose notifications were cancelled.
+    """
 
     latest: list[LatestRequest] = field(default_factory=list)
     waiting: list[UUID] = field(default_factory=list)
+    lost: set[str] = field(default_factory=set)
+    cancelled_at: datetime | None = None
+
+    def was_cancelled_after(self, written_at: datetime | None) -> bool:
+        """Whether the key was cancelled after a request was written."""
+        return bool(written_at and self.cancelled_at and written_at < self.cancelled_at)
 
     @property
     def newest(self) -> LatestRequest | None:
@@ -81,7 +91,7 @@ class ReplaceDecision:
     """What a request does.
 
     `to_store` is the request without the `duplicates`, the users whose latest request is the same. `outdated`
-    are its own notifications that a newer request cancels, and `replaced` the earlier ones that it cancels.
+    are its own notifications that lose to a later write, and `replaced` the earlier ones that it cancels.
     """
 
     to_store: ResolvedRequest
@@ -103,8 +113,8 @@ class ReplacePlan:
         self._histories = defaultdict(KeyHistory, histories)
         self._persons = persons
         self._lifetime = lifetime
-        self.successors: dict[UUID, UUID] = {}
-        """The notifications to cancel, each with the one that replaces it."""
+        self.successors: dict[UUID, UUID | None] = {}
+        """The notifications to cancel, each with the one that replaces it; None if its key was cancelled."""
         self.superseded: list[UUID] = []
         """The notifications that no longer belong to a latest request."""
         self.confirmed: dict[UUID, datetime] = {}
@@ -116,7 +126,11 @@ class ReplacePlan:
         for recipient in request.recipients:
             history = self._history_of(request, recipient)
             newest = history.newest
-            if newest is None or self._find_same(wanted, recipient, history):
+            if history.was_cancelled_after(wanted.written_at) or self._find_same(wanted, recipient, history):
+                continue
+            if newest is None:
+                if request.first.request_id in history.lost:
+                    return True
                 continue
             is_of_same_batch = newest.request_id != request.first.request_id and (
                 newest.request_id in wanted.batch_keys
@@ -155,8 +169,9 @@ class ReplacePlan:
             decision.duplicates[recipient.user_id] = DedupeHolder(same.ids[0], other_recipient=False)
             decision.replaced += self._keep_only(same, history)
             return recipient.rows
-        if newest and wanted.written_at and wanted.written_at < newest.written_at:
-            self.successors |= dict.fromkeys(ids, newest.ids[0])
+        newer = newest if newest and wanted.written_at and wanted.written_at < newest.written_at else None
+        if newer or history.was_cancelled_after(wanted.written_at):
+            self.successors |= dict.fromkeys(ids, newer.ids[0] if newer else None)
             decision.outdated += ids
             return [replace(row, replace_key=wanted.key, written_at=own_time) for row in recipient.rows]
         fingerprint = _hash_message(wanted, recipient) + wanted.details
@@ -196,9 +211,13 @@ class ReplacePlan:
         return None
 
     def _history_of(self, request: ResolvedRequest, recipient: ResolvedRecipient) -> KeyHistory:
-        person = self._persons.get(recipient.user_id, recipient.user_id)
-        key = _replacement_of(request).key
-        return self._histories[Slot(request.owner, request.first.sandbox, key, person)]
+        return self._histories[slot_of(request, recipient, self._persons)]
+
+
+def slot_of(request: ResolvedRequest, recipient: ResolvedRecipient, persons: Mapping[str, str]) -> Slot:
+    """The slot of a request's recipient. `persons` is as in `ReplacePlan`."""
+    person = persons.get(recipient.user_id, recipient.user_id)
+    return Slot(request.owner, request.first.sandbox, _replacement_of(request).key, person)
 
 
 def receipt_of(

@@ -16,6 +16,7 @@ from tidings.contracts.messages import StatusEvent
 from tidings.gateway.access.merges.store import map_other_ids
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.notifications.progress import LockedNotification
+from tidings.gateway.notifications.replacing.cancelled_keys import read_cancels
 from tidings.gateway.notifications.replacing.rules import KeyHistory, LatestRequest, ReplacePlan, Slot
 from tidings.gateway.notifications.states import WAITING, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -62,7 +63,7 @@ class Replacer:
                 notification_id=one,
                 status=Status.CANCELLED,
                 at=at,
-                detail=f"Replaced by the notification {plan.successors[one]}, which has the same replace_key",
+                detail=_explain_cancel(plan.successors[one]),
             )
             for one in cancelled
         ]
@@ -70,11 +71,9 @@ class Replacer:
         return cancelled
 
 
-async def lock_keys(connection: Connection, requests: Sequence[ResolvedRequest]) -> None:
+async def lock_keys(connection: Connection, keys: Sequence[str]) -> None:
     """Wait for other transactions with the same `replace_key`s, and make later ones wait."""
-    await connection.execute(
-        _LOCK_KEYS, [f"{one.owner} {one.replacement.key}" for one in requests if one.replacement]
-    )
+    await connection.execute(_LOCK_KEYS, keys)
 
 
 async def read_plan(
@@ -90,13 +89,23 @@ async def read_plan(
         for user_id in request.user_ids
         for one in (user_id, *others.get(user_id, ()))
     }
-    rows = await connection.fetch(_READ, *zip(*wanted, strict=True), WAITING) if wanted else []
-    return ReplacePlan(_histories_of(rows, persons), persons, lifetime)
+    request_ids = [one.first.request_id for one in requests]
+    rows = await connection.fetch(_READ, *zip(*wanted, strict=True), WAITING, request_ids) if wanted else []
+    histories = _histories_of(rows, persons)
+    for slot, at in (await read_cancels(connection, requests, others, persons)).items():
+        histories.setdefault(slot, KeyHistory()).cancelled_at = at
+    return ReplacePlan(histories, persons, lifetime)
 
 
 async def find_renewable(connection: Connection, ids: Sequence[UUID]) -> set[UUID]:
     """Those notifications whose requests were replaced or cancelled for a user, and name no erased one."""
     return {row["id"] for row in await connection.fetch(_RENEWABLE, ids)}
+
+
+def _explain_cancel(successor: UUID | None) -> str:
+    if successor is None:
+        return "Its replace_key was cancelled after the request was written"
+    return f"Replaced by the notification {successor}, which has the same replace_key"
 
 
 def _histories_of(rows: Sequence[asyncpg.Record], persons: Mapping[str, str]) -> dict[Slot, KeyHistory]:
@@ -109,6 +118,8 @@ def _histories_of(rows: Sequence[asyncpg.Record], persons: Mapping[str, str]) ->
             histories[slot].waiting.append(row["id"])
         if row["replace_fingerprint"] is not None:
             latest[slot, user_id].append(row)
+        elif row["status"] == Status.CANCELLED:
+            histories[slot].lost.add(row["request_id"])
     for (slot, _), own in latest.items():
         histories[slot].latest.append(
             LatestRequest(
@@ -142,7 +153,7 @@ cross join lateral (
         {_IS_CANCELLED} as is_cancelled
     from notifications n
     where n.replace_key = wanted.key and n.user_id = wanted.user_id and n.owner = wanted.owner
-        and (replace_fingerprint is not null or status = any($4::text[]))
+        and (replace_fingerprint is not null or status = any($4::text[]) or request_id = any($5::text[]))
     offset 0
 ) as found
 order by found.id

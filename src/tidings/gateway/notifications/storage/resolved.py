@@ -114,7 +114,7 @@ class Replacement(msgspec.Struct, frozen=True, kw_only=True):
 
     `details` is the hash of its times and metadata. `fingerprint` is that of the rest, without the
     idempotency key and the recipients. `has_time`: the request names its time of sending. `batch_keys` are
-    the idempotency keys of its batch.
+    the idempotency keys of its batch. `own_ids` are the caller's names for the recipients, by their index.
     """
 
     key: str
@@ -123,6 +123,7 @@ class Replacement(msgspec.Struct, frozen=True, kw_only=True):
     written_at: datetime | None
     has_time: bool
     batch_keys: frozenset[str]
+    own_ids: Mapping[int, str]
 
 
 class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):

@@ -7,6 +7,7 @@ from hashlib import sha256
 import msgspec
 
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.recipients import Recipient
 from tidings.gateway.notifications.storage.resolved import Replacement
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
@@ -44,7 +45,15 @@ async def resolve_replacement(
         written_at=request.written_at and storable_time("written_at", request.written_at),
         has_time=bool(request.send_at or request.send_at_local),
         batch_keys=batch_keys,
+        own_ids=_own_ids_in(request),
     )
+
+
+def _own_ids_in(request: NewNotification) -> dict[int, str]:
+    """The texts that may be the `external_id` of each recipient, by index."""
+    listed = request.to if isinstance(request.to, list) else [request.to or request.user_id]
+    names = [one.external_id if isinstance(one, Recipient) else one for one in listed]
+    return {index: name for index, name in enumerate(names) if isinstance(name, str)}
 
 
 def _hash_details(request: NewNotification) -> bytes:

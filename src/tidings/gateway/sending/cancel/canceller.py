@@ -51,6 +51,7 @@ class Canceller:
         if wanted.dry_run:
             waiting = await self._store.count(wanted, caller)
             return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[])
+        await self._store.cancel_key(wanted, caller)
         found = await self._store.select(wanted, caller)
         terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _audit_subject(wanted))
         items = await self.cancel_each(found.ids, terms)

@@ -14,6 +14,8 @@ from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.notifications.progress import LockedNotification
+from tidings.gateway.notifications.replacing.cancelled_keys import record_cancel
+from tidings.gateway.notifications.replacing.store import lock_keys
 from tidings.gateway.notifications.states import WAITING, Locked, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.sending.claims.store import bar_retries, find_unclaimed
@@ -137,6 +139,20 @@ class CancelStore:
     def __init__(self, database: Database, states: NotificationStates) -> None:
         self._database = database
         self._states = states
+
+    async def cancel_key(self, wanted: NewCancels, caller: Principal) -> None:
+        """Stop late requests too, if a cancel names only a `replace_key` and perhaps a user.
+
+        Call it before `select`. A concurrent request then either sees this cancel, or is selected.
+        """
+        chosen = wanted.filter
+        if chosen is None or chosen.replace_key is None or wanted.before is not None:
+            return
+        key, user, at = chosen.replace_key, chosen.user_id, now()
+        if chosen == NotificationFilter(replace_key=key, user_id=user):
+            async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+                await lock_keys(connection, [key])
+                await record_cancel(connection, key, owner=owner_filter_for(caller), user=user, at=at)
 
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
         """Select the notifications that a bulk cancellation names: waiting ones first, then the oldest first.

@@ -52,7 +52,7 @@ delete from events where notification_id = any($1::uuid[]) and notification_id b
 """
 _DELETE = "delete from notifications where id = any($1::uuid[]) and id between $2 and $3"
 _REMOVE = "delete from {table} where {key} = any(array({chosen})) returning 1"
-_WITHOUT_ID = {"past_removals", "broadcast_recipients"}
+_WITHOUT_ID = {"past_removals", "broadcast_recipients", "cancelled_keys"}
 
 # The files of deleted notifications stay while a dead letter may still need them.
 _ATTACHMENTS = """
@@ -106,6 +106,9 @@ select id from broadcasts b
 where finished_at < $1 and not exists (select from broadcast_recipients r where r.broadcast_id = b.id)
 limit $2 for update skip locked
 """
+_CANCELLED_KEYS = """
+select ctid from cancelled_keys where cancelled_at < $1 limit $2 for update skip locked
+"""
 _BY_ID = {
     "attachments": _ATTACHMENTS,
     "dead_letters": _DEAD_LETTERS,
@@ -117,4 +120,5 @@ _BY_TIME = {
     "schedules": _SCHEDULES,
     "broadcast_recipients": _RECIPIENTS,
     "broadcasts": _BROADCASTS,
+    "cancelled_keys": _CANCELLED_KEYS,
 }

@@ -37,6 +37,8 @@ RECIPIENTS_BATCH: Final = 5_000
 COUNTED_OUTSIDE: Final = 10_000
 COUNTS_KEPT: Final = timedelta(days=400)
 """Statistics contain no personal data, and last year's are useful for comparison."""
+CANCELS_KEPT: Final = timedelta(days=400)
+"""A cancel by `replace_key` must outlast the outbox rows that wait for their time. It only stores a hash."""
 _NIL: Final = UUID(int=0)
 
 Step = Callable[[], Awaitable[object]]
@@ -82,6 +84,7 @@ class RetentionWorker:
             steps += [self._removal_step(table, oldest) for table in tables]
             # Each search would otherwise pass all files of the week that is not old enough yet.
             steps.append(self._removal_step("attachments", Week.of(oldest).monday, FILES_BATCH))
+        steps.append(self._removal_step("cancelled_keys", now() - CANCELS_KEPT))
         for counts in (self._outcomes, self._results):
             steps.append(partial(_run_batches, REMOVED.labels("counts"), counts.remove, now() - COUNTS_KEPT))
         await _run_all(steps)
