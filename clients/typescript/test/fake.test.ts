@@ -207,3 +207,16 @@ withFake("The fake moves a reminder, moves it back, and cancels it by its key", 
   assert.deepEqual([(await remind(19)).id, (await remind(19, "19")).id, fake.sent.length], [third.id, third.id, 3]);
   assert.equal((await tidings.cancelMany({ filter: { replace_key: "table-17" } })).cancelled, 1);
 });
+
+withFake("The fake sends one reminder if a job runs twice", async (fake) => {
+  const remind = (send_at: string, run = "1") =>
+    tidings.send(ADA, "t", {}, { replace_key: "table-17", send_at, metadata: { run } });
+  await remind("2020-01-01T10:00:00Z");
+  assert.equal((await remind("2020-01-01T10:05:00Z", "2")).deduplicated, true);
+  const year = new Date().getFullYear() + 1;
+  await remind(`${year}-01-02T10:00:00Z`);
+  assert.equal((await remind(`${year}-01-02T11:00:00+01:00`)).deduplicated, true);
+  assert.equal((await remind(`${year}-01-02T10:00:00Z`, "2")).replaced?.length, 1);
+  assert.equal(fake.sent.length, 3);
+  await assert.rejects(tidings.send(ADA, "t", {}, { replace_key: " " }), /replace_key/);
+});

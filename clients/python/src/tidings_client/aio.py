@@ -103,6 +103,8 @@ class AsyncTidings:
         """Notify one recipient, or a list of them. When this returns, it will not be lost.
 
         With a `request_id` of your own you may call it again, even after a crash: it is sent once.
+        With a `replace_key`, a call after a cancel or a newer request counts as new, unless its
+        `written_at` is earlier.
         """
         return await self._send({"to": to, "template": template, "variables": variables, **options})
 
