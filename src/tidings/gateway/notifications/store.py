@@ -150,7 +150,7 @@ class NotificationStore:
         """Read what a request with a `replace_key` would meet, for a dry run."""
         await self._replacer.catch_up([request])
         async with self._database.connection(limit=_commit_timeout(request)) as connection:
-            return await read_plan(connection, [request], self.lifetime)
+            return await read_plan(connection, [request])
 
     async def _commit_batch(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt | Unavailable]:
         """Commit concurrent requests together; returns a receipt or an error for each."""
@@ -259,7 +259,7 @@ class NotificationStore:
         `earlier` has the receipts of used idempotency keys. Such a request only has a result here if it
         counts as new, and it then takes its key over.
         """
-        plan = await read_plan(connection, ordered, self.lifetime)
+        plan = await read_plan(connection, ordered)
         decided: list[tuple[ResolvedRequest, ReplaceDecision]] = []
         renewed = []
         for one in ordered:

@@ -183,6 +183,18 @@ async def test_same_request_days_later(booking, broker, admin, hour, is_duplicat
     assert (await booking.post(booking.body(hour))).get("deduplicated", False) == is_duplicate
 
 
+@pytest.mark.parametrize("hours", [(None, None), (-2, -1)])
+async def test_daily_message(booking, broker, admin, hours):
+    """The same message is sent again on the next day, even if its job starts a little earlier."""
+    first = await booking.post(booking.body(hours[0]))
+    await booking.end(broker, first["id"], Status.SENT)
+    await admin.execute(
+        "update notifications set accepted_at = accepted_at - interval '23 hours' where id = $1", first["id"]
+    )
+    second = await booking.post(booking.body(hours[1]))
+    assert await booking.waiting() == {second["id"]}
+
+
 async def test_racing_requests(booking, other_caller):
     """Of many requests at two gateways, all are accepted and exactly one remains."""
     gateways = [booking.caller.http, other_caller.http]

@@ -25,6 +25,9 @@ from tidings.gateway.notifications.storage.resolved import (
     receipt_with_response,
 )
 
+RERUN_WINDOW: Final = timedelta(hours=12)
+"""How long a finished message counts against one that is due now. A daily message must not be a duplicate."""
+
 NEWER_EXISTS: Final = RequestWarning(
     code="newer_request_exists",
     field="$.written_at",
@@ -103,16 +106,12 @@ class ReplaceDecision:
 class ReplacePlan:
     """Applies requests to the histories of their keys, in order, and collects the changes to store.
 
-    `persons` maps the ids of merged users to the `person` of their slots. A finished request without a time
-    counts as the same for `lifetime`.
+    `persons` maps the ids of merged users to the `person` of their slots.
     """
 
-    def __init__(
-        self, histories: Mapping[Slot, KeyHistory], persons: Mapping[str, str], lifetime: timedelta
-    ) -> None:
+    def __init__(self, histories: Mapping[Slot, KeyHistory], persons: Mapping[str, str]) -> None:
         self._histories = defaultdict(KeyHistory, histories)
         self._persons = persons
-        self._lifetime = lifetime
         self.successors: dict[UUID, UUID | None] = {}
         """The notifications to cancel, each with the one that replaces it; None if its key was cancelled."""
         self.superseded: list[UUID] = []
@@ -204,9 +203,10 @@ class ReplacePlan:
             # A local time moves with the user's time zone.
             has_moved = wanted.has_time and is_waiting and max(one.due_at, at) != _due_at(recipient)
             is_equal = one.fingerprint == message + wanted.details and not has_moved
-            sends_again = is_due and one.is_sent and one.fingerprint.startswith(message)
-            still_counts = wanted.has_time or is_waiting or one.due_at > at - self._lifetime
-            if (is_equal or sends_again) and still_counts and not one.is_cancelled:
+            is_recent = one.due_at > at - RERUN_WINDOW
+            is_repeat = is_equal and (wanted.has_time or is_waiting or is_recent)
+            is_rerun = is_due and is_recent and one.is_sent and one.fingerprint.startswith(message)
+            if (is_repeat or is_rerun) and not one.is_cancelled:
                 return one
         return None
 

@@ -6,7 +6,6 @@ A transaction locks the keys, then the idempotency keys, and then the notificati
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import timedelta
 from uuid import UUID
 
 import asyncpg
@@ -76,9 +75,7 @@ async def lock_keys(connection: Connection, keys: Sequence[str]) -> None:
     await connection.execute(_LOCK_KEYS, keys)
 
 
-async def read_plan(
-    connection: Connection, requests: Sequence[ResolvedRequest], lifetime: timedelta
-) -> ReplacePlan:
+async def read_plan(connection: Connection, requests: Sequence[ResolvedRequest]) -> ReplacePlan:
     """Begin a plan with the stored notifications that have the keys and recipients of requests."""
     others = await map_other_ids(connection, [user_id for one in requests for user_id in one.user_ids])
     persons = {one: min(user_id, *ids) for user_id, ids in others.items() for one in (user_id, *ids)}
@@ -94,7 +91,7 @@ async def read_plan(
     histories = _histories_of(rows, persons)
     for slot, at in (await read_cancels(connection, requests, others, persons)).items():
         histories.setdefault(slot, KeyHistory()).cancelled_at = at
-    return ReplacePlan(histories, persons, lifetime)
+    return ReplacePlan(histories, persons)
 
 
 async def find_renewable(connection: Connection, ids: Sequence[UUID]) -> set[UUID]:
