@@ -1381,7 +1381,8 @@ components:
           examples:
           - sign-in-codes
           type: string
-          pattern: ^[^\x00]{1,100}(?!\n)$
+          maxLength: 100
+          pattern: ^[^\s\x00-\x1f\x7f]([^\x00-\x1f\x7f]*[^\s\x00-\x1f\x7f])?(?!\n)$
       required: []
     RenderedInbox:
       title: RenderedInbox
@@ -1927,6 +1928,11 @@ components:
           - $ref: '#/components/schemas/ReplyKeyword'
           - type: 'null'
           default: null
+        advertising_sender:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
       required:
       - event_id
       - at
@@ -1936,15 +1942,11 @@ components:
       additionalProperties: false
     ReplyKeyword:
       title: ReplyKeyword
-      description: |-
-        The meaning that Tidings gave a reply.
-
-        `stop` suppresses the number, and `start` ends that. `unblock` is Twilio's YES, which only ends an opt-out
-        that Twilio itself has recognised.
+      description: 'The meaning that Tidings gave a reply: `stop` suppresses the number, and `start` ends
+        that.'
       enum:
       - start
       - stop
-      - unblock
     AddressReceipt:
       title: AddressReceipt
       description: |-

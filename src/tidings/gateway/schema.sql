@@ -268,6 +268,15 @@ CREATE UNIQUE INDEX callback_endpoints_by_name ON callback_endpoints (owner, nam
 CREATE INDEX callback_endpoints_by_owner ON callback_endpoints (owner, id);
 
 
+CREATE TABLE cancelled_keys (
+    digest bytea NOT NULL,
+    owner text NOT NULL,
+    cancelled_at timestamptz NOT NULL,
+    CONSTRAINT cancelled_keys_pkey PRIMARY KEY (digest, owner)
+);
+CREATE INDEX cancelled_keys_by_time ON cancelled_keys (cancelled_at);
+
+
 CREATE TABLE data_life (
     only_row boolean DEFAULT true NOT NULL,
     redacted_up_to uuid DEFAULT '00000000-0000-0000-0000-000000000000'::uuid NOT NULL,
@@ -1051,7 +1060,10 @@ CREATE FUNCTION is_cancelled(asked uuid) RETURNS boolean
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 begin
-    return (select status = 'cancelled' from notifications where id = asked limit 1) is true;
+    return (
+        select status = 'cancelled' and reason is distinct from 'not_needed' from notifications
+        where id = asked limit 1
+    ) is true;
 end
 $$;
 

@@ -315,10 +315,14 @@ CREATE TABLE replies (
     pending boolean DEFAULT true NOT NULL,
     media text[],
     treated_as text,
+    sharer_ids uuid[],
+    advertising_sender text,
     CONSTRAINT replies_digest_key UNIQUE (digest),
     CONSTRAINT replies_pkey PRIMARY KEY (id)
 );
 CREATE INDEX replies_by_phone ON replies (phone, id);
+CREATE INDEX replies_by_sharer ON replies USING gin (sharer_ids) WITH (fastupdate=off)
+    WHERE (sharer_ids IS NOT NULL);
 CREATE INDEX replies_by_time ON replies (received_at) WHERE (deleted_at IS NULL);
 CREATE INDEX replies_by_user ON replies (user_id);
 CREATE INDEX replies_deleted ON replies (deleted_at) WHERE (deleted_at IS NOT NULL);
@@ -552,10 +556,12 @@ begin
     new.digest := null;
     new.phone := null;
     new."to" := null;
+    new.advertising_sender := null;
     new.text := null;
     new.media := null;
     new.treated_as := null;
     new.user_id := null;
+    new.sharer_ids := null;
     new.pending := true;
     return new;
 end
@@ -640,7 +646,10 @@ CREATE FUNCTION erase_replies() RETURNS trigger
 begin
     if new.merged_into is null then
         update replies set deleted_at = now()
-        where user_id = old.id or phone = old.phone and coalesce(old.confirmations ? old.phone, true);
+        where user_id = old.id
+            or sharer_ids && (old.id || array(select id from users where merged_into = old.id))
+            or phone = old.phone and coalesce(old.confirmations ? old.phone, true)
+                and (user_id is null and sharer_ids is null or user_id = (select phone_partner(old)));
     end if;
     return null;
 end
@@ -869,6 +878,27 @@ CREATE FUNCTION number_in(value jsonb, reading jsonb) RETURNS numeric
         when value #>> '{}' ~ '^-?[0-9]{1,100}(\.[0-9]{1,100})?$' then (value #>> '{}')::numeric
     end
 $_$;
+
+
+CREATE FUNCTION phone_partner(person users) RETURNS uuid
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'users'
+    AS $$
+begin
+    return (
+        with others as (
+            select * from users
+            where phone = person.phone and id <> person.id and erased_at is null and coalesce(confirmations ? phone, true)
+            limit 2
+        )
+        select id from others
+        where (select count(*) from others) = 1
+            and (external_id is null) <> (person.external_id is null)
+            and (email is null or person.email is null or lower(email) = lower(person.email))
+            and confirmations ->> phone is null and person.confirmations ->> phone is null
+    );
+end
+$$;
 
 
 CREATE FUNCTION refusals_in(preferences jsonb) RETURNS TABLE(channel text, category text)
