@@ -148,6 +148,17 @@ async def test_new_message_after_a_finished_one(booking, broker, status, hour, c
     assert await booking.waiting() == {second["id"]}
 
 
+async def test_move_to_a_time_before_the_fallback(booking):
+    """A booking that begins before the fallback is due still replaces its reminder, with a warning."""
+    first = await booking.post(booking.body(19))
+    fallback = {"channel": "push", "after_seconds": 86_400, "unless": "reached"}
+    expires_at = (booking.created + timedelta(hours=2)).isoformat()
+    variables = {"name": "Ada", "link": "https://example.com"}
+    moved = await booking.post(booking.body(1, variables=variables, fallback=fallback, expires_at=expires_at))
+    assert moved["replaced"] == [first["id"]]
+    assert "expires_before_fallback" in [one["code"] for one in moved["warnings"]]
+
+
 async def test_same_instants_with_another_offset(booking):
     """The offset of a time does not make a request another one."""
 

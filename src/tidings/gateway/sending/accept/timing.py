@@ -33,7 +33,8 @@ async def resolve_send_time(request: NewNotification, find_zone: FindZone) -> da
     """
     send_at = await _requested_send_time(request, find_zone)
     fallback_at = None
-    if request.fallback is not None:
+    # With a `replace_key`, a late fallback only gets a warning: a rejection would keep the outdated reminder.
+    if request.fallback is not None and request.replace_key is None:
         fallback_at = (send_at or now()) + timedelta(seconds=request.fallback.after_seconds)
     check_expiry(request.expires_at, send_at=send_at, fallback_at=fallback_at)
     return send_at
@@ -79,14 +80,14 @@ def with_template_expiry(
 def late_fallback_warnings(
     recipients: Sequence[ResolvedRecipient], *, by_template: bool
 ) -> list[RequestWarning]:
-    """A warning if the template's expiry comes before the fallback. `by_template`: it chose that too."""
+    """A warning if the expiry comes before the fallback. `by_template`: the template chose the fallback."""
     last = recipients[0].rows[-1] if recipients else None
     if last is None or last.fallback_of is None or last.send_at is None:
         return []
     if last.message.expires_at is None or last.message.expires_at > last.send_at:
         return []
     message = (
-        "The template's `expires_after` ends before the fallback is due, so the fallback is only sent if the "
+        "The notification expires before the fallback is due, so the fallback is only sent if the "
         "first channel fails in time. Give it fewer `after_seconds`"
     )
     field = "$.template_id" if by_template else "$.fallback.after_seconds"
