@@ -268,7 +268,7 @@ class NotificationStore:
                 if is_own or receipt.fingerprint != one.fingerprint or not plan.renews(one):
                     continue
                 renewed.append(one)
-            decided.append((one, plan.apply(one)))
+            decided.append((one, plan.apply(one, is_retry=receipt is not None)))
         if renewed:
             await connection.execute(_FREE_KEYS, [one.owner for one in renewed], [one.key for one in renewed])
             await connection.execute(_CLAIM_KEYS, *_key_columns(renewed, self.lifetime))

@@ -206,6 +206,33 @@ async def test_daily_message(booking, broker, admin, hours):
     assert await booking.waiting() == {second["id"]}
 
 
+@pytest.mark.parametrize("path", ["", "/batch"])
+async def test_late_retry_of_a_sent_request(booking, broker, admin, path):
+    """A used `request_id` sends nothing, also when the same message with a new one would be sent."""
+    body = booking.named(None)
+    first = await booking.post(body)
+    await booking.end(broker, first["id"], Status.SENT)
+    await admin.execute(
+        "update notifications set accepted_at = accepted_at - interval '13 hours' where id = $1", first["id"]
+    )
+    await booking.post({"notifications": [body]} if path else body, path)
+    assert await booking.waiting() == set()
+
+
+async def test_late_retry_of_a_partly_replaced_list(booking, broker, admin, world):
+    """The retry counts as new for the user who had a newer request, and the other gets nothing twice."""
+    other = await world.add_user(email=fresh_address())
+    body = booking.named(None, user_id=None, to=[booking.user_id, other])
+    first = await booking.post(body)
+    await booking.end(broker, first["id"], Status.SENT)
+    await admin.execute(
+        "update notifications set accepted_at = accepted_at - interval '13 hours' where id = $1", first["id"]
+    )
+    await booking.post(booking.body(5, user_id=other))
+    retried = await booking.post(body)
+    assert [one["user_id"] for one in retried.get("left_out", [])] == [booking.user_id]
+
+
 async def test_racing_requests(booking, other_caller):
     """Of many requests at two gateways, all are accepted and exactly one remains."""
     gateways = [booking.caller.http, other_caller.http]

@@ -125,7 +125,8 @@ class ReplacePlan:
         for recipient in request.recipients:
             history = self._history_of(request, recipient)
             newest = history.newest
-            if history.was_cancelled_after(wanted.written_at) or self._find_same(wanted, recipient, history):
+            same = self._find_same(wanted, recipient, history, is_retry=True)
+            if same or history.was_cancelled_after(wanted.written_at):
                 continue
             if newest is None:
                 if request.first.request_id in history.lost:
@@ -139,11 +140,12 @@ class ReplacePlan:
                 return True
         return False
 
-    def apply(self, request: ResolvedRequest) -> ReplaceDecision:
-        """Decide about a new request. Later requests see its effect."""
+    def apply(self, request: ResolvedRequest, *, is_retry: bool) -> ReplaceDecision:
+        """Decide about a new request, or a retry that `renews`. Later requests see its effect."""
         decision = ReplaceDecision(request)
         recipients = [
-            replace(one, rows=self._apply_to_recipient(request, one, decision)) for one in request.recipients
+            replace(one, rows=self._apply_to_recipient(request, one, decision, is_retry=is_retry))
+            for one in request.recipients
         ]
         decision.to_store = replace(request, recipients=recipients).without(
             decision.duplicates, "deduplicated"
@@ -151,7 +153,12 @@ class ReplacePlan:
         return decision
 
     def _apply_to_recipient(
-        self, request: ResolvedRequest, recipient: ResolvedRecipient, decision: ReplaceDecision
+        self,
+        request: ResolvedRequest,
+        recipient: ResolvedRecipient,
+        decision: ReplaceDecision,
+        *,
+        is_retry: bool,
     ) -> Sequence[NewRow]:
         """Add one recipient's result to `decision`; returns their rows with the columns of the key."""
         wanted = _replacement_of(request)
@@ -162,7 +169,7 @@ class ReplacePlan:
         own_time = min(wanted.written_at or first.accepted_at, first.accepted_at)
         # Without a time of its own, it wins even if another gateway's clock is ahead.
         written_at = max(own_time, newest.written_at) if newest else own_time
-        if same := self._find_same(wanted, recipient, history):
+        if same := self._find_same(wanted, recipient, history, is_retry=is_retry):
             same.written_at = written_at
             self.confirmed |= dict.fromkeys(same.ids, written_at)
             decision.duplicates[recipient.user_id] = DedupeHolder(same.ids[0], other_recipient=False)
@@ -192,9 +199,12 @@ class ReplacePlan:
         return replaced
 
     def _find_same(
-        self, wanted: Replacement, recipient: ResolvedRecipient, history: KeyHistory
+        self, wanted: Replacement, recipient: ResolvedRecipient, history: KeyHistory, *, is_retry: bool
     ) -> LatestRequest | None:
-        """The latest request, if the new one would only send it a second time."""
+        """The latest request, if the new one would only send it a second time.
+
+        A retry has a used idempotency key, so it is not the next day's message, however late it comes.
+        """
         message = _hash_message(wanted, recipient)
         at = recipient.rows[0].message.accepted_at
         is_due = recipient.rows[0].send_at is None
@@ -203,7 +213,7 @@ class ReplacePlan:
             # A local time moves with the user's time zone.
             has_moved = wanted.has_time and is_waiting and max(one.due_at, at) != _due_at(recipient)
             is_equal = one.fingerprint == message + wanted.details and not has_moved
-            is_recent = one.due_at > at - RERUN_WINDOW
+            is_recent = is_retry or one.due_at > at - RERUN_WINDOW
             is_repeat = is_equal and (wanted.has_time or is_waiting or is_recent)
             is_rerun = is_due and is_recent and one.is_sent and one.fingerprint.startswith(message)
             if (is_repeat or is_rerun) and not one.is_cancelled:

@@ -199,7 +199,7 @@ class DryRunner:
         plan = await self.keys.plan_replacement(resolved)
         if earlier is not None and not plan.renews(resolved):
             return _dry_run_for_used_key(earlier, resolved.fingerprint)
-        decision = plan.apply(resolved)
+        decision = plan.apply(resolved, is_retry=earlier is not None)
         resolved = decision.to_store
         if not resolved.recipients:
             same = next(iter(decision.duplicates.values())).notification_id
