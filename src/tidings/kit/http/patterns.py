@@ -36,6 +36,7 @@ WORDS = {
     r"^[^\x00@]{1,500}(?!\n)$": "of 1 to 500 characters, none of them `@` or U+0000, on one line",
     r"^[\w.-]{1,100}(?!\n)$": "of 1 to 100 letters, digits, `_`, `.` and `-`",
     r"^[^\x00]*$": "without the character U+0000",
+    r"^\s*[^\s\x00][^\x00]*$": "that is not only white space, and without the character U+0000",
     r"^[^\x00]{1,100}(?!\n)$": "of 1 to 100 characters, none of them U+0000, on one line",
     r"^[^\s\x00-\x1f\x7f]([^\x00-\x1f\x7f]*[^\s\x00-\x1f\x7f])?(?!\n)$": (
         "on one line that is not empty, without control characters, and without a space at either end"
