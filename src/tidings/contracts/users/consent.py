@@ -9,6 +9,7 @@ from uuid import UUID
 from tidings.contracts.base import Outgoing
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
+from tidings.contracts.tracing import ON_SUPPRESSION_LIST
 from tidings.contracts.users.categories import Category
 from tidings.contracts.users.people import Contact
 from tidings.contracts.users.suppressions import AllowedEmails, SuppressionReason, SuppressionTerms
@@ -116,7 +117,7 @@ def find_suppression(
     for entry in entries:
         if is_required and entry.reason is SuppressionReason.UNSUBSCRIBE:
             continue
-        message = f"The address is on the suppression list: {entry.reason}"
+        message = f"{ON_SUPPRESSION_LIST}{entry.reason}"
         if not (is_security and entry.allows):
             return Obstacle(reason=entry.reason, message=message)
         if until := _find_end_of_other_try(entry, at or now(), notification_id):

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
-from tidings.contracts.tracing import ON_PROVIDERS_LIST
+from tidings.contracts.tracing import ON_PROVIDERS_LIST, ON_SUPPRESSION_LIST
 from tidings.gateway.history.explain.advice import advice
 from tidings.gateway.history.explain.summary import summary
 
@@ -117,3 +117,14 @@ def test_drop_is_not_called_a_soft_bounce(detail, is_named):
     found = after((Status.BOUNCED, {"reason": Reason.SOFT_BOUNCE, "detail": detail}), channel=Channel.EMAIL)
 
     assert ("soft_bounce" in summary(found, None)) is is_named
+
+
+@pytest.mark.parametrize(
+    ("listed_as", "beginning"),
+    [("stopped", "Ask the recipient to reply START"), ("manual", "If the address works")],
+)
+def test_suppressed_text_message(listed_as, beginning):
+    """After a STOP, the first advice is that the recipient replies START."""
+    stop = {"reason": Reason.ADDRESS_SUPPRESSED, "detail": f"{ON_SUPPRESSION_LIST}{listed_as}"}
+
+    assert advice(after((Status.SUPPRESSED, stop), channel=Channel.SMS)).startswith(beginning)

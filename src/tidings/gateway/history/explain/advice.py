@@ -6,7 +6,8 @@ from typing import Final
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
-from tidings.contracts.tracing import NO_CATEGORY, ON_PROVIDERS_LIST
+from tidings.contracts.tracing import NO_CATEGORY, ON_PROVIDERS_LIST, ON_SUPPRESSION_LIST
+from tidings.contracts.users.suppressions import SuppressionReason
 from tidings.gateway.history.explain.summary import is_skipped, left_out, unreached_targets
 
 _REPLAY: Final = "then replay its dead letter"
@@ -16,6 +17,10 @@ _ALL_LEFT_OUT: Final = (
 )
 _ALLOW_COUNTRY: Final = (
     "If you have users in this country, add it to `TIDINGS_SMS_COUNTRIES`. Then send the notification again."
+)
+_ASK_FOR_START: Final = (
+    "Ask the recipient to reply START. Then send the notification again. Only delete the suppression if the "
+    "number has a new owner, or the recipient has agreed in another way."
 )
 _NEEDS_NEW_CODE: Final = (
     "Its secret values were deleted. If it is still needed, create a new code or link, and send a new "
@@ -124,7 +129,8 @@ def _default_advice(found: Notification, reason: Reason | None) -> str | None:
     if is_skipped(found):
         return "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
     stops = (one.detail or "" for one in found.timeline if one.status is Status.SUPPRESSED)
-    if name := next(stops, "").partition(NO_CATEGORY)[2]:
+    stop = next(stops, "")
+    if name := stop.partition(NO_CATEGORY)[2]:
         return f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
     if any(ON_PROVIDERS_LIST in (one.detail or "") for one in found.timeline if one.status is found.status):
         return "Remove the address from the provider's own suppression list. Then send the email again."
@@ -134,4 +140,6 @@ def _default_advice(found: Notification, reason: Reason | None) -> str | None:
     if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
         return "Nothing for now. It is sent when the limit against fraud allows it."
     usual = _BY_REASON.get(reason) if reason else None
+    if f"{ON_SUPPRESSION_LIST}{SuppressionReason.STOPPED}" in stop:
+        usual = _ASK_FOR_START
     return _ALL_LEFT_OUT if left_out(found) else usual
