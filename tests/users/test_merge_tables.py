@@ -22,6 +22,7 @@ NOT_MOVED = {
     "merges.merged_into": "history",
     "push_tokens.moved_from": "history",
     "replies.sharer_ids": "exports and erasures also look for the merged ids",
+    "replies.unconfirmed_ids": "exports and erasures also look for the merged ids",
     "erasures.user_id": "other services need each id",
     "moves.user_id": "other services need each id",
     "opt_outs_to_spread.user_id": "the merge spreads the opt-outs itself",

@@ -1,5 +1,6 @@
 """Replies to text messages: storage, export, erasure and retention."""
 
+import json
 from datetime import timedelta
 from uuid import uuid4
 
@@ -157,3 +158,73 @@ async def test_account_has_the_replies_of_its_guest(users, add_user):
     assert await exported(users, account) == ["guest", "pair"]
     await erase(users, account)
     assert await texts_from(users, phone) == []
+
+
+@pytest.mark.parametrize("erased", ["confirmed", "unconfirmed", "unconfirmed earlier"])
+async def test_unconfirmed_account_shares_the_number(users, add_user, erased):
+    """No export has the reply. Erasing the unconfirmed account deletes it only if the number is named."""
+    phone, name = fresh_phone(), uuid4().hex
+    holder = await add_account(add_user, phone, confirmed=True)
+    other = await add_user(external_id=name, phone=phone, confirmed=False)
+    await receive(users, phone, "shared")
+    [reply] = (await users.get("/replies", params={"phone": phone})).json()["replies"]
+    assert reply["user_id"] is None
+    assert [await exported(users, one) for one in (holder, other)] == [[], []]
+    if erased == "unconfirmed earlier":
+        await erase(users, other)
+        assert await texts_from(users, phone) == ["shared"]
+        assert await exported(users, holder) == []
+    if erased == "confirmed":
+        await erase(users, holder)
+    else:
+        (
+            await users.post("/users/erase", json={"external_id": name, "addresses": [phone]})
+        ).raise_for_status()
+    assert await texts_from(users, phone) == []
+
+
+async def test_later_account_does_not_get_the_reply_of_an_unconfirmed_one(users, add_user):
+    """The reply stays out of its export, even after the unconfirmed account has left the number."""
+    phone = fresh_phone()
+    first = await add_account(add_user, phone, confirmed=False)
+    await receive(users, phone, "first")
+    await move(users, first)
+    assert await exported(users, await add_account(add_user, phone, confirmed=True)) == []
+
+
+def warnings_of(response):
+    warnings = json.loads(response.raise_for_status().headers.get("Tidings-Warning", "[]"))
+    return {one["code"]: one["message"] for one in warnings}
+
+
+@pytest.mark.parametrize("has_guest", [False, True])
+async def test_export_warns_of_replies_from_an_unconfirmed_number(users, add_user, has_guest):
+    """After the confirmation that it advises, the export has the reply and no warning."""
+    phone, name = fresh_phone(), uuid4().hex
+    await add_user(external_id=name, phone=phone, confirmed=False)
+    path = f"/users/{name}/export"
+    assert warnings_of(await users.get(path)) == {}
+    if has_guest:
+        await add_user(phone=phone, email=None)
+    await receive(users, phone, "mine")
+    assert "confirm it" in warnings_of(await users.get(path))["guest_not_covered"]
+    confirmation = {"external_id": name, "phone": phone, "confirmed": True}
+    (await users.post("/users/identify", json=confirmation)).raise_for_status()
+    assert warnings_of(await users.get(path)) == {}
+    assert await exported(users, name) == ["mine"]
+
+
+async def test_erasure_warns_of_replies_from_an_unconfirmed_number(users, add_user):
+    """Both calls that erase name the remedy. A call that names the number has no warning."""
+    phones = {uuid4().hex: fresh_phone() for _ in range(3)}
+    for name, phone in phones.items():
+        await add_user(external_id=name, phone=phone, confirmed=False)
+        await receive(users, phone, "mine")
+    posted, deleted, named = phones
+    for response in (
+        await users.post("/users/erase", json={"external_id": posted}),
+        await users.delete(f"/users/{deleted}"),
+    ):
+        assert "`addresses`" in warnings_of(response)["guest_not_erased"]
+    erasure = {"external_id": named, "addresses": [phones[named]]}
+    assert warnings_of(await users.post("/users/erase", json=erasure)) == {}

@@ -42,7 +42,8 @@ class Reply(Outgoing, frozen=True, kw_only=True):
     """A text message from a phone that is not just STOP or START, or whose number is not valid.
 
     `phone` is the sender, as the provider wrote it if it is not a valid number. `to` is your number, if the
-    provider names it. `user_id` is the user who had the phone at that time, unless several had it.
+    provider names it. `user_id` is the user who had the phone at that time, unless several had it or it
+    was unconfirmed.
     """
 
     id: UUID

@@ -1,4 +1,4 @@
-"""Warns of guests at an account's unconfirmed addresses. A request for the account does not cover them."""
+"""Warns of guests and replies at an account's unconfirmed addresses, which its requests do not cover."""
 
 from collections.abc import Iterable
 from uuid import UUID
@@ -10,6 +10,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import Principal
 from tidings.users.addresses import compared, is_unconfirmed
+from tidings.users.replies.store import has_unconfirmed_replies
 
 _GUESTS = " union ".join(
     f"""
@@ -38,3 +39,15 @@ async def warn_of_separate_guests(
     return [
         RequestWarning(code="guest_not_covered", field="$", message=f"{message} {row['id']}") for row in rows
     ]
+
+
+async def warn_of_separate_replies(database: Database, user_id: UUID) -> list[RequestWarning]:
+    """A warning if the user's export leaves out replies from an unconfirmed number."""
+    async with database.connection(by_key=True) as connection:
+        if not await has_unconfirmed_replies(connection, [user_id]):
+            return []
+    message = (
+        "This export leaves out replies from the account's unconfirmed phone number. If the number is the "
+        "person's, confirm it and export again. If users share it, read the replies with GET /v1/replies"
+    )
+    return [RequestWarning(code="guest_not_covered", field="$", message=message)]

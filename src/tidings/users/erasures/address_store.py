@@ -7,6 +7,7 @@ from uuid import UUID
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import compared
+from tidings.users.merged_ids import remaining_id
 
 _PRESENT = " union all ".join(
     f"""
@@ -39,8 +40,13 @@ _REMOVE_FORMER = """
     ), '{}')
     where id = any($2) and former_addresses && $1
 """
-_DELETE_REPLIES = """
-    update replies set deleted_at = now() where phone = any($1) and user_id is null and sharer_ids is null
+# An account that is erased already counts too, because the warning about its replies leads to a second call.
+_DELETE_REPLIES = f"""
+    update replies set deleted_at = now()
+    where phone = any($1) and user_id is null and (sharer_ids is null or exists (
+        select from unnest(unconfirmed_ids) as account join users on users.id = {remaining_id("account")}
+        where users.id = any($2) or erased_at is not null
+    ))
 """
 _DELETE_EXPIRED_SUPPRESSIONS = [
     f"""
@@ -83,7 +89,13 @@ async def remove_former_addresses(
     await connection.execute(_REMOVE_FORMER, addresses, user_ids)
 
 
-async def delete_unowned_data(connection: Connection, addresses: Sequence[str]) -> None:
-    """Delete the expired suppressions of addresses, and their replies that belong to no user."""
-    for statement in (_DELETE_REPLIES, *_DELETE_EXPIRED_SUPPRESSIONS):
+async def delete_unowned_data(
+    connection: Connection, addresses: Sequence[str], user_ids: Sequence[UUID]
+) -> None:
+    """Delete the expired suppressions of addresses, and their replies that belong to no user.
+
+    A reply from a shared number is only deleted if an erased account had the number unconfirmed.
+    """
+    await connection.execute(_DELETE_REPLIES, addresses, user_ids)
+    for statement in _DELETE_EXPIRED_SUPPRESSIONS:
         await connection.execute(statement, addresses)

@@ -82,10 +82,10 @@ async def erase_user(
     The id remains, so that past notifications can still be read. The `external_id` can be used again. The
     suppression list does not change. The header `Link` names up to 20 paired or related users who remain.
     """
-    related_ids, guest_ids = await eraser.erase_user(
+    related_ids, guest_ids, leaves_replies = await eraser.erase_user(
         user_id, include_paired=include_paired, actor=request.user.owner
     )
-    return _report_remaining(related_ids, guest_ids, request.user)
+    return _report_remaining(related_ids, guest_ids, request.user, leaves_replies=leaves_replies)
 
 
 @routes.delete(
@@ -102,10 +102,10 @@ async def erase_external_user(
     include_paired: IncludePaired = False,
 ) -> Response[None]:
     """Erases the user with this `external_id`, like `DELETE /v1/users/{user_id}`. The id is then unknown."""
-    related_ids, guest_ids = await eraser.erase_user(
+    related_ids, guest_ids, leaves_replies = await eraser.erase_user(
         external_id, only_external=True, include_paired=include_paired, actor=request.user.owner
     )
-    return _report_remaining(related_ids, guest_ids, request.user)
+    return _report_remaining(related_ids, guest_ids, request.user, leaves_replies=leaves_replies)
 
 
 def _build_warnings(
@@ -118,6 +118,8 @@ def _build_warnings(
             "address into `addresses`, or use DELETE /v1/users/{id}"
         )
         yield RequestWarning(code="not_an_external_id", field="$.external_id", message=message)
+    if outcome.leaves_replies:
+        yield _warn_of_replies("$.addresses")
     for guest_id in outcome.remaining_guests:
         yield _warn_of_guest("$.addresses", guest_id, caller)
     for use in outcome.account_uses:
@@ -139,9 +141,21 @@ def _warn_of_guest(field: str, guest_id: UUID, caller: Principal) -> RequestWarn
     return RequestWarning(code="guest_not_erased", field=field, message=message)
 
 
-def _report_remaining(related_ids: list[UUID], guest_ids: list[UUID], caller: Principal) -> Response[None]:
+def _warn_of_replies(field: str) -> RequestWarning:
+    message = (
+        "Replies from the account's unconfirmed phone number are not erased. If the number is the person's, "
+        "name it in `addresses` of POST /v1/users/erase"
+    )
+    return RequestWarning(code="guest_not_erased", field=field, message=message)
+
+
+def _report_remaining(
+    related_ids: list[UUID], guest_ids: list[UUID], caller: Principal, *, leaves_replies: bool
+) -> Response[None]:
     links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in related_ids[:MAX_LINKS])
-    headers = warning_headers(_warn_of_guest("$", one, caller) for one in guest_ids)
+    warnings = [_warn_of_replies("$")] if leaves_replies else []
+    warnings += [_warn_of_guest("$", one, caller) for one in guest_ids]
+    headers = warning_headers(warnings)
     return Response(None, headers={**headers, "Link": links} if links else headers)
 
 

@@ -32,6 +32,7 @@ from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.erasures import ADD_ERASURE
 from tidings.users.people.identities import lock_names
 from tidings.users.people.store import USER, Forget
+from tidings.users.replies.store import has_unconfirmed_replies
 
 ERASE_USER = f"""
     update users set
@@ -59,6 +60,7 @@ class ErasureOutcome:
 
     `account_uses` are the uses of its addresses by accounts that remain. `remaining_guests` may be the same
     person. `is_misnamed` says that the external id is no account's, but a remaining user's id or address.
+    `leaves_replies` says that replies from an unconfirmed number remain.
     """
 
     user_ids: list[UUID]
@@ -66,6 +68,7 @@ class ErasureOutcome:
     account_uses: list[AddressUse]
     remaining_guests: list[UUID]
     is_misnamed: bool
+    leaves_replies: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +107,7 @@ class Eraser:
             person = await _lock_person(connection, [account_id] if account_id else [], addresses)
             merged_ids = await _find_merged_ids(connection, person.user_ids)
             remaining_guests = await _find_remaining_guests(connection, person)
+            leaves_replies = await has_unconfirmed_replies(connection, person.user_ids, except_from=addresses)
             meant_ids = set[UUID]()
             if external_id and not account_id:
                 meant_ids = await _find_by_id_or_address(connection, external_id)
@@ -118,15 +122,16 @@ class Eraser:
             account_uses=[use for use in person.other_uses if not use.is_guest],
             remaining_guests=remaining_guests,
             is_misnamed=not meant_ids.issubset(person.user_ids),
+            leaves_replies=leaves_replies,
         )
 
     async def erase_user(
         self, name: str, *, only_external: bool = False, include_paired: bool, actor: str
-    ) -> tuple[list[UUID], list[UUID]]:
+    ) -> tuple[list[UUID], list[UUID], bool]:
         """Erase the user with this `id` or `external_id`.
 
-        Returns the paired and related users who remain, and the guests who remain at the addresses of an
-        account with stated addresses.
+        Returns the paired and related users who remain, the guests who remain at the addresses of an
+        account with stated addresses, and whether replies from an unconfirmed number remain.
 
         Raises:
             NotFound: there is no such user.
@@ -146,8 +151,9 @@ class Eraser:
             if any(row["confirmations"] is not None for row in erased.values()):
                 person = _LockedPerson(list(erased.values()), addresses=[], other_uses=[])
                 guest_ids = await _find_remaining_guests(connection, person)
+            leaves_replies = await has_unconfirmed_replies(connection, list(erased))
             await self._erase_rows(connection, list(erased.values()), actor=actor)
-        return [one for one in (*paired, *related) if one not in erased], guest_ids
+        return [one for one in (*paired, *related) if one not in erased], guest_ids, leaves_replies
 
     async def complete_pending(self, erasure_id: UUID) -> None:
         """Carry out an erasure that has waited for its last notifications."""
@@ -190,7 +196,7 @@ class Eraser:
         former_users = [use.user_id for use in person.other_uses if use.is_former]
         await remove_former_addresses(connection, person.addresses, former_users)
         own_addresses = await find_own_addresses(connection, person.user_ids)
-        await delete_unowned_data(connection, [*person.addresses, *own_addresses])
+        await delete_unowned_data(connection, [*person.addresses, *own_addresses], person.user_ids)
         await pending_store.delete_pending(connection, [], person.addresses)
         await self._erase_rows(connection, person.rows, actor=actor)
 

@@ -67,6 +67,7 @@ _MOVE_OPT_OUTS = f"""
 _CLAIM_REPLIES = f"""
     update replies set user_id = into_id from {_PAIRS} join users on users.id = from_id
     where replies.phone = users.phone and user_id is null and sharer_ids is null
+        and coalesce(unconfirmed_ids <@ array[from_id, into_id], true)
         and not {is_unconfirmed(PHONE_NUMBER, "users")}
 """
 _DROP_DESTINATIONS = f"""

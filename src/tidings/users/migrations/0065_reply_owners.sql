@@ -1,6 +1,7 @@
--- `sharer_ids` are the users who had a reply's number, if there were several. The reply then has no `user_id`.
+-- `unconfirmed_ids` are the accounts that had a reply's number unconfirmed. `sharer_ids` are the other users who had
+-- it, if it was shared with these or among themselves. The reply then has no `user_id`.
 -- `advertising_sender` is the sender for advertising that it went to, if any.
-alter table replies add column sharer_ids uuid[], add column advertising_sender text;
+alter table replies add column sharer_ids uuid[], add column unconfirmed_ids uuid[], add column advertising_sender text;
 
 create or replace function empty_reply() returns trigger language plpgsql as $$
 begin
@@ -13,6 +14,7 @@ begin
     new.treated_as := null;
     new.user_id := null;
     new.sharer_ids := null;
+    new.unconfirmed_ids := null;
     new.pending := true;
     return new;
 end
@@ -44,7 +46,8 @@ begin
         where user_id = old.id
             or sharer_ids && (old.id || array(select id from users where merged_into = old.id))
             or phone = old.phone and coalesce(old.confirmations ? old.phone, true)
-                and (user_id is null and sharer_ids is null or user_id = (select phone_partner(old)));
+                and (user_id is null and sharer_ids is null or old.id = any(unconfirmed_ids)
+                    or user_id = (select phone_partner(old)));
     end if;
     return null;
 end

@@ -36,7 +36,7 @@ from tidings.users.people.stopped_lists import warn_of_stopped_list
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
-from tidings.users.separate_guests import warn_of_separate_guests
+from tidings.users.separate_guests import warn_of_separate_guests, warn_of_separate_replies
 from tidings.users.suppression_rows import SuppressionRowReader
 from tidings.users.validation import NO_NUL, checked_identification, checked_user, normal_field, normal_locale
 
@@ -270,6 +270,8 @@ async def export_user(
         paired = [await export_of(one) for one in export.user.paired_with]
         export = msgspec.structs.replace(export, paired=paired)
     warnings = await warn_of_separate_guests(store.database, request.user, export.user.id, Channel)
+    if not request.user.sandbox:
+        warnings += await warn_of_separate_replies(store.database, export.user.id)
     return Response(export, headers=warning_headers(warnings))
 
 

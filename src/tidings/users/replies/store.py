@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from datetime import timedelta
 from hashlib import sha256
-from typing import Final
+from typing import Final, NamedTuple
 from uuid import UUID
 
 import asyncpg
@@ -20,14 +20,16 @@ BATCH: Final = 2_000
 
 _HOLDS = f"erased_at is null and not {is_unconfirmed(PHONE_NUMBER)}"
 # The lock makes an erasure wait, so that it finds the reply.
-_LOCK_HOLDERS = f"select id from users where phone = $1 and {_HOLDS} order by id for share"
+_LOCK_USERS = f"""
+    select id, {_HOLDS} as holds from users where phone = $1 and erased_at is null order by id for share
+"""
 _PARTNER = "select phone_partner(users) from users where id = $1"
 _ADD = """
     insert into replies (
         id, digest, phone, "to", text, provider, received_at, media, treated_as, advertising_sender,
-        user_id, sharer_ids
+        user_id, sharer_ids, unconfirmed_ids
     )
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)
     on conflict (digest) do nothing
 """
 _PAGE = """
@@ -42,12 +44,22 @@ _OF_USER = f"""
         select $1::uuid || array(select id from users where merged_into = $1) as ids
     )
     select replies.* from replies where user_id = $1
-    union select replies.* from replies, own where sharer_ids && ids and sharer_ids <@ ids
-    union select replies.* from replies join person using (phone)
-    where user_id = partner_id or user_id is null and sharer_ids is null and not exists (
-        select from users where phone = person.phone and {_HOLDS} and id <> $1 and partner_id is null
-    )
+    union select replies.* from replies, own
+    where sharer_ids && ids and (sharer_ids || unconfirmed_ids) <@ ids
+    union select replies.* from replies join person using (phone), own
+    where user_id = partner_id or user_id is null and sharer_ids is null
+        and coalesce(unconfirmed_ids <@ ids, true) and not exists (
+            select from users
+            where phone = person.phone and erased_at is null and id <> $1 and id is distinct from partner_id
+        )
     order by id
+"""
+_ANY_UNCONFIRMED = f"""
+    select exists (
+        select from users join replies using (phone)
+        where users.id = any($1) and {is_unconfirmed(PHONE_NUMBER, "users")} and phone <> all($2::text[])
+            and user_id is null and (sharer_ids is null or users.id = any(unconfirmed_ids))
+    )
 """
 _DELETE = "update replies set deleted_at = now() where id = $1 and deleted_at is null returning id"
 _EXPIRE = """
@@ -64,6 +76,14 @@ _DROP = """
 """
 
 
+class _Owners(NamedTuple):
+    """Whose a reply is, or may be."""
+
+    user_id: UUID | None
+    sharer_ids: list[UUID] | None
+    unconfirmed_ids: list[UUID] | None
+
+
 class ReplyStore:
     """The replies of the last `days`; 0 keeps all."""
 
@@ -77,8 +97,8 @@ class ReplyStore:
         values = (new.phone, new.to, new.text, new.provider, new.at)
         details = (new.media or None, new.treated_as, new.advertising_sender)
         async with self._database.transaction() as connection:
-            user_id, sharer_ids = await _lock_owners(connection, new.phone)
-            await connection.execute(_ADD, new_id(), digest, *values, *details, user_id, sharer_ids)
+            owners = await _lock_owners(connection, new.phone)
+            await connection.execute(_ADD, new_id(), digest, *values, *details, *owners)
 
     async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
         """Replies, newest first, from the one that follows `before`."""
@@ -99,17 +119,27 @@ class ReplyStore:
                         break
 
 
-async def _lock_owners(connection: Connection, phone: str) -> tuple[UUID | None, list[UUID] | None]:
+async def _lock_owners(connection: Connection, phone: str) -> _Owners:
     """Lock the users with a number; returns its only user, or else all who share it. A pair is one user."""
-    ids = [row["id"] for row in await connection.fetch(_LOCK_HOLDERS, phone)]
+    rows = await connection.fetch(_LOCK_USERS, phone)
+    ids = [row["id"] for row in rows if row["holds"]]
+    if unconfirmed_ids := [row["id"] for row in rows if not row["holds"]]:
+        return _Owners(None, ids or None, unconfirmed_ids)
     if len(ids) > 1 and not await connection.fetchval(_PARTNER, ids[0]):
-        return None, ids
-    return next(iter(ids), None), None
+        return _Owners(None, ids, None)
+    return _Owners(next(iter(ids), None), None, None)
 
 
 async def replies_of(connection: Connection, user_id: UUID) -> list[Reply]:
     """The replies that an erasure of this user would delete, except those that may be another user's."""
     return _replies(await connection.fetch(_OF_USER, user_id))
+
+
+async def has_unconfirmed_replies(
+    connection: Connection, user_ids: Sequence[UUID], *, except_from: Sequence[str] = ()
+) -> bool:
+    """Whether replies that may be these users' came from a number that they have not confirmed."""
+    return bool(await connection.fetchval(_ANY_UNCONFIRMED, user_ids, except_from))
 
 
 def read_reply(row: asyncpg.Record) -> Reply:
