@@ -316,6 +316,7 @@ CREATE TABLE replies (
     media text[],
     treated_as text,
     sharer_ids uuid[],
+    unconfirmed_ids uuid[],
     advertising_sender text,
     CONSTRAINT replies_digest_key UNIQUE (digest),
     CONSTRAINT replies_pkey PRIMARY KEY (id)
@@ -562,6 +563,7 @@ begin
     new.treated_as := null;
     new.user_id := null;
     new.sharer_ids := null;
+    new.unconfirmed_ids := null;
     new.pending := true;
     return new;
 end
@@ -649,7 +651,8 @@ begin
         where user_id = old.id
             or sharer_ids && (old.id || array(select id from users where merged_into = old.id))
             or phone = old.phone and coalesce(old.confirmations ? old.phone, true)
-                and (user_id is null and sharer_ids is null or user_id = (select phone_partner(old)));
+                and (user_id is null and sharer_ids is null or old.id = any(unconfirmed_ids)
+                    or user_id = (select phone_partner(old)));
     end if;
     return null;
 end
