@@ -214,6 +214,20 @@ async def test_export_warns_of_replies_from_an_unconfirmed_number(users, add_use
     assert await exported(users, name) == ["mine"]
 
 
+@pytest.mark.parametrize("is_other_confirmed", [False, True])
+async def test_export_warns_of_replies_from_a_shared_number(users, add_user, is_other_confirmed):
+    """The export says that it leaves them out, also after the user has got another number."""
+    phone = fresh_phone()
+    owner = await add_account(add_user, phone, confirmed=True)
+    await add_account(add_user, phone, confirmed=is_other_confirmed)
+    path = f"/users/{owner}/export"
+    assert warnings_of(await users.get(path)) == {}
+    await receive(users, phone, "one of us")
+    await move(users, owner)
+    assert await exported(users, owner) == []
+    assert "several users shared" in warnings_of(await users.get(path))["guest_not_covered"]
+
+
 async def test_erasure_warns_of_replies_from_an_unconfirmed_number(users, add_user):
     """Both calls that erase name the remedy. A call that names the number has no warning."""
     phones = {uuid4().hex: fresh_phone() for _ in range(3)}

@@ -10,7 +10,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import Principal
 from tidings.users.addresses import compared, is_unconfirmed
-from tidings.users.replies.store import has_unconfirmed_replies
+from tidings.users.replies.store import has_shared_replies, has_unconfirmed_replies
 
 _GUESTS = " union ".join(
     f"""
@@ -42,12 +42,19 @@ async def warn_of_separate_guests(
 
 
 async def warn_of_separate_replies(database: Database, user_id: UUID) -> list[RequestWarning]:
-    """A warning if the user's export leaves out replies from an unconfirmed number."""
+    """A warning if the user's export leaves out replies from an unconfirmed or a shared number."""
     async with database.connection(by_key=True) as connection:
-        if not await has_unconfirmed_replies(connection, [user_id]):
+        if await has_unconfirmed_replies(connection, [user_id]):
+            message = (
+                "This export leaves out replies from the account's unconfirmed phone number. If the number "
+                "is the person's, confirm it and export again. If users share it, read the replies with "
+                "GET /v1/replies"
+            )
+        elif await has_shared_replies(connection, user_id):
+            message = (
+                "This export leaves out replies from a phone number that several users shared. Read them "
+                "with GET /v1/replies. Erasing this user deletes them"
+            )
+        else:
             return []
-    message = (
-        "This export leaves out replies from the account's unconfirmed phone number. If the number is the "
-        "person's, confirm it and export again. If users share it, read the replies with GET /v1/replies"
-    )
     return [RequestWarning(code="guest_not_covered", field="$", message=message)]

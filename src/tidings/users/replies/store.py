@@ -37,12 +37,11 @@ _PAGE = """
     where deleted_at is null and ($1::text is null or phone = $1) and ($2::uuid is null or id < $2)
     order by id desc limit $3
 """
+_OWN_IDS = "select $1::uuid || array(select id from users where merged_into = $1) as ids"
 _OF_USER = f"""
     with person as (
         select phone, phone_partner(users) as partner_id from users where id = $1 and {_HOLDS}
-    ), own as (
-        select $1::uuid || array(select id from users where merged_into = $1) as ids
-    )
+    ), own as ({_OWN_IDS})
     select replies.* from replies where user_id = $1
     union select replies.* from replies, own
     where sharer_ids && ids and (sharer_ids || unconfirmed_ids) <@ ids
@@ -59,6 +58,12 @@ _ANY_UNCONFIRMED = f"""
         select from users join replies using (phone)
         where users.id = any($1) and {is_unconfirmed(PHONE_NUMBER, "users")} and phone <> all($2::text[])
             and user_id is null and (sharer_ids is null or users.id = any(unconfirmed_ids))
+    )
+"""
+_ANY_SHARED = f"""
+    select exists (
+        select from replies, ({_OWN_IDS}) as own
+        where sharer_ids && ids and not (sharer_ids || unconfirmed_ids) <@ ids
     )
 """
 _DELETE = "update replies set deleted_at = now() where id = $1 and deleted_at is null returning id"
@@ -133,6 +138,11 @@ async def _lock_owners(connection: Connection, phone: str) -> _Owners:
 async def replies_of(connection: Connection, user_id: UUID) -> list[Reply]:
     """The replies that an erasure of this user would delete, except those that may be another user's."""
     return _replies(await connection.fetch(_OF_USER, user_id))
+
+
+async def has_shared_replies(connection: Connection, user_id: UUID) -> bool:
+    """Whether replies came from a number that this user shared with others, so that they are in no export."""
+    return bool(await connection.fetchval(_ANY_SHARED, user_id))
 
 
 async def has_unconfirmed_replies(
