@@ -229,7 +229,7 @@ class _Author:
                 )
             case "cancel":
                 return CancelKey("table", self.one_of([None, self.person()]))
-        return again
+        return replace(again, at_once=again.new_id and self.chance(0.3))
 
     def new_name(self) -> str:
         self.names.append(f"m{next(self.numbers)}")

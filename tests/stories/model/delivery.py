@@ -33,7 +33,7 @@ def _do_due_work(world: World) -> None:
     for message in due:
         if world.is_down(message) and not _is_probed(world, message):
             continue
-        if fallbacks.is_overtaken(world, message, due):
+        if fallbacks.is_overtaken(world, message, due) or fallbacks.is_outrun(world, message):
             continue
         if not message.events or digests.still_stands(world, message):
             _attempt(world, message)
@@ -60,15 +60,16 @@ def _due_in_order(world: World) -> list[Message]:
     trying = [one for one in due if _needs_try(world, one) and not world.is_down(one)]
     for place in sorted({place for one in trying for place in one.places}):
         first.append(world.doubts.choose([one for one in trying if place in one.places]))
+    first += [one for one in due if one.first and one.unless == "reached"]
     return list({one.number: one for one in first + due}.values())
 
 
 def _is_probed(world: World, message: Message) -> bool:
-    """In an outage, a worker looks at only some messages. That matters if they would end or begin a try."""
+    """In an outage, a worker looks at only some messages. That matters if they would end."""
     changes = verdict(message, world.consent, world.now) is not State.SENT or any(
         event.is_muted for event in message.events
     )
-    return (changes or _needs_try(world, message) or _is_capped(world, message)) and world.doubts.maybe()
+    return (changes or _is_capped(world, message)) and world.doubts.maybe()
 
 
 def _attempt(world: World, message: Message) -> None:
@@ -97,14 +98,17 @@ def _may_not_know_bounce(world: World, message: Message) -> bool:
 def _needs_try(world: World, message: Message) -> bool:
     """Whether an attempt would use the one try that a bounced address has in a day."""
     return message.is_security_email and any(
-        world.consent.suppressions.needs_try(place, message.number, world.now) for place in message.places
+        world.consent.suppressions.needs_try(place, world.now) for place in message.places
     )
 
 
-def _begin_try(world: World, message: Message) -> None:
+def _use_try(world: World, message: Message) -> None:
+    """Only an email that the provider accepts, or whose address it rejects, uses the try up."""
     [place] = message.places
+    if world.troubles.get(place) not in (None, "bounce"):
+        return
     if place not in world.fresh_bounces or not world.doubts.maybe():
-        world.consent.suppressions.begin_try(place, message.number, world.now)
+        world.consent.suppressions.use_try(place, world.now)
 
 
 def _is_under_cap(message: Message) -> bool:
@@ -142,13 +146,13 @@ def _is_capped(world: World, message: Message) -> bool:
 
 
 def _hand_to_provider(world: World, message: Message) -> None:
-    if _needs_try(world, message):
-        _begin_try(world, message)
     if world.is_down(message):
         return
+    responses = {place: world.troubles.get(place) for place in open_places(message, world.consent, world.now)}
+    if _needs_try(world, message):
+        _use_try(world, message)
     message.attempts, message.attempted = message.attempts + 1, world.now
     message.counts_for = message.user.number
-    responses = {place: world.troubles.get(place) for place in open_places(message, world.consent, world.now)}
     for place, trouble in responses.items():
         if trouble is None and place not in message.reached:
             message.reached.add(place)

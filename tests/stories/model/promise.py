@@ -75,6 +75,8 @@ class Message:
     unless: str | None = None
     earliest: float = 0
     """The time to which quiet hours have moved this fallback, because they hold its first message."""
+    awaits_queue: bool = False
+    """Whether the time of this fallback begins when its first message is next queued."""
     follows_digest: bool = False
     """Whether it is the fallback of an event whose digest has closed. It then only joins others like it."""
     origin: "Message | None" = None
@@ -137,7 +139,7 @@ class Message:
 def open_places(message: Message, consent: Consent, now: float) -> set[Place]:
     def is_open(place: Place) -> bool:
         entries = consent.suppressions.stopping(place, now, required=message.required)
-        return all(message.is_security_email and one.lets_through(message.number, now) for one in entries)
+        return all(message.is_security_email and one.lets_through(now) for one in entries)
 
     return set(filter(is_open, message.places))
 

@@ -1,9 +1,11 @@
 """What a request with a `replace_key` does for one recipient (docs/reference/replacing.md)."""
 
-from stories.model.people import Place, User
+from stories.model.people import User
 from stories.model.promise import Message, State
 from stories.model.world import KeyedRequest, World, Written
-from stories.timetable import DAY
+
+REMEMBERED = 12
+"""The hours for which a finished request counts, from when it was due."""
 
 
 def _requests_of(world: World, key: str, user: User) -> list[KeyedRequest]:
@@ -19,13 +21,32 @@ def is_cancelled(request: KeyedRequest) -> bool:
     return all(one.state is State.CANCELLED for one in request.messages if not one.first)
 
 
-def repeats_latest(world: World, key: str, user: User, name: str, named: set[Place]) -> bool:
-    """Whether a request is the same as the latest. Requests with different names have different variables."""
-    latest = find_latest(world, key, user)
-    if latest is None or is_cancelled(latest) or (latest.name, latest.named) != (name, named):
+def repeats_latest(world: World, request: KeyedRequest) -> bool:
+    """Whether a request is a duplicate. Requests with different names have different variables."""
+    latest = find_latest(world, request.key, request.messages[0].user)
+    if latest is None or (latest.name, latest.named) != (request.name, request.named):
         return False
-    is_recent = world.now < latest.messages[0].accepted + DAY
-    return latest.has_time or is_recent or any(message.is_open for message in latest.messages)
+    if latest.at == request.at and not is_cancelled(latest):
+        return latest.at is not None or _still_counts(world, latest)
+    was_sent = any(message.reached for message in latest.messages)
+    return was_sent and request.due <= world.now and _still_counts(world, latest)
+
+
+def _still_counts(world: World, request: KeyedRequest) -> bool:
+    if any(message.is_open for message in request.messages):
+        return True
+    end = request.due + REMEMBERED
+    return world.now < end or (world.now == end and world.doubts.maybe())  # Two acts are that far apart.
+
+
+def is_outdated(world: World, key: str, user: User, written: Written) -> bool:
+    """Whether the latest request, or a cancel by the key, came after this time."""
+    cancels = [
+        one
+        for one in world.key_cancels
+        if one.key == key and (one.user is None or world.users[one.user].remaining is user)
+    ]
+    return any(written < one.written for one in (*cancels, *_requests_of(world, key, user)))
 
 
 def keep_latest(world: World, key: str, user: User, written: Written) -> None:
@@ -40,8 +61,7 @@ def take_over(world: World, request: KeyedRequest, *, races: bool) -> list[Messa
     A request `races` if the same jump of the clock has made it and other work due.
     """
     user = request.messages[0].user
-    latest = find_latest(world, request.key, user)
-    if latest and request.written < latest.written:
+    if is_outdated(world, request.key, user, request.written):
         world.cancel(request.messages)
         return []
     earlier = [message for one in _requests_of(world, request.key, user) for message in one.messages]

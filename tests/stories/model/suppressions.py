@@ -23,13 +23,11 @@ class Entry:
     allows: Allows
     until: float
     next_try: float = 0
-    tries: set[int] = field(default_factory=set)
-    """The numbers of the messages that have begun a try."""
 
-    def lets_through(self, number: int, now: float) -> bool:
-        """Whether the `security` email with this number may be attempted."""
+    def lets_through(self, now: float) -> bool:
+        """Whether a `security` email may be attempted."""
         if self.allows is Allows.ONE_SECURITY_A_DAY:
-            return number in self.tries or self.next_try <= now
+            return self.next_try <= now
         return self.allows is Allows.SECURITY
 
 
@@ -63,11 +61,9 @@ class SuppressionList:
     def remove(self, place: Place, reason: str) -> None:
         self.entries.pop((place, reason), None)
 
-    def needs_try(self, place: Place, number: int, now: float) -> bool:
+    def needs_try(self, place: Place, now: float) -> bool:
         entry = self.of(place, now).get("hard_bounce")
-        return entry is not None and entry.allows is Allows.ONE_SECURITY_A_DAY and number not in entry.tries
+        return entry is not None and entry.allows is Allows.ONE_SECURITY_A_DAY
 
-    def begin_try(self, place: Place, number: int, now: float) -> None:
-        entry = self.entries[place, "hard_bounce"]
-        entry.tries.add(number)
-        entry.next_try = now + DAY
+    def use_try(self, place: Place, now: float) -> None:
+        self.entries[place, "hard_bounce"].next_try = now + DAY

@@ -25,8 +25,18 @@ class KeyedRequest:
     name: str
     named: set[Place]
     written: Written
-    has_time: bool
+    at: str | None
+    """The act for `send_at`."""
+    due: float
     messages: list[Message]
+
+
+class KeyCancel(NamedTuple):
+    """A cancel by a `replace_key`. Without the number of a user, it is for all."""
+
+    key: str
+    user: int | None
+    written: Written
 
 
 @dataclass
@@ -53,6 +63,7 @@ class World:
     """Until when a user has had a key."""
     keyed: list[KeyedRequest] = field(default_factory=list)
     """The requests that are or were the latest with their `replace_key`."""
+    key_cancels: list[KeyCancel] = field(default_factory=list)
     sent_with_key: dict = field(default_factory=dict)
     """The requests with a `replace_key` that the application can send again, by their names."""
     writes: int = 0

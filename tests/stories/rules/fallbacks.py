@@ -10,6 +10,9 @@ from stories.steps.step import Until
 
 QUIET_DAY = QuietHours("ada", 8, 22)
 """These hours outlast a fallback's time, and end an hour before the next act."""
+QUIET_PUSH = QuietHours("ada", 8, 22, "push")
+LATE = Send("m", channel="inbox", at="dawn", fallback="email", unless="reached")
+"""The clock jumps past its time, which moves its fallback from before the next act to after it."""
 PUSH = {"channel": "push", "fallback": "email", "unless": "reached"}
 UNREAD = Send("m", channel="inbox", fallback="email", unless="reached")
 EMAIL = Send("m", fallback="sms", unless="reached")
@@ -55,7 +58,7 @@ FALLBACKS = [
     ),
     story("a failure after quiet hours", QUIET_DAY, Trouble("ada", "reject", "push"), Send("m", **PUSH)),
     story("an opt-out during quiet hours", QUIET_DAY, Send("m", **PUSH), Turn("ada", False, "push")),
-    story("quiet hours cover only the first channel", QuietHours("ada", 8, 22, "push"), Send("m", **PUSH)),
+    story("quiet hours cover only the first channel", QUIET_PUSH, Send("m", **PUSH)),
     story(
         "quiet hours hold no fallback of a critical or required message",
         *[QUIET_DAY, Send("m", fallback="sms", unless="displayed", critical=True)],
@@ -112,5 +115,22 @@ FALLBACKS = [
         "a cancellation reaches a fallback that is due",
         *[QuietHours("ada", 12, 22), DEFER, EMAIL, Until("afternoon"), CancelFor("ada", "m"), ACCEPT],
     ),
+    *(
+        story(
+            f"a sent fallback unless {unless} and a first message that waits",
+            *[QUIET_PUSH, Send("m", channel="push", fallback="email", unless=unless)],
+        )
+        for unless in ("sent", "delivered")
+    ),
+    story("a sent fallback ends the retries", DEFER, EMAIL, Until("afternoon"), ACCEPT),
+    story("a failed fallback leaves the first message", QUIET_PUSH, REJECT, Send("m", **PUSH)),
+    story("a suppressed fallback leaves the first message", QUIET_PUSH, NO, Send("m", **PUSH)),
+    story(
+        "a bounce of the fallback does not bring the first message back",
+        *[QUIET_PUSH, Send("m", **PUSH), Until("afternoon"), Report("m", "bounced")],
+    ),
+    story("a fallback counts from when a late message is queued", LATE),
+    story("a late message is seen in time", LATE, Until("tuesday"), See("ada")),
+    story("a late message that fails", REJECT, Send("m", at="dawn", fallback="sms")),
     story("a cancellation during quiet hours", QUIET_DAY, Send("m", **PUSH), Until("afternoon"), Cancel("m")),
 ]

@@ -2,7 +2,7 @@
 
 from stories.rules.parts import ACCEPT, BOTH, DEFER, NAMED, QUIET, REJECT, story
 from stories.steps.actions import Cancel, CancelFor, Erase, Repeat, Replay
-from stories.steps.facts import Follow, Mute, Store
+from stories.steps.facts import Follow, Mute, QuietHours, Store
 from stories.steps.people import Merge
 from stories.steps.replacing import CancelKey, Race, SendAgain
 from stories.steps.sending import Outbox, Send
@@ -15,6 +15,8 @@ def reminder(name: str, at: str | None = "night", **options) -> Send:
 
 FIRST, MOVED = reminder("m"), reminder("n", "dawn")
 NOW = reminder("m", None)
+OLD = reminder("m", written="morning")
+AT_ONCE = SendAgain("m", new_id=True, at_once=True)
 BO = ("bo",)
 
 REPLACING = [
@@ -82,7 +84,27 @@ REPLACING = [
             story(f"a sent reminder is not sent again with {how}", FIRST, Until("thursday"), again),
             story(f"a failed request is not sent again with {how}", REJECT, NOW, ACCEPT, again),
             story(
-                f"a request without a time counts for a day with {how}",
+                f"a request without a time is a duplicate for hours with {how}",
+                NOW,
+                Until("afternoon"),
+                again,
+            ),
+            story(
+                f"a request from before a cancel stays cancelled with {how}",
+                *[reminder("m", written="morning"), CancelKey("table"), SendAgain("m", new_id, "morning")],
+            ),
+            story(
+                f"a request from after a cancel returns with {how}",
+                *[FIRST, CancelKey("table"), Until("afternoon"), SendAgain("m", new_id, "afternoon")],
+            ),
+            story(f"a stopped request returns without written_at with {how}", CancelKey("table"), OLD, again),
+            story(
+                f"a request whose fallback was sent is not sent again with {how}",
+                *[QuietHours("ada", 8, 22, "email"), reminder("m", None, fallback="sms", unless="reached")],
+                *[Until("afternoon"), again],
+            ),
+            story(
+                f"a request without a time comes again on later days with {how}",
                 NOW,
                 Until("dawn"),
                 again,
@@ -115,6 +137,19 @@ REPLACING = [
         CancelKey("table"),
     ),
     story("a key is cancelled for one user", reminder("m", to=BOTH, also="sms"), CancelKey("table", "bo")),
+    story("a cancel stops an older request", CancelKey("table"), reminder("m", to=BOTH, written="morning")),
+    story(
+        "a cancel for one user stops only that user's older request",
+        *[CancelKey("table", "bo"), reminder("m", to=BOTH, written="morning")],
+    ),
+    story("a cancel follows a merged user", CancelKey("table", "bo"), Merge("ada", "bo"), OLD),
+    story("a cancel stops no other key", CancelKey("other"), OLD),
+    story("a cancel stops a row that waits", Outbox(FIRST), CancelKey("table")),
+    story("a cancel stops no later row", CancelKey("table"), Outbox(FIRST)),
+    story("a waiting reminder is sent at once", FIRST, AT_ONCE),
+    story("a sent reminder is not sent again at once", FIRST, Until("dawn"), AT_ONCE),
+    story("a sent reminder is sent again after twelve hours", FIRST, Until("thursday"), AT_ONCE),
+    story("a failed reminder is sent at once", REJECT, FIRST, Until("dawn"), ACCEPT, AT_ONCE),
     story("a row moves a reminder", *(Outbox(one, time_in_request=True) for one in (FIRST, MOVED))),
     story("a row replaces a request", FIRST, Outbox(MOVED, time_in_request=True)),
     story("a row for later replaces nothing yet", FIRST, Outbox(MOVED)),

@@ -82,12 +82,24 @@ SUPPRESSIONS = [
         Trouble("family", None),
         *resets("m", to=BOTH),
     ),
-    story("a retry belongs to its try", *BOUNCED, DEFER, *resets("m", "n"), ACCEPT),
+    story("one of two deferred emails gets the try", *BOUNCED, DEFER, *resets("m", "n"), ACCEPT),
+    story(
+        "a deferred email leaves the try to a later one", *BOUNCED, DEFER, *resets("m"), ACCEPT, *resets("n")
+    ),
+    story("a rejected address uses the try up", *BOUNCED, BOUNCE, *resets("m"), ACCEPT, *resets("n")),
+    story(
+        "an email that expires in an outage uses no try",
+        *[*BOUNCED, Until("outage"), *resets("m", valid=0.5), Until("afternoon"), *resets("n")],
+    ),
+    story(
+        "the 24 hours begin when the try is accepted",
+        *[*BOUNCED, DEFER, *resets("m"), ACCEPT, Until("tuesday"), *resets("n")],
+    ),
     story(
         "a try outlasts an outage", *BOUNCED, Until("outage"), *resets("m"), Until("afternoon"), *resets("n")
     ),
     story("a repeat is not part of the try", *BOUNCED, *resets("m"), Repeat("ada", "m")),
-    story("a replay is not part of the try", *BOUNCED, REJECT, *resets("m"), ACCEPT, Replay("ada")),
+    story("rejected content uses no try", *BOUNCED, REJECT, *resets("m"), ACCEPT, Replay("ada")),
     story(
         "an expired email uses no try",
         *BOUNCED,

@@ -7,7 +7,7 @@ from itertools import permutations
 from stories.application import given
 from stories.model import replacing
 from stories.model.people import mailbox_of
-from stories.model.world import World
+from stories.model.world import KeyCancel, World
 from stories.steps.actions import Action
 from stories.steps.sending import Send
 from stories.timetable import DAY
@@ -19,6 +19,8 @@ class SendAgain(Action):
     name: str
     new_id: bool = False
     written: str | None = None
+    at_once: bool = False
+    """Whether it leaves out its send time, which needs a new id."""
 
     def is_possible(self, world):
         """The request must still be valid, and must not change the users that it names."""
@@ -37,6 +39,8 @@ class SendAgain(Action):
         step, path, body = app.requests[self.name]
         ids = app.request_ids[self.name]
         fields = body.get("defaults", body) | {"written_at": app.just_before(self.written)}
+        if self.at_once:
+            fields |= {"send_at": None, "send_at_local": None}
         items = body.get("notifications", [{"request_id": body.get("request_id")}])
         if self.new_id:
             items = [item | {"request_id": f"{item['request_id']}/again-{len(ids)}"} for item in items]
@@ -46,7 +50,7 @@ class SendAgain(Action):
 
     def apply(self, world):
         sent = world.sent_with_key[self.name]
-        send = replace(sent.send, written=self.written)
+        send = replace(sent.send, written=self.written, at=None if self.at_once else sent.send.at)
         if not self.new_id and world.now < sent.id_used + DAY and self._is_retry(world, send):
             return
         send.accept(world, sent.addresses)
@@ -56,10 +60,21 @@ class SendAgain(Action):
     def _is_retry(self, world: World, send: Send) -> bool:
         """Whether the repeated `request_id` gets its first response."""
         users = [world.users[number].remaining for number in world.sent_with_key[self.name].recipients]
-        latest = [replacing.find_latest(world, send.replaces, user) for user in users if not user.erased]
+        latest = {
+            user.number: replacing.find_latest(world, send.replaces, user)
+            for user in users
+            if not user.erased
+        }
         if self.written:
-            return all(send.written_at(world) <= one.written for one in latest)
-        return all(one.name == self.name and not replacing.is_cancelled(one) for one in latest)
+            written = send.written_at(world)
+            return all(
+                (one and one.written == written)
+                or replacing.is_outdated(world, send.replaces, world.users[number], written)
+                for number, one in latest.items()
+            )
+        return all(
+            one and one.name == self.name and not replacing.is_cancelled(one) for one in latest.values()
+        )
 
 
 class Race(Action):
@@ -79,7 +94,7 @@ class Race(Action):
 
 
 class CancelKey(Action):
-    """Cancel the messages with a key, for one user or for all."""
+    """Cancel the messages with a key, for one user or for all, and stop requests that were written before."""
 
     key: str
     who: str | None = None
@@ -91,3 +106,4 @@ class CancelKey(Action):
     def apply(self, world):
         messages = [message for one in world.keyed if one.key == self.key for message in one.messages]
         world.cancel([one for one in messages if self.who is None or one.user is world.user(self.who)])
+        world.key_cancels.append(KeyCancel(self.key, self.who and world.user(self.who).number, world.write()))

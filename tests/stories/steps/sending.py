@@ -163,12 +163,14 @@ class Send(Step):
                 continue
             if self.key:
                 world.dedupe_keys[self.key, user.number] = world.now + DEDUPE_WINDOW
-            if self.replaces and replacing.repeats_latest(world, self.replaces, user, self.name, named):
+            request = self.replaces and KeyedRequest(
+                self.replaces, self.name, named, written, self.at, messages[0].due, messages
+            )
+            if request and replacing.repeats_latest(world, request):
                 replacing.keep_latest(world, self.replaces, user, written)
                 continue
             self._enter(world, messages)
-            if self.replaces:
-                request = KeyedRequest(self.replaces, self.name, named, written, bool(self.at), messages)
+            if request:
                 replaced = replacing.take_over(world, request, races=races)
                 world.response += ["a replaced notification" for _ in replaced]
 
@@ -218,6 +220,7 @@ class Send(Step):
             fallback = messages[-1]
             fallback.first, fallback.unless = first, self.unless
             fallback.state, fallback.due = State.STANDBY, first.due + FALLBACK_AFTER
+            fallback.awaits_queue = world.now < first.due
             # An event that the user cannot get is not held, so that its fallback can be.
             first.may_be_held &= (
                 bool(first.places) and not first.is_muted and not is_turned_off(first, world.consent)
