@@ -70,7 +70,6 @@ def postpone(world: World, first: Message) -> None:
         if fallback.first is first and fallback.quiet_until(world.now):
             fallback.earliest = first.due + FALLBACK_AFTER
             fallback.due = max(fallback.due, fallback.earliest)
-            fallback.awaits_queue = True
 
 
 def is_overtaken(world: World, message: Message, due: list[Message]) -> bool:

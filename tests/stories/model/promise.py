@@ -76,7 +76,7 @@ class Message:
     earliest: float = 0
     """The time to which quiet hours have moved this fallback, because they hold its first message."""
     awaits_queue: bool = False
-    """Whether the time of this fallback begins when its first message is next queued."""
+    """Whether the time of this fallback begins when its first message, which has a send time, is queued."""
     follows_digest: bool = False
     """Whether it is the fallback of an event whose digest has closed. It then only joins others like it."""
     origin: "Message | None" = None

@@ -130,6 +130,10 @@ FALLBACKS = [
         *[QUIET_PUSH, Send("m", **PUSH), Until("afternoon"), Report("m", "bounced")],
     ),
     story("a fallback counts from when a late message is queued", LATE),
+    story(
+        "a late attempt after quiet hours does not move the fallback again",
+        *[QuietHours("ada", 22, 6), Until("night"), EMAIL],
+    ),
     story("a late message is seen in time", LATE, Until("tuesday"), See("ada")),
     story("a late message that fails", REJECT, Send("m", at="dawn", fallback="sms")),
     story("a cancellation during quiet hours", QUIET_DAY, Send("m", **PUSH), Until("afternoon"), Cancel("m")),
