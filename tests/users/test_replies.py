@@ -228,6 +228,20 @@ async def test_export_warns_of_replies_from_a_shared_number(users, add_user, is_
     assert "several users shared" in warnings_of(await users.get(path))["guest_not_covered"]
 
 
+async def test_shared_number_that_is_confirmed_later(users, add_user):
+    """After a merge into an account that has confirmed the number, the reply is warned of, and erased."""
+    phone = fresh_phone()
+    await add_account(add_user, phone, confirmed=True)
+    earlier = await add_account(add_user, phone, confirmed=False)
+    await receive(users, phone, "one of us")
+    later = await add_account(add_user, phone, confirmed=True)
+    (await users.post(f"/users/{later}/merge", json={"from": str(earlier)})).raise_for_status()
+    warnings = warnings_of(await users.get(f"/users/{later}/export"))
+    assert "several users shared" in warnings["guest_not_covered"]
+    (await users.delete(f"/users/{later}")).raise_for_status()
+    assert (await users.get("/replies", params={"phone": phone})).json()["replies"] == []
+
+
 async def test_erasure_warns_of_replies_from_an_unconfirmed_number(users, add_user):
     """Both calls that erase name the remedy. A call that names the number has no warning."""
     phones = {uuid4().hex: fresh_phone() for _ in range(3)}

@@ -651,7 +651,8 @@ begin
         where user_id = old.id
             or sharer_ids && (old.id || array(select id from users where merged_into = old.id))
             or phone = old.phone and coalesce(old.confirmations ? old.phone, true)
-                and (user_id is null and sharer_ids is null or old.id = any(unconfirmed_ids)
+                and (user_id is null and sharer_ids is null
+                    or unconfirmed_ids && (old.id || array(select id from users where merged_into = old.id))
                     or user_id = (select phone_partner(old)));
     end if;
     return null;

@@ -64,6 +64,9 @@ _ANY_SHARED = f"""
     select exists (
         select from replies, ({_OWN_IDS}) as own
         where sharer_ids && ids and not (sharer_ids || unconfirmed_ids) <@ ids
+    ) or exists (
+        select from users join replies using (phone), ({_OWN_IDS}) as own
+        where users.id = $1 and unconfirmed_ids && ids and not (sharer_ids || unconfirmed_ids) <@ ids
     )
 """
 _DELETE = "update replies set deleted_at = now() where id = $1 and deleted_at is null returning id"
