@@ -12,19 +12,24 @@ def _requests_of(world: World, key: str, user: User) -> list[KeyedRequest]:
     return [one for one in world.keyed if one.key == key and one.messages[0].user is user]
 
 
-def find_latest(world: World, key: str, user: User) -> KeyedRequest | None:
-    """The user's latest request with the key, under any of their ids."""
-    return max(reversed(_requests_of(world, key, user)), key=lambda one: one.written, default=None)
+def find_latest(world: World, key: str, user: User) -> list[KeyedRequest]:
+    """The latest request with the key of each of the user's ids."""
+    return [one for one in _requests_of(world, key, user) if one.is_latest]
 
 
 def is_cancelled(request: KeyedRequest) -> bool:
     return all(one.state is State.CANCELLED for one in request.messages if not one.first)
 
 
-def repeats_latest(world: World, request: KeyedRequest) -> bool:
-    """Whether a request is a duplicate. Requests with different names have different variables."""
+def find_repeated(world: World, request: KeyedRequest) -> KeyedRequest | None:
+    """The latest request of which this one is a duplicate."""
     latest = find_latest(world, request.key, request.messages[0].user)
-    if latest is None or (latest.name, latest.named) != (request.name, request.named):
+    return next((one for one in latest if _repeats(world, request, one)), None)
+
+
+def _repeats(world: World, request: KeyedRequest, latest: KeyedRequest) -> bool:
+    """Requests with different names have different variables."""
+    if (latest.name, latest.named) != (request.name, request.named):
         return False
     if latest.at == request.at and not is_cancelled(latest):
         return latest.at is not None or _still_counts(world, latest)
@@ -49,10 +54,11 @@ def is_outdated(world: World, key: str, user: User, written: Written) -> bool:
     return any(written < one.written for one in (*cancels, *_requests_of(world, key, user)))
 
 
-def keep_latest(world: World, key: str, user: User, written: Written) -> None:
-    """A request that is the same as the latest moves its time forward."""
-    latest = find_latest(world, key, user)
-    latest.written = max(latest.written, written)
+def keep_latest(world: World, latest: KeyedRequest, written: Written) -> list[Message]:
+    """A duplicate moves the latest's time forward. Returns the cancelled messages of merged ids."""
+    requests = _requests_of(world, latest.key, latest.messages[0].user)
+    latest.written = max(written, *(one.written for one in requests))
+    return _end_others(world, latest, races=False)
 
 
 def take_over(world: World, request: KeyedRequest, *, races: bool) -> list[Message]:
@@ -64,10 +70,16 @@ def take_over(world: World, request: KeyedRequest, *, races: bool) -> list[Messa
     if is_outdated(world, request.key, user, request.written):
         world.cancel(request.messages)
         return []
-    earlier = [message for one in _requests_of(world, request.key, user) for message in one.messages]
-    waiting = [message for message in earlier if message.is_open]
+    world.keyed.append(request)
+    return _end_others(world, request, races=races)
+
+
+def _end_others(world: World, latest: KeyedRequest, *, races: bool) -> list[Message]:
+    others = [one for one in _requests_of(world, latest.key, latest.messages[0].user) if one is not latest]
+    for other in others:
+        other.is_latest = False
+    waiting = [message for other in others for message in other.messages if message.is_open]
     if races:
         waiting = [one for one in waiting if world.now < one.due or not world.doubts.maybe()]
     world.cancel(waiting)
-    world.keyed.append(request)
     return waiting

@@ -29,6 +29,8 @@ class KeyedRequest:
     """The act for `send_at`."""
     due: float
     messages: list[Message]
+    is_latest: bool = True
+    """After a merge, each id has a latest request, until the next request with the key."""
 
 
 class KeyCancel(NamedTuple):

@@ -39,6 +39,10 @@ _UNCONFIRMED = [
     story(
         "a stranger ends no opt-out", CONFIRM, NO, MISTYPE, Turn("bo", True), Subscribe("bo"), Send("m", BOTH)
     ),
+    Story(
+        "an account cannot end the opt-out from a link at its unconfirmed address",
+        [Identify("ada", "home"), Send("m"), Unsubscribe("ada"), Subscribe("ada"), Send("n")],
+    ),
     story("a stranger adds no opt-out", CONFIRM, MISTYPE, Turn("bo", False), Send("m", BOTH)),
     story("a stranger keeps no opt-out of the owner", CONFIRM, NO, MISTYPE, CORRECT, Send("m", BOTH)),
     Story("a stranger's erasure leaves the guest", [REMINDER, MISTYPE, Forget("bo")]),

@@ -41,6 +41,10 @@ REPLACING = [
         *[reminder("m", to=BOTH), Mute("ada", "a"), reminder("n", to=BOTH, topic="a", actor="bo")],
     ),
     story("a key applies to merged users", FIRST, reminder("o", to=BO), Merge("ada", "bo"), MOVED),
+    story(
+        "the latest request of each merged id is not sent again",
+        *[NOW, reminder("o", to=BO), Merge("ada", "bo"), SendAgain("m", new_id=True)],
+    ),
     story("a key ends with its user", NOW, Erase("ada"), Store("ada"), reminder("n", written="morning")),
     story("a key in a batch", reminder("m", to=BOTH, batch=True), reminder("n", batch=True), SendAgain("m")),
     story(

@@ -132,7 +132,10 @@ class Unsubscribe(Step):
     def apply(self, world):
         email = self._email(world)
         switch = Switch("email", email.category)
-        if email.link_is_for_user:
+        if email.link_is_for_user and email.arrival.place in email.user.unconfirmed:
+            world.consent.opt_out(email.user, switch)
+            world.consent.opt_out_address(email.arrival.place, switch)  # The account cannot end this one.
+        elif email.link_is_for_user:
             world.consent.opt_out(email.user, switch, email.arrival.place)
         else:
             world.consent.opt_out_address(email.arrival.place, switch)

@@ -6,7 +6,7 @@ from itertools import permutations
 
 from stories.application import given
 from stories.model import replacing
-from stories.model.people import mailbox_of
+from stories.model.people import User, mailbox_of
 from stories.model.world import KeyCancel, World
 from stories.steps.actions import Action
 from stories.steps.sending import Send
@@ -60,21 +60,15 @@ class SendAgain(Action):
     def _is_retry(self, world: World, send: Send) -> bool:
         """Whether the repeated `request_id` gets its first response."""
         users = [world.users[number].remaining for number in world.sent_with_key[self.name].recipients]
-        latest = {
-            user.number: replacing.find_latest(world, send.replaces, user)
-            for user in users
-            if not user.erased
-        }
+        return all(self._is_retry_for(world, send, user) for user in users if not user.erased)
+
+    def _is_retry_for(self, world: World, send: Send, user: User) -> bool:
+        latest = replacing.find_latest(world, send.replaces, user)
         if self.written:
             written = send.written_at(world)
-            return all(
-                (one and one.written == written)
-                or replacing.is_outdated(world, send.replaces, world.users[number], written)
-                for number, one in latest.items()
-            )
-        return all(
-            one and one.name == self.name and not replacing.is_cancelled(one) for one in latest.values()
-        )
+            is_as_old = any(one.written == written for one in latest)
+            return is_as_old or replacing.is_outdated(world, send.replaces, user, written)
+        return any(one.name == self.name and not replacing.is_cancelled(one) for one in latest)
 
 
 class Race(Action):

@@ -166,13 +166,12 @@ class Send(Step):
             request = self.replaces and KeyedRequest(
                 self.replaces, self.name, named, written, self.at, messages[0].due, messages
             )
-            if request and replacing.repeats_latest(world, request):
-                replacing.keep_latest(world, self.replaces, user, written)
-                continue
-            self._enter(world, messages)
-            if request:
-                replaced = replacing.take_over(world, request, races=races)
-                world.response += ["a replaced notification" for _ in replaced]
+            if request and (latest := replacing.find_repeated(world, request)):
+                replaced = replacing.keep_latest(world, latest, written)
+            else:
+                self._enter(world, messages)
+                replaced = replacing.take_over(world, request, races=races) if request else []
+            world.response += ["a replaced notification" for _ in replaced]
 
     def _find_recipients(self, world: World, addresses: dict) -> list[tuple[User, set[Place]]]:
         """The users, with their named addresses. If a list has a user twice, the first entry counts."""
