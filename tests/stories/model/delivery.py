@@ -79,7 +79,7 @@ def _attempt(world: World, message: Message) -> None:
     if state is State.WAITING:
         message.due = message.quiet_until(world.now)
         fallbacks.postpone(world, message)
-    elif state is State.SENT and _is_capped(world, message):
+    elif state is State.SENT and (_is_capped(world, message) or _may_meet_other_try(world, message)):
         message.state = State.STOPPED
     elif state is State.SENT:
         _hand_to_provider(world, message)
@@ -100,6 +100,15 @@ def _needs_try(world: World, message: Message) -> bool:
     return message.is_security_email and any(
         world.consent.suppressions.needs_try(place, world.now) for place in message.places
     )
+
+
+def _may_meet_other_try(world: World, message: Message) -> bool:
+    """Another email that is attempted at the same moment holds the try, even if it then sends nothing."""
+    if not _needs_try(world, message):
+        return False
+    others = (one for one in world.messages if one is not message and one.places == message.places)
+    waiting = (one for one in others if one.is_security_email and one.is_open)
+    return any(world.is_due(one) or one.handled == world.now for one in waiting) and world.doubts.maybe()
 
 
 def _use_try(world: World, message: Message) -> None:

@@ -48,6 +48,7 @@ def change_places(world: World, user: User, channel: str, places: set[Place], *,
         for place in old - places:
             if user.confirmed.pop(place, None):
                 user.former.add(place)
+        user.former -= places
         user.places = user.places - old | places
         user.unconfirmed &= user.places
         if unconfirmed and places - old:

@@ -21,20 +21,20 @@ def is_cancelled(request: KeyedRequest) -> bool:
     return all(one.state is State.CANCELLED for one in request.messages if not one.first)
 
 
-def find_repeated(world: World, request: KeyedRequest) -> KeyedRequest | None:
+def find_repeated(world: World, request: KeyedRequest, *, has_used_id: bool) -> KeyedRequest | None:
     """The latest request of which this one is a duplicate."""
     latest = find_latest(world, request.key, request.messages[0].user)
-    return next((one for one in latest if _repeats(world, request, one)), None)
+    return next((one for one in latest if _repeats(world, request, one, has_used_id=has_used_id)), None)
 
 
-def _repeats(world: World, request: KeyedRequest, latest: KeyedRequest) -> bool:
+def _repeats(world: World, request: KeyedRequest, latest: KeyedRequest, *, has_used_id: bool) -> bool:
     """Requests with different names have different variables."""
     if (latest.name, latest.named) != (request.name, request.named):
         return False
     if latest.at == request.at and not is_cancelled(latest):
-        return latest.at is not None or _still_counts(world, latest)
+        return latest.at is not None or has_used_id or _still_counts(world, latest)
     was_sent = any(message.reached for message in latest.messages)
-    return was_sent and request.due <= world.now and _still_counts(world, latest)
+    return was_sent and request.due <= world.now and (has_used_id or _still_counts(world, latest))
 
 
 def _still_counts(world: World, request: KeyedRequest) -> bool:

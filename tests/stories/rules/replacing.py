@@ -25,6 +25,13 @@ REPLACING = [
     story(
         "other keys and requests stay", FIRST, Send("o", at="night"), reminder("p", replaces="other"), MOVED
     ),
+    story(
+        "a late retry reaches no one twice",
+        reminder("m", None, to=BOTH),
+        MOVED,
+        Until("night"),
+        SendAgain("m"),
+    ),
     story("a key applies to each recipient", reminder("m", to=BOTH), MOVED),
     story(
         "a key applies however the user is named", reminder("m", by="address"), reminder("n", by="user id")

@@ -51,9 +51,10 @@ class SendAgain(Action):
     def apply(self, world):
         sent = world.sent_with_key[self.name]
         send = replace(sent.send, written=self.written, at=None if self.at_once else sent.send.at)
-        if not self.new_id and world.now < sent.id_used + DAY and self._is_retry(world, send):
+        has_used_id = not self.new_id and world.now < sent.id_used + DAY
+        if has_used_id and self._is_retry(world, send):
             return
-        send.accept(world, sent.addresses)
+        send.accept(world, sent.addresses, has_used_id=has_used_id)
         if not self.new_id:
             sent.id_used = world.now
 

@@ -139,10 +139,17 @@ class Send(Step):
         now = world.write()
         return min(Written(just_before(self.written)), now) if self.written else now
 
-    def accept(self, world: World, addresses: dict[str, set[Place]], written: Written | None = None) -> None:
+    def accept(
+        self,
+        world: World,
+        addresses: dict[str, set[Place]],
+        written: Written | None = None,
+        *,
+        has_used_id: bool = False,
+    ) -> None:
         """Create the messages (recipients.md and idempotency.md in docs/reference).
 
-        `written` is the time of an outbox row.
+        `written` is the time of an outbox row. `has_used_id`: its `request_id` is still remembered.
         """
         races = written is not None and written.time < world.now
         written = written or self.written_at(world)
@@ -166,7 +173,7 @@ class Send(Step):
             request = self.replaces and KeyedRequest(
                 self.replaces, self.name, named, written, self.at, messages[0].due, messages
             )
-            if request and (latest := replacing.find_repeated(world, request)):
+            if request and (latest := replacing.find_repeated(world, request, has_used_id=has_used_id)):
                 replaced = replacing.keep_latest(world, latest, written)
             else:
                 self._enter(world, messages)
