@@ -10,10 +10,8 @@ SHORTEST: Final = 6
 """A shorter value would often be part of an id by chance."""
 
 
-def exposed_secret_warnings(request: NewNotification, paths: list[list[str]] | None) -> list[RequestWarning]:
+def exposed_secret_warnings(request: NewNotification, paths: list[list[str]]) -> list[RequestWarning]:
     """A warning for each visible field that contains one of the secret variables at `paths`."""
-    if not paths:
-        return []
     secrets = [text for path in paths if len(text := str(value_at(request.variables, path))) >= SHORTEST]
     visible = {
         "request_id": [request.request_id or ""],

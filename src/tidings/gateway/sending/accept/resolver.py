@@ -149,7 +149,11 @@ class RequestResolver:
             self.recipients.gate.require("`written_at`", since=FORMAT_OF_1_0)
         if isinstance(request, ToFollowers):
             self.recipients.gate.require("`followers` in `to`", since=FORMAT_OF_1_0)
-        replacement = await resolve_replacement(request, batch_keys, self.recipients.gate)
+        replacement = None
+        if request.replace_key is not None:
+            replacement = await resolve_replacement(
+                request, request.replace_key, batch_keys, self.recipients.gate
+            )
         request = request.with_content_channel()
         version = None
         if request.channel is None and request.template_id is not None:
@@ -335,15 +339,19 @@ class RequestResolver:
         """
         skips = policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts)
         delivery_warnings = [SKIPS_DIGEST] if skips else []
-        zoned_times = await self.templates.zoned_times(content.template.compiled)
-        delivery_warnings += warn_of_naive_times(request.variables, zoned_times)
+        if content.template.zoned_times:
+            delivery_warnings += warn_of_naive_times(request.variables, content.template.zoned_times)
         if request.to is not None or request.fallback is not None:
             delivery_warnings += await channel_warnings(
                 request, recipients, self.recipients, by_template=content.by_template
             )
-        delivery_warnings += shared_address_warnings(request.channels, recipients)
-        delivery_warnings += late_fallback_warnings(recipients, by_template=content.by_template)
-        return delivery_warnings + exposed_secret_warnings(request, content.template.secrets)
+        if request.to is not None:
+            delivery_warnings += shared_address_warnings(request.channels, recipients)
+        if request.fallback is not None:
+            delivery_warnings += late_fallback_warnings(recipients, by_template=content.by_template)
+        if content.template.secrets:
+            delivery_warnings += exposed_secret_warnings(request, content.template.secrets)
+        return delivery_warnings
 
     async def build_broadcast_message(
         self, request: NewNotification, caller: Principal, version: int | None = None
@@ -518,7 +526,8 @@ def _build_rows(
     If the request has a fallback channel, its row is scheduled for later and linked to the first row.
     """
     headers = trace_headers()
-    messages = with_template_expiry(messages, request, send_at or origin.occurs_at)
+    if messages[0].lifetime is not msgspec.UNSET or messages[0].expires_from is not msgspec.UNSET:
+        messages = with_template_expiry(messages, request, send_at or origin.occurs_at)
     rows = [
         NewRow(
             message=message,

@@ -1,7 +1,7 @@
 """Checks a notification against its template: does the template exist, and do the variables fit?"""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -38,6 +38,8 @@ class CheckedTemplate:
     compiled: CompiledTemplate | None = None
     lifetime: float | UnsetType = UNSET
     """The seconds after which the template lets the notification expire."""
+    zoned_times: Sequence[Path] = ()
+    """The variables that the template shows in a time zone."""
     leaves_expiry_to_worker: bool = False
 
 
@@ -94,7 +96,8 @@ class TemplateChecks:
         _check_variables(template, variables, channels, nulls)
         secrets = _find_secret_paths(template, variables)
         lifetime = _find_lifetime(template, variables) if needs_expiry else UNSET
-        return CheckedTemplate(template.version, secrets, template.category, template, lifetime)
+        zoned_times = await self._find_zoned_times(template)
+        return CheckedTemplate(template.version, secrets, template.category, template, lifetime, zoned_times)
 
     async def require_newest(self, template_id: str) -> CompiledTemplate:
         """Fetch the newest version of a template, for a request that leaves the choice of channels to it.
@@ -141,10 +144,8 @@ class TemplateChecks:
         except (RemoteUnavailable, RemoteProblem):
             return None
 
-    async def zoned_times(self, template: CompiledTemplate | None) -> list[Path]:
-        """The variables that a template shows in a time zone; none if it could not be loaded."""
-        if template is None:
-            return []
+    async def _find_zoned_times(self, template: CompiledTemplate) -> list[Path]:
+        """The variables that a template shows in a time zone. Each version is read once."""
         version = (template.id, template.version)
         if version in self._zoned_times:
             return self._zoned_times[version]
