@@ -10,9 +10,12 @@ from support.polling import eventually
 from support.servers import PATIENCE, open_schema
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
+from tidings.delivery.ledger.entries import Claim
+from tidings.delivery.ledger.store import open_ledger
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge
 from tidings.kit.ids import now
+from tidings.kit.redis.cache import open_redis
 
 EACH = 50
 DUE = "update notifications set send_at = $2, dispatch_at = $2 where id = $1 and status = 'scheduled'"
@@ -25,7 +28,9 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
     emailed = set()
 
     async def take(delivery):
-        emailed.add(delivery.message.id)
+        # As in a worker, only the claim decides: a published fallback can still be cancelled.
+        if await ledger.claim(delivery.message.id, "email", "smtp") is not Claim.CANCELLED:
+            emailed.add(delivery.message.id)
         return Acknowledge()
 
     async def read_all(person, newest):
@@ -36,6 +41,8 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
     async with (
         open_schema(gateway_settings.database_url, "gateway") as database,
         open_broker(gateway_settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_redis(gateway_settings.cache_url) as redis,
+        open_ledger(redis) as ledger,
     ):
         consumer = await broker.consume(work_queue(Channel.EMAIL, Priority.NORMAL), take, concurrency=10)
         people = [f"reader-{uuid4()}" for _ in range(people)]
