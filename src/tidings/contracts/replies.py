@@ -20,8 +20,8 @@ MediaUrl = Annotated[str, Meta(max_length=REPLY_CHARACTERS)]
 class ReplyKeyword(StrEnum):
     """The meaning that Tidings gave a reply: `stop` suppresses the number, and `start` ends that."""
 
-    STOP = "stop"
     START = "start"
+    STOP = "stop"
 
 
 class NewReply(Incoming, frozen=True, kw_only=True, omit_defaults=True):
