@@ -41,7 +41,7 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
     async with (
         open_schema(gateway_settings.database_url, "gateway") as database,
         open_broker(gateway_settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
-        open_redis(gateway_settings.cache_url) as redis,
+        open_redis(gateway_settings.cache_url, seconds=PATIENCE) as redis,
         open_ledger(redis) as ledger,
     ):
         consumer = await broker.consume(work_queue(Channel.EMAIL, Priority.NORMAL), take, concurrency=10)
@@ -67,6 +67,7 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
 
         await eventually(are_decided)
         await consumer.stop(limit=5)
+        assert await are_decided()
 
 
 async def has_all(browser):

@@ -108,7 +108,8 @@ def _may_meet_other_try(world: World, message: Message) -> bool:
         return False
     others = (one for one in world.messages if one is not message and one.places == message.places)
     waiting = (one for one in others if one.is_security_email and one.is_open)
-    return any(world.is_due(one) or one.handled == world.now for one in waiting) and world.doubts.maybe()
+    sendable = (one for one in waiting if verdict(one, world.consent, world.now) is State.SENT)
+    return any(world.is_due(one) or one.handled == world.now for one in sendable) and world.doubts.maybe()
 
 
 def _use_try(world: World, message: Message) -> None:
