@@ -25,16 +25,11 @@ from tidings.users.settings import UsersSettings
 from upgrades.third_format import NEWS, call
 
 KEY = {"name": "Gitea", "scopes": ["notifications:write"], "smtp_confidential": True}
-ANDROID = {"push": {"title": "Hi", "manner": {"android_channel": "news"}}}
 NEW_FEATURES = [
     ("POST", "notifications", NEWS | {"to": {"followers": True}, "topic": "issue:1"}),
     ("POST", "notifications", NEWS | {"to": "ada@example.com", "written_at": "2020-01-31T09:00:00Z"}),
-    ("POST", "notifications", NEWS | {"to": "ada@example.com", "replace_key": "table-17"}),
     ("POST", "notifications", NEWS | {"user_id": "ada"}),
     ("POST", "notifications", NEWS | {"to": "ada"}),
-    ("POST", "notifications", {"to": "ada@example.com", "content": ANDROID}),
-    ("POST", "users/ada/tokens", {"provider": "fcm", "token": "t", "written_at": "2020-01-31T09:00:00Z"}),
-    ("DELETE", "users/ada/tokens/11111111-2222-4333-8444-555555555555", None),
     ("POST", "tokens/inbox", {"recipient": "ada"}),
     ("POST", "api-keys", KEY),
     ("GET", "users/ada", None),

@@ -49,9 +49,14 @@ REACHED = {
     "fallback": {"channel": "email", "unless": "reached"},
     "content": {"push": {"title": "News"}, **NEWS["content"]},
 }
+ANDROID = {"push": {"title": "Hi", "manner": {"android_channel": "news"}}}
 NEW_FOR_GATEWAY = [
     ("POST", "notifications", NEWS | {"to": {"external_id": "ada", "email": ADDRESS, "confirmed": True}}),
     ("POST", "notifications", REACHED | {"request_id": "reached"}),
+    ("POST", "notifications", NEWS | {"to": ADDRESS, "replace_key": "table-17"}),
+    ("POST", "notifications", {"to": ADDRESS, "content": ANDROID}),
+    ("POST", "users/ada/tokens", {"provider": "fcm", "token": "t", "written_at": "2020-01-31T09:00:00Z"}),
+    ("DELETE", "users/ada/tokens/11111111-2222-4333-8444-555555555555", None),
     ("POST", "broadcasts/dry-run", BROADCAST | {"skip_one_off": True}),
     ("POST", "broadcasts", BROADCAST | {"request_id": "skipping", "skip_one_off": True}),
 ]
