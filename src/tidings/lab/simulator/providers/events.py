@@ -54,10 +54,10 @@ _DELIVERED: tuple[EventKind, ...] = ("accepted", "delivered")
 # The test addresses of SES and Postmark, each with the local part above that has the same events. Those of
 # Resend already begin with one.
 _TEST_ADDRESSES = (
-    (re.compile(r"bounce(\+.*)?@simulator\.amazonses\.com"), "bounced"),
-    (re.compile(r"complaint(\+.*)?@simulator\.amazonses\.com"), "complained"),
-    (re.compile(r"soft_?bounce@bounce-testing\.postmarkapp\.com"), "soft-bounced"),
-    (re.compile(r".*@bounce-testing\.postmarkapp\.com"), "bounced"),
+    (re.compile(r"^bounce(\+.*)?@simulator\.amazonses\.com"), "bounced"),
+    (re.compile(r"^complaint(\+.*)?@simulator\.amazonses\.com"), "complained"),
+    (re.compile(r"^soft_?bounce@bounce-testing\.postmarkapp\.com"), "soft-bounced"),
+    (re.compile(r"^.*@bounce-testing\.postmarkapp\.com"), "bounced"),
 )
 
 
