@@ -63,7 +63,8 @@ async def test_kannel_as_printed(tmp_path):
 
             async def replies_count():
                 stopped = await listed("suppressions", "phone") >= {f"+{phone}" for phone in TEXTS}
-                return stopped and await listed("replies", "text") == {"Cancel my order & refund 5%"}
+                kept = {"STOP please", "Стоп", "Cancel my order & refund 5%"}
+                return stopped and await listed("replies", "text") == kept
 
             for phone, text in TEXTS.items():
                 await deliver(phone, text)

@@ -159,7 +159,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         return Suppressed(Reason.ADDRESS_SUPPRESSED, obstacle.message) if obstacle else None
 
     async def after_unsent(self, outbound: OutboundEmail, outcome: Outcome, /) -> None:
-        """Give back the try of a bounced address, unless the address was rejected. A retry claims it anew."""
+        """Give back the try of a bounced address, unless the address was rejected. A retry claims again."""
         unused = _security_try_of(outbound)
         if unused is None or (isinstance(outcome, Failed) and outcome.reason is Reason.RECIPIENT_REFUSED):
             return
