@@ -96,7 +96,7 @@ check: $(READY_TO_TEST) $(TYPESCRIPT_BUILT) $(MERMAID)
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
-	$(BIN)/mypy scripts/site scripts/ci_summary.py deploy/server/install_release.py
+	$(BIN)/mypy scripts/site scripts/ci_summary.py deploy/server/install_release.py deploy/smoke
 	$(BIN)/lint-imports
 	$(BIN)/shellcheck $(SHELL_SCRIPTS)
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint --ignore=$(SHARING_NAMES) src tests
