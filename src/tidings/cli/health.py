@@ -7,17 +7,15 @@ from contextlib import closing
 import click
 import msgspec
 
+from tidings.cli.installation.addresses import local_address
+from tidings.cli.installation.services import services_together
 from tidings.cli.options import run_async
 from tidings.cli.output import exit_unless
-from tidings.cli.ports import ALL, DEFAULT_PORTS, SERVICES, TOGETHER, set_up
+from tidings.cli.ports import ALL, SERVICES
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.kit.settings import Port, Settings, load_settings
 
 HEALTH_TIMEOUT = 3.0
 LIVE, READY = "/health/live", "/health/ready"
-
-_EVERYWHERE = {"0.0.0.0": "127.0.0.1", "::": "::1"}
-"""The address for services that listen on all addresses."""
 
 
 class Check(msgspec.Struct, frozen=True):
@@ -54,13 +52,6 @@ async def fetch_health(host: str, port: int, path: str = READY) -> Readiness | N
         return None
 
 
-class _Address(Settings, frozen=True, kw_only=True):
-    """The address of a service, from the service's own variables."""
-
-    host: str = "127.0.0.1"
-    port: Port | None = None
-
-
 @click.command()
 @click.argument("service", metavar="[SERVICE]", type=click.Choice((ALL, *SERVICES)), required=False)
 @click.option("--ready", is_flag=True, help="Also check what the service depends on, such as the database.")
@@ -73,7 +64,9 @@ async def health(*, service: str | None, ready: bool) -> None:
     the one in a container. Exits with code 1 if a service is not healthy. The port is TIDINGS_<SERVICE>_PORT,
     or the service's default port.
     """
-    services = SERVICES if service is None else set_up(TOGETHER, os.environ) if service == ALL else (service,)
+    services = (
+        SERVICES if service is None else services_together(os.environ) if service == ALL else (service,)
+    )
     results = await asyncio.gather(*(_check_service(name, ready=ready) for name in services))
     found = [readiness for readiness in results if readiness is not None]
     if service is None and not found:
@@ -86,9 +79,7 @@ async def health(*, service: str | None, ready: bool) -> None:
 
 
 async def _check_service(service: str, *, ready: bool) -> Readiness | None:
-    address = load_settings(_Address, service, os.environ)
-    host = _EVERYWHERE.get(address.host, address.host)
-    port = DEFAULT_PORTS[service] if address.port is None else address.port
+    host, port = local_address(service, os.environ)
     readiness = await fetch_health(host, port, READY if ready else LIVE)
     # The service may have another port, because TIDINGS_PORT applies to any service that runs here.
     return readiness if readiness is not None and readiness.service == service else None

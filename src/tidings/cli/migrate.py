@@ -5,9 +5,10 @@ from functools import partial
 
 import click
 
+from tidings.cli.installation.services import services_together
 from tidings.cli.options import run_async
 from tidings.cli.output import exit_unless
-from tidings.cli.ports import STORING, set_up
+from tidings.cli.ports import STORING
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.upkeep import rollback as gateway_rollback
 from tidings.kit.postgres.indexes import build_indexes_concurrently
@@ -54,13 +55,13 @@ class _CacheSettings(Settings, frozen=True, kw_only=True):
 async def migrate(*, services: tuple[str, ...], check: bool, prepare_rollback: bool) -> None:
     """Update the database schemas.
 
-    Without SERVICE, this updates the schemas of gateway, users and templates, and of the inbox if
-    TIDINGS_INBOX_DATABASE_URL is set. It reads the TIDINGS_<SERVICE>_DATABASE_URL of each. Services also do
-    this when they start, unless TIDINGS_MIGRATE is false.
+    Without SERVICE, this updates the schemas of gateway, users and templates, and of the inbox if it is
+    turned on. It needs the database URL of each, from the secrets folder or TIDINGS_<SERVICE>_DATABASE_URL.
+    Services also do this when they start, unless TIDINGS_MIGRATE is false.
     """
     if check and prepare_rollback:
         raise click.UsageError("--check changes nothing, so it cannot be used with --prepare-rollback.")
-    services = services or set_up(STORING, os.environ)
+    services = services or tuple(one for one in STORING if one in services_together(os.environ))
     wanted = {service: load_settings(MigrationSettings, service, os.environ) for service in services}
     up_to_date = True
     for service, settings in wanted.items():

@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from tidings.cli.home import DEFAULT_HOME
-from tidings.kit.settings import UnreadableFile, read_value
+from tidings.kit.secrets_folder import UnreadableFile, read_value
 
 Option = Callable[[Any], Any]
 """A decorator from `click.option`."""

@@ -2,11 +2,11 @@
 
 import errno
 import socket
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from tidings.cli.errors import CannotContinue
-from tidings.contracts.channels import CHANNELS, ENABLED_BY
+from tidings.contracts.channels import CHANNELS
 
 LOOPBACK = "127.0.0.1"
 SERVICES = ("simulator", "users", "templates", "gateway", *map(str, CHANNELS), "console", "intake", "outbox")
@@ -36,13 +36,8 @@ MAX_PORT = 65_535
 _EVERYWHERE = {"0.0.0.0", "::"}
 
 
-def set_up(services: Iterable[str], environ: Mapping[str, str]) -> tuple[str, ...]:
-    """The services without the optional ones that this environment does not set up."""
-    return tuple(one for one in services if one not in ENABLED_BY or is_set(ENABLED_BY[one], environ))
-
-
 def is_set(variable: str, environ: Mapping[str, str]) -> bool:
-    """Whether a setting has a value, or a file with its value."""
+    """Whether a variable has a value, or names a file with its value."""
     return bool(environ.get(variable) or environ.get(f"{variable}_FILE"))
 
 

@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import logging
+import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from dataclasses import dataclass
@@ -13,9 +14,12 @@ import structlog
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
+from tidings.cli.installation.addresses import own_url
 from tidings.cli.options import gateway_options
 from tidings.cli.ready_file import read_ready
 from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
+from tidings.kit.secrets_folder import FOLDER_VARIABLE
+from tidings.kit.settings import SettingsError, read_setting
 
 T = TypeVar("T")
 Client = TypeVar("Client")
@@ -76,7 +80,9 @@ def with_client(connect: Connect[Client]) -> Callable[[Callable[..., Awaitable[N
 
 
 def find_target(home: Home, url: str | None, api_key: str | None) -> Target:
-    """The given URL and API key; missing ones come from the `tidings up` that runs on `home`."""
+    """The given URL and API key; missing ones come from the secrets folder, or `tidings up` on `home`."""
+    if os.environ.get(FOLDER_VARIABLE) and not (url and api_key):
+        return _installed_target(url, api_key)
     if url and api_key:
         return Target(url, api_key)
     try:
@@ -87,6 +93,26 @@ def find_target(home: Home, url: str | None, api_key: str | None) -> Target:
             "TIDINGS_API_KEY)."
         ) from None
     return Target(url or ready.services["gateway"].url, api_key or ready.api_key)
+
+
+def _installed_target(url: str | None, api_key: str | None) -> Target:
+    """The gateway of the installation that the settings describe. No other address gets its first key."""
+    try:
+        own = own_url("gateway", os.environ)
+        if url and url.rstrip("/") != own.rstrip("/"):
+            raise CannotContinue(
+                f"The API key in the secrets folder is only sent to {own}. For {url}, set one with --api-key "
+                "(TIDINGS_API_KEY)."
+            )
+        api_key = api_key or read_setting("gateway_bootstrap_api_key", os.environ)
+    except SettingsError as error:
+        raise CannotContinue(str(error)) from error
+    if not api_key:
+        raise CannotContinue(
+            "The secrets folder has no file gateway_bootstrap_api_key. Set an API key with --api-key "
+            "(TIDINGS_API_KEY)."
+        )
+    return Target(own, api_key)
 
 
 @contextmanager

@@ -3,7 +3,7 @@
 import os
 import re
 import tomllib
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
 from typing import Annotated, Any, ClassVar, get_args
@@ -16,6 +16,7 @@ from tidings.contracts.codes import Priority
 from tidings.kit.formats.text_files import decode_text
 from tidings.kit.http.choices import add_validation_hint
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain
+from tidings.kit.secrets_folder import SecretFiles, UnreadableFile, open_folder, read_value
 from tidings.kit.settings import SettingsError
 
 Step = Annotated[str, Meta(min_length=1, max_length=500)]
@@ -92,13 +93,15 @@ Lane = tuple[tuple[tuple[str, float], ...], ...]
 class Providers(msgspec.Struct, frozen=True):
     """A valid providers file. `lanes` contains an entry for each priority.
 
-    The names in `domains` are in ASCII and in lower case.
+    The names in `domains` are in ASCII and in lower case. `settings` are the channel's own values above the
+    tables, which are not validated yet.
     """
 
     configs: Mapping[str, ProviderConfig]
     lanes: Mapping[Priority, Lane]
     message_seconds: float = 120.0
     domains: Mapping[str, Any] = {}
+    settings: Mapping[str, Any] = {}
 
 
 def simulator_concerns(providers: Providers) -> dict[str, str]:
@@ -128,14 +131,17 @@ def read_providers(
     *,
     domains: type[DomainConfig] | None = None,
     only: Mapping[str, ProviderConfig] = MappingProxyType({}),
+    settings: Collection[str] = (),
 ) -> Providers:
     """Read the TOML file that configures a channel's providers and the order in which they are tried.
 
     `kinds` are the allowed types of its `[providers.NAME]` tables, and `[lanes]` sets the order for each
     priority. If `domains` is given, it is the type of optional `[domains."NAME"]` tables for sender domains.
-    A file with nothing but domains uses the providers passed in `only`.
+    A file with nothing but domains uses the providers passed in `only`. `settings` are the names that may
+    stand above the tables.
 
-    `${NAME}` in a value is replaced by that environment variable, so the file itself needs no secret.
+    `${NAME}` in a value is replaced by that environment variable, or else by that file of the secrets folder,
+    so the file itself needs no secret. Relative paths are also found in that folder.
 
     Raises:
         SettingsError: the file cannot be read or contains an invalid value. The error names the place.
@@ -153,9 +159,13 @@ def read_providers(
     except OSError as error:
         raise SettingsError(f"The providers file {path} cannot be read: {error}") from error
     try:
-        filled = _expand_variables(raw, environ)
+        folder = open_folder(environ)
+        filled = _expand_variables(raw, environ, folder)
+        if folder is not None:
+            _locate_files(filled, folder)
         if domains is None:
-            return _parse_providers(filled, kinds)
+            given = _take_settings(filled, settings)
+            return structs.replace(_parse_providers(filled, kinds), settings=given)
         tables = filled.pop("domains", {})
         if tables and not only and not filled:
             raise ValueError("it has only domains: add a table `[providers.NAME]`, or set one mail server")  # noqa: TRY301 - for the file's reader
@@ -163,6 +173,29 @@ def read_providers(
         return structs.replace(providers, domains=_parse_domains(tables, domains, providers))
     except ValueError as error:
         raise SettingsError(f"The providers file {path} is malformed: {error}") from error
+    except UnreadableFile as error:
+        raise SettingsError(f"The providers file {path} cannot be used: {error}") from error
+
+
+def _inner_tables(raw: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The table of each provider and each domain."""
+    groups = [group for group in raw.values() if isinstance(group, dict)]
+    return [table for group in groups for table in group.values() if isinstance(table, dict)]
+
+
+def _locate_files(raw: Mapping[str, Any], folder: SecretFiles) -> None:
+    for table in _inner_tables(raw):
+        for key, value in table.items():
+            if key.endswith("_file") and isinstance(value, str) and value:
+                table[key] = folder.locate(value)
+
+
+def _take_settings(raw: dict[str, Any], names: Collection[str]) -> dict[str, Any]:
+    tables = [table for table in (*raw.values(), *_inner_tables(raw)) if isinstance(table, dict)]
+    for name in names:
+        if any(name in table for table in tables):
+            raise ValueError(f"`{name}` is inside a table: move it to the first line of the file")
+    return {name: raw.pop(name) for name in names if name in raw}
 
 
 def _parse_providers(raw: dict[str, Any], kinds: Any) -> Providers:  # noqa: ANN401 - as above
@@ -282,23 +315,27 @@ def _parse_weighted_name(lane: str, part: str, configs: Mapping[str, ProviderCon
     return name, number
 
 
-def _expand_variables(value: Any, environ: Mapping[str, str]) -> Any:  # noqa: ANN401 - whatever TOML can hold
-    """Replace each `${NAME}` in a TOML value with that environment variable."""
+def _expand_variables(value: Any, environ: Mapping[str, str], folder: SecretFiles | None) -> Any:  # noqa: ANN401 - whatever TOML can hold
+    """Replace each `${NAME}` in a TOML value with that environment variable or file."""
     if isinstance(value, dict):
-        return {key: _expand_variables(part, environ) for key, part in value.items()}
+        return {key: _expand_variables(part, environ, folder) for key, part in value.items()}
     if isinstance(value, list):
-        return [_expand_variables(part, environ) for part in value]
+        return [_expand_variables(part, environ, folder) for part in value]
     if isinstance(value, str):
         if value.startswith("$") and value[1:] in environ:
             raise ValueError(f"{value} is the name of a variable. To use its value, write ${{{value[1:]}}}")
-        return _VARIABLE.sub(lambda found: _read_variable(found[1], environ), value)
+        return _VARIABLE.sub(lambda found: _read_variable(found[1], environ, folder), value)
     return value
 
 
-def _read_variable(name: str, environ: Mapping[str, str]) -> str:
-    """Read an environment variable. If it is missing, the error suggests a similar name."""
+def _read_variable(name: str, environ: Mapping[str, str], folder: SecretFiles | None) -> str:
+    """Read an environment variable or its file. If both are missing, the error suggests a similar name."""
+    if folder is not None and not environ.get(name) and (file := folder.find(name)):
+        return read_value(file)
     if name in environ:
         return environ[name]
     alike = [known for known in environ if known.lower() == name.strip().lower()]
     hint = f". It has {alike[0]}: write ${{{alike[0]}}}" if alike else ""
+    if folder is not None:
+        hint = hint or f". Save its value as {folder.root / name.lower()}"
     raise ValueError(f"${{{name}}} is used, and the environment has no {name}{hint}")

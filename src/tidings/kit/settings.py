@@ -1,14 +1,15 @@
-"""The settings of a service, read once from `TIDINGS_...` variables when it starts."""
+"""The settings of a service, read once from `TIDINGS_...` variables and the secrets folder when it starts."""
 
 import typing
 from collections.abc import Mapping
-from pathlib import Path
+from difflib import get_close_matches
 from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
 
 import msgspec
 from msgspec import Meta
 
 from tidings.kit.production import is_weak_secret
+from tidings.kit.secrets_folder import SecretFiles, UnreadableFile, open_folder, plain_name, read_value
 
 SHARED = {"shared": True}
 """`Meta.extra` of a setting that usually has the same value for every service."""
@@ -16,8 +17,6 @@ OWN = {"own": True}
 """`Meta.extra` of a setting whose name without the service means something else."""
 SECRET = {"secret": True}
 """`Meta.extra` of a setting whose value is used exactly, including quotes."""
-LONGEST_FILE = 64 * 1024
-"""The maximum size of a file with a setting, in bytes."""
 
 
 class SettingsError(ValueError):
@@ -29,8 +28,11 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
 
     For the service `users`, the field `database_url` is read from `TIDINGS_USERS_DATABASE_URL`, then from
     `TIDINGS_DATABASE_URL`. With `_FILE` at the end of its name, a variable names a file with the value, as is
-    usual for secrets in containers. Tuples are comma-separated. Quotes around a value are removed, because
-    `docker --env-file`, unlike a shell, keeps them.
+    usual for secrets in containers. Without a variable, it is read from the file `users_database_url` or
+    `database_url` in the secrets folder. A field that ends in `_file` gets the path of its file instead.
+
+    Tuples are comma-separated. Quotes around a value are removed, because `docker --env-file`, unlike a
+    shell, keeps them.
     """
 
     def __repr__(self) -> str:
@@ -228,61 +230,103 @@ def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
     Raises:
         SettingsError: names every variable that is missing or malformed, with an example.
     """
+    try:
+        folder = open_folder(environ)
+    except UnreadableFile as error:
+        fault = f"TIDINGS_SECRETS_FOLDER is not usable: {error}"
+        raise SettingsError(f"The {service} service cannot start.\n  {fault}") from error
     values: dict[str, Any] = {}
     faults: list[str] = []
     hints = typing.get_type_hints(kind, include_extras=True)
     for field in msgspec.structs.fields(kind):
-        names = [f"TIDINGS_{service}_{field.name}".upper()]
-        if "own" not in _setting_flags(hints[field.name]):
-            names.append(f"TIDINGS_{field.name}".upper())
-        candidates = [name + end for name in names for end in ("", "_FILE")]
-        given = next((name for name in candidates if environ.get(name)), None)
-        if given is None:
-            if field.required:
-                shared = "shared" in _setting_flags(hints[field.name])
-                faults.append(f"{names[shared]} is not set: {_describe_setting(hints[field.name])}")
-            continue
-        if environ.get(f"{given}_FILE"):
-            faults.append(f"{given} and {given}_FILE are both set. Leave one of them out")
-            continue
+        hint = hints[field.name]
+        names = _setting_names(service, field.name, hint)
         try:
-            text = environ[given] if given in names else read_value(environ[given])
-            values[field.name] = _parse_setting(text, hints[field.name])
-        except UnreadableFile as error:
-            faults.append(f"{given} is not usable: {error}")
+            if given := _find_setting(names, environ, folder):
+                source, text = given
+                values[field.name] = _parse_setting(text, hint)
+                if folder is not None and field.name.endswith("_file"):
+                    values[field.name] = folder.locate(values[field.name])
+            elif field.required:
+                faults.append(_describe_missing(names, hint, folder))
+        except (SettingsError, UnreadableFile) as error:
+            faults.append(str(error))
         except msgspec.ValidationError as error:
-            faults.append(f"{given} is malformed ({error}): {_describe_setting(hints[field.name])}")
+            faults.append(f"{source} is malformed ({error}): {_describe_setting(hint)}")
     if faults:
         raise SettingsError(f"The {service} service cannot start.\n  " + "\n  ".join(faults))
     return kind(**values)
 
 
-class UnreadableFile(Exception):
-    """The file of a setting cannot be read, or contains no value."""
-
-
-def read_value(path: str) -> str:
-    """A setting from its file. A line end and a byte-order mark, which editors add, are removed.
+def read_setting(name: str, environ: Mapping[str, str], *, is_secret: bool = False) -> str | None:
+    """The text of a single setting, such as `gateway_url`, from its variable or its file.
 
     Raises:
-        UnreadableFile: the file does not exist, is empty, too long or not text.
+        SettingsError: its file cannot be read.
     """
     try:
-        with Path(path).open("rb") as file:
-            content = file.read(LONGEST_FILE + 1)
-        text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
-    except OSError as error:
-        raise UnreadableFile(f"{path} cannot be read: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise UnreadableFile(f"{path} is not text in UTF-8") from error
-    if not text:
-        raise UnreadableFile(f"{path} is empty")
-    if len(content) > LONGEST_FILE:
-        raise UnreadableFile(f"{path} has more than {LONGEST_FILE // 1024} KiB")
-    return text
+        given = _find_setting([name], environ, open_folder(environ))
+    except UnreadableFile as error:
+        raise SettingsError(f"The settings cannot be read.\n  {error}") from error
+    return given and _parse_setting(given[1], Annotated[str, Meta(extra=SECRET if is_secret else {})])
 
 
-def _parse_setting(text: str, hint: Any) -> Any:  # noqa: ANN401 - a setting may have any type
+def file_names(kind: type[Settings], service: str) -> list[str]:
+    """The names of all files that a service looks for in the secrets folder."""
+    hints = typing.get_type_hints(kind, include_extras=True)
+    return [
+        name
+        for field in kind.__struct_fields__
+        for name in _file_names(_setting_names(service, field, hints[field]))
+    ]
+
+
+def _setting_names(service: str, field: str, hint: Any) -> list[str]:  # noqa: ANN401 - a setting may have any type
+    """The names of a setting, the one that takes precedence first."""
+    return [f"{service}_{field}"] if "own" in _setting_flags(hint) else [f"{service}_{field}", field]
+
+
+def _file_names(names: list[str]) -> list[str]:
+    # Without its service, a name such as `key` or `providers` would not say what the file is for.
+    return [names[0].removesuffix("_file")] if names[0].endswith("_file") else names
+
+
+def _find_setting(
+    names: list[str], environ: Mapping[str, str], folder: SecretFiles | None
+) -> tuple[str, str] | None:
+    """The variable or the file that gives a setting, and its text."""
+    for variable in (f"TIDINGS_{name}".upper() for name in names):
+        text, path = environ.get(variable), environ.get(f"{variable}_FILE")
+        if text and path:
+            raise SettingsError(f"{variable} and {variable}_FILE are both set. Leave one of them out")
+        if text:
+            return variable, text
+        if path:
+            try:
+                return f"{variable}_FILE", read_value(path)
+            except UnreadableFile as error:
+                raise UnreadableFile(f"{variable}_FILE is not usable: {error}") from error
+    for name in _file_names(names):
+        if folder is not None and (file := folder.find(name)):
+            return str(file), str(file) if names[0].endswith("_file") else read_value(file)
+    return None
+
+
+def _describe_missing(names: list[str], hint: Any, folder: SecretFiles | None) -> str:  # noqa: ANN401 - the same
+    name = names["shared" in _setting_flags(hint)]
+    if folder is None:
+        return f"TIDINGS_{name.upper()} is not set: {_describe_setting(hint)}"
+    present = {plain_name(path.name): path.name for path in folder.paths}
+    file = name.replace("_providers_file", "_providers.toml").removesuffix("_file")
+    alike = get_close_matches(plain_name(file), present, cutoff=0.9)
+    if plain_name(file) in present:
+        lack = f"{folder.root / present[plain_name(file)]} is empty"
+    else:
+        lack = f"there is no file {folder.root / file}" + (f" (only {present[alike[0]]})" if alike else "")
+    return f"TIDINGS_{name.upper()} is not set, and {lack}: {_describe_setting(hint)}"
+
+
+def _parse_setting(text: str, hint: Any) -> Any:  # noqa: ANN401 - the same
     plain = get_args(hint)[0] if get_origin(hint) is Annotated else hint
     if "secret" not in _setting_flags(hint):
         text = text.strip() or text  # a shell keeps the \r of a file that was saved on Windows

@@ -1,9 +1,11 @@
 """Settings of the SMS service."""
 
+import os
 from pathlib import Path
 from typing import Annotated
 
-from msgspec import Meta
+from msgspec import Meta, ValidationError, convert
+from msgspec.structs import force_setattr
 
 from tidings.delivery.providers_file import Providers, read_providers, simulator_concerns
 from tidings.delivery.settings import ChannelSettings
@@ -28,7 +30,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         tuple[Country, ...],
         about(
             "countries to which text messages are sent without a daily limit (ISO 3166-1); "
-            "required in production",
+            "required in production, unless the providers file has `countries`",
             "GB,IE",
         ),
     ] = ()
@@ -41,18 +43,37 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
     ] = 5
 
     def __post_init__(self) -> None:
-        """Check the countries.
+        """Check the countries. Without the setting, they are those of the providers file.
 
         Raises:
             SettingsError: one of them does not exist, or none are listed in production.
         """
+        if not self.countries and os.path.isfile(self.providers_file):  # noqa: PTH113 - that may raise errors
+            force_setattr(self, "countries", self._countries_of_file())
         if unknown := unknown_country(self.countries):
             fault = f"TIDINGS_SMS_COUNTRIES is malformed: {unknown}"
         elif self.environment == "production" and not self.countries:
-            fault = "TIDINGS_SMS_COUNTRIES is not set. List the countries of your users, for example GB,IE"
+            fault = (
+                "TIDINGS_SMS_COUNTRIES is not set. List the countries of your users, for example GB,IE, "
+                f'or begin {self.providers_file} with countries = ["GB", "IE"]'
+            )
         else:
             return
         raise SettingsError(f"The SMS service cannot start.\n  {fault}")
+
+    def _countries_of_file(self) -> tuple[str, ...]:
+        written = self.providers().settings.get("countries", ())
+        try:
+            codes = convert(written.split(",") if isinstance(written, str) else written, list[str])
+            countries = tuple(code.strip().upper() for code in codes)
+            fault = unknown_country(countries)
+        except ValidationError:
+            fault = 'write a list, for example ["GB", "IE"]'
+        if fault:
+            raise SettingsError(
+                f"The providers file {self.providers_file} is malformed: `countries`: {fault}"
+            )
+        return countries
 
     @property
     def limits(self) -> SmsLimits:
@@ -68,7 +89,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         Raises:
             SettingsError: the file cannot be read, or is malformed.
         """
-        providers = read_providers(Path(self.providers_file), SMS_KINDS.config_type)
+        providers = read_providers(Path(self.providers_file), SMS_KINDS.config_type, settings=["countries"])
         for name, config in providers.configs.items():
             if not isinstance(config, SmsProviderFields):
                 continue

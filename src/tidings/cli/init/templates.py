@@ -1,5 +1,6 @@
 """`tidings init templates`: stores the ready-made templates."""
 
+import os
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -7,14 +8,18 @@ from pathlib import Path
 import click
 
 from tidings.cli.home import Home
+from tidings.cli.installation.addresses import own_url
 from tidings.cli.options import SecretOption, gateway_options, run_async
 from tidings.cli.output import table
+from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.cli.repeating import CALL_SECONDS, open_repeating_session
 from tidings.cli.setup.templates import store_ready_made
 from tidings.cli.target import explained, find_target
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import ServiceHttp
+from tidings.kit.secrets_folder import FOLDER_VARIABLE
 from tidings.kit.security.auth import ServiceTokens
+from tidings.kit.settings import read_setting
 
 
 @click.command()
@@ -29,6 +34,7 @@ from tidings.kit.security.auth import ServiceTokens
     metavar="SECRET",
     help="The services' secret. Set TIDINGS_SERVICE_SECRET_FILE instead to keep it out of process lists.",
 )
+@exit_on_wrong_settings()
 @run_async
 async def templates(
     *, home: Path, url: str | None, api_key: str | None, templates_url: str | None, service_secret: str | None
@@ -37,7 +43,11 @@ async def templates(
 
     Existing templates do not change. The command uses the gateway. If you give neither its address nor an API
     key, it uses the template service in TIDINGS_TEMPLATES_URL with TIDINGS_SERVICE_SECRET, if both are set.
+    With TIDINGS_SECRETS_FOLDER, it finds both by itself.
     """
+    if os.environ.get(FOLDER_VARIABLE) and not (url or api_key):
+        templates_url = templates_url or own_url("templates", os.environ)
+        service_secret = service_secret or read_setting("service_secret", os.environ, is_secret=True)
     if templates_url and service_secret and not (url or api_key):
         await _store(templates_url, "", partial(ServiceTokens("cli", service_secret).sign, "templates"))
     else:

@@ -7,7 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
-from tidings.cli.ports import ALL, TOGETHER, set_up
+from tidings.cli.installation.addresses import addresses_apart, addresses_together, channels_without_service
+from tidings.cli.installation.services import services_together
+from tidings.cli.ports import ALL
 from tidings.kit.settings import SettingsError
 
 if TYPE_CHECKING:
@@ -24,18 +26,24 @@ def run_service(name: str) -> None:
     Wrong settings end the process with code 2, and a port in use or a failed task with code 1. The reason is
     printed to stderr.
     """
-    from tidings.kit.concurrency.background import TaskFailed  # noqa: PLC0415 - slow, and few commands need it
+    from tidings.cli.installation.start_log import warn_of_settings  # noqa: PLC0415 - slow, and few commands need it
+    from tidings.kit.concurrency.background import TaskFailed  # noqa: PLC0415 - as above
     from tidings.kit.http.process import CannotListen, run_process  # noqa: PLC0415 - as above
     from tidings.kit.http.shared_process import run_together  # noqa: PLC0415 - as above
 
     with exit_on_wrong_settings():
         try:
             if name == ALL:
-                run_together(
-                    ALL, [_service(one) for one in set_up(TOGETHER, os.environ)], metrics_of="gateway"
-                )
+                services = [_service(one) for one in services_together(os.environ)]
+                unserved = channels_without_service(os.environ)
+                os.environ.update(addresses_together(os.environ))
+                warn_of_settings(name, services, unserved)
+                run_together(ALL, services, metrics_of="gateway")
             else:
-                run_process(_service(name))
+                service = _service(name)
+                os.environ.update(addresses_apart(os.environ))
+                warn_of_settings(name, [service])
+                run_process(service)
         except (CannotListen, TaskFailed) as error:
             _print_error(error)
             sys.exit(EXIT_FAILED)

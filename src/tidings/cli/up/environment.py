@@ -8,8 +8,9 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from tidings.cli.home import Home, HomeState
-from tidings.cli.ports import SERVICES, STORING, Ports, is_set, set_up
+from tidings.cli.ports import SERVICES, STORING, Ports, is_set
 from tidings.cli.setup.roles import role_url
+from tidings.contracts.channels import ENABLED_BY
 from tidings.contracts.codes import Channel
 from tidings.kit.formats.text_files import decode_text
 
@@ -24,6 +25,8 @@ _OURS = frozenset(
     {"TIDINGS_PORT", "TIDINGS_DATABASE_URL", "TIDINGS_HOME"}
     | {f"TIDINGS_{service.upper()}_PORT" for service in SERVICES}
     | {"TIDINGS_SIMULATOR_SMTP_PORT", "TIDINGS_INTAKE_SMTP_PORT"}
+    # These describe another installation, whose providers `up` must not use.
+    | {"TIDINGS_SECRETS_FOLDER", "TIDINGS_OPTIONAL_SERVICES", "TIDINGS_SERVICES_HOST"}
 )
 
 
@@ -38,7 +41,7 @@ class Engines:
 
 def services_of(environ: Mapping[str, str]) -> list[str]:
     """The services that `tidings up` runs. Only the outbox needs something that it cannot provide."""
-    return [name for name in SERVICES if name != "outbox" or set_up([name], environ)]
+    return [name for name in SERVICES if name != "outbox" or is_set(ENABLED_BY[name], environ)]
 
 
 def service_environment(
