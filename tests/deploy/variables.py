@@ -31,6 +31,9 @@ SERVICES = {
 }
 WITHOUT_SECRET = {"console", "intake", "outbox"}
 """The services that only use the public API."""
+OF_THE_INSTALLATION = {"TIDINGS_SECRETS_FOLDER", "TIDINGS_OPTIONAL_SERVICES", "TIDINGS_SERVICES_HOST"}
+"""The variables that belong to no single service."""
+_SECRET_NAME = re.compile(r"(secrets?|password|token|_key|(database|direct|broker|cache|api)_url)$")
 
 
 def variables_in(text):
@@ -46,4 +49,9 @@ def known_variables():
         for field in msgspec.structs.fields(kind)
         for prefix in ("", f"{service}_")
     }
-    return plain | {f"{name}_FILE" for name in plain}
+    return plain | {f"{name}_FILE" for name in plain} | OF_THE_INSTALLATION
+
+
+def secret_variables():
+    """Every variable whose value is a secret, or a URL that may contain a password."""
+    return {name for name in known_variables() if _SECRET_NAME.search(name.lower())}

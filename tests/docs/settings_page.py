@@ -65,7 +65,8 @@ This page lists the environment variables that you can set, with their defaults.
   example, set `TIDINGS_CACHE_URL` for all services, and `TIDINGS_USERS_CACHE_URL` for one with another Redis.
   Do not share `TIDINGS_DATABASE_URL` and `TIDINGS_PORT`, because each service needs its own database role and
   port.
-- **Files.** To read a value from a file, such as a container's secret, add `_FILE` to the name:
+- **Files.** A setting that no variable gives is read from the file of its name in the
+  [secrets folder](secrets.md#the-secrets-folder). For a file elsewhere, add `_FILE` to the variable:
   `TIDINGS_SERVICE_SECRET_FILE=/run/secrets/service_secret`.
 - **Errors.** If a variable is missing or malformed, the service names it, with an example, and exits with
   code 2 before it starts anything.
@@ -73,6 +74,14 @@ This page lists the environment variables that you can set, with their defaults.
   are part of the value.
 
 <!-- `{COMMAND}` generates this page from the settings classes. -->
+
+## The installation
+
+| Variable | Meaning | Value | Default |
+|---|---|---|---|
+| `TIDINGS_SECRETS_FOLDER` | the [secrets folder](secrets.md#the-secrets-folder) | text | none |
+| `TIDINGS_OPTIONAL_SERVICES` | [which ones run](optional-services.md) | names, separated by commas | none |
+| `TIDINGS_SERVICES_HOST` | the services' [host](optional-services.md#addresses) | text | `127.0.0.1` |
 """
 _UP = """\
 ## Command line

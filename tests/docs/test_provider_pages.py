@@ -38,7 +38,8 @@ def read_example(channel: str, page: Path, folder: Path):
     file.write_text(example, encoding="utf-8")
     variables = dict.fromkeys(re.findall(r"\$\{(\w+)\}", example), "value")
     domains = EmailDomainConfig if channel == Channel.EMAIL else None
-    return read_providers(file, CONFIGS[channel][0], variables, domains=domains)
+    settings = ["countries"] if channel == Channel.SMS else []
+    return read_providers(file, CONFIGS[channel][0], variables, domains=domains, settings=settings)
 
 
 def kind_of(config: type[ProviderConfig]) -> str:

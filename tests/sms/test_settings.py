@@ -46,6 +46,29 @@ def test_countries_are_required_in_production(settings_with, countries, message)
         settings_with("", TIDINGS_SMS_COUNTRIES=countries)
 
 
+@pytest.mark.parametrize("written", ['["GB", "IE"]', '"gb, ie"'])
+def test_countries_in_the_providers_file(settings_with, written):
+    """The providers file may list the countries, and the variable takes precedence."""
+    file = f'countries = {written}\n[providers.own]\nkind = "console"\nfrom = "Shop"'
+    settings = settings_with(file, TIDINGS_SMS_COUNTRIES="")
+    assert (settings.countries, list(settings.providers().configs)) == (("GB", "IE"), ["own"])
+    assert settings_with(file, TIDINGS_SMS_COUNTRIES="FR").countries == ("FR",)
+
+
+@pytest.mark.parametrize(
+    ("file", "message"),
+    [
+        ('countries = ["UK"]', "`countries`: UK is not the code of a country"),
+        ("countries = 44", "`countries`: write a list"),
+        ('[providers.own]\nkind = "console"\ncountries = ["GB"]', "move it to the first line"),
+    ],
+)
+def test_wrong_countries_in_the_providers_file(settings_with, file, message):
+    """The error names the file's mistake, instead of the variable."""
+    with pytest.raises(SettingsError, match=message):
+        settings_with(file, TIDINGS_SMS_COUNTRIES="")
+
+
 def test_countries_are_optional_in_development(settings_with):
     """Text messages to all countries then share the daily limit."""
     limits = settings_with("", TIDINGS_SMS_COUNTRIES="", TIDINGS_ENVIRONMENT="development").limits

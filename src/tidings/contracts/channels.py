@@ -24,7 +24,7 @@ ENABLED_BY: Final = {
     for channel, one in CHANNELS.items()
     if one.enabled_by
 } | {"outbox": "TIDINGS_OUTBOX_DATABASE_URL"}
-"""The services that `tidings run all` only starts if a variable is set, with that variable."""
+"""The optional services, each with the variable that turns it on besides TIDINGS_OPTIONAL_SERVICES."""
 
 SINGLE_KINDS: Final = tuple(dict.fromkeys(one.single_kind for one in CHANNELS.values() if one.single_kind))
 """The kinds of address of which a user has at most one. An earlier kind comes first in identifying a user."""

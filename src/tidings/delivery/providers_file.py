@@ -3,7 +3,8 @@
 import os
 import re
 import tomllib
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from types import MappingProxyType
 from typing import Annotated, Any, ClassVar, get_args
@@ -93,15 +94,13 @@ Lane = tuple[tuple[tuple[str, float], ...], ...]
 class Providers(msgspec.Struct, frozen=True):
     """A valid providers file. `lanes` contains an entry for each priority.
 
-    The names in `domains` are in ASCII and in lower case. `settings` are the channel's own values above the
-    tables, which are not validated yet.
+    The names in `domains` are in ASCII and in lower case.
     """
 
     configs: Mapping[str, ProviderConfig]
     lanes: Mapping[Priority, Lane]
     message_seconds: float = 120.0
     domains: Mapping[str, Any] = {}
-    settings: Mapping[str, Any] = {}
 
 
 def simulator_concerns(providers: Providers) -> dict[str, str]:
@@ -138,7 +137,7 @@ def read_providers(
     `kinds` are the allowed types of its `[providers.NAME]` tables, and `[lanes]` sets the order for each
     priority. If `domains` is given, it is the type of optional `[domains."NAME"]` tables for sender domains.
     A file with nothing but domains uses the providers passed in `only`. `settings` are the names that may
-    stand above the tables.
+    stand above the tables, for `read_file_setting`.
 
     `${NAME}` in a value is replaced by that environment variable, or else by that file of the secrets folder,
     so the file itself needs no secret. Relative paths are also found in that folder.
@@ -146,35 +145,54 @@ def read_providers(
     Raises:
         SettingsError: the file cannot be read or contains an invalid value. The error names the place.
     """
-    try:
-        text = decode_text(path.read_bytes())
-        raw = tomllib.loads(text)
-    except UnicodeDecodeError as error:
-        raise SettingsError(
-            f"The providers file {path} cannot be read: save it as UTF-8 ({error})"
-        ) from error
-    except tomllib.TOMLDecodeError as error:
-        curly = ". TOML knows straight quotation marks only, not “ and ”" if re.search("[“”„]", text) else ""
-        raise SettingsError(f"The providers file {path} cannot be read: {error}{curly}") from error
-    except OSError as error:
-        raise SettingsError(f"The providers file {path} cannot be read: {error}") from error
-    try:
+    with _explained(path):
+        filled = _read_toml(path)
+        _remove_settings(filled, settings)
         folder = open_folder(environ)
-        filled = _expand_variables(raw, environ, folder)
+        filled = _expand_variables(filled, environ, folder)
         if folder is not None:
             _locate_files(filled, folder)
         if domains is None:
-            given = _take_settings(filled, settings)
-            return structs.replace(_parse_providers(filled, kinds), settings=given)
+            return _parse_providers(filled, kinds)
         tables = filled.pop("domains", {})
         if tables and not only and not filled:
-            raise ValueError("it has only domains: add a table `[providers.NAME]`, or set one mail server")  # noqa: TRY301 - for the file's reader
+            raise ValueError("it has only domains: add a table `[providers.NAME]`, or set one mail server")
         providers = providers_in_order(only) if tables and not filled else _parse_providers(filled, kinds)
         return structs.replace(providers, domains=_parse_domains(tables, domains, providers))
+
+
+def read_file_setting(path: Path, name: str) -> object:
+    """A value above the tables of a providers file; None if there is none. The caller validates it.
+
+    Raises:
+        SettingsError: the file cannot be read, or has the value in the wrong place.
+    """
+    with _explained(path):
+        raw = _read_toml(path)
+        value = raw.get(name)
+        _remove_settings(raw, [name])
+        return _expand_variables(value, os.environ, open_folder(os.environ))
+
+
+@contextmanager
+def _explained(path: Path) -> Iterator[None]:
+    try:
+        yield
+    except (OSError, UnreadableFile) as error:
+        raise SettingsError(f"The providers file {path} cannot be read: {error}") from error
     except ValueError as error:
         raise SettingsError(f"The providers file {path} is malformed: {error}") from error
-    except UnreadableFile as error:
-        raise SettingsError(f"The providers file {path} cannot be used: {error}") from error
+
+
+def _read_toml(path: Path) -> dict[str, Any]:
+    try:
+        text = decode_text(path.read_bytes())
+        return tomllib.loads(text)
+    except UnicodeDecodeError as error:
+        raise UnreadableFile(f"save it as UTF-8 ({error})") from error
+    except tomllib.TOMLDecodeError as error:
+        curly = ". TOML knows straight quotation marks only, not “ and ”" if re.search("[“”„]", text) else ""
+        raise UnreadableFile(f"{error}{curly}") from error
 
 
 def _inner_tables(raw: Mapping[str, Any]) -> list[dict[str, Any]]:
@@ -190,12 +208,12 @@ def _locate_files(raw: Mapping[str, Any], folder: SecretFiles) -> None:
                 table[key] = folder.locate(value)
 
 
-def _take_settings(raw: dict[str, Any], names: Collection[str]) -> dict[str, Any]:
+def _remove_settings(raw: dict[str, Any], names: Collection[str]) -> None:
     tables = [table for table in (*raw.values(), *_inner_tables(raw)) if isinstance(table, dict)]
     for name in names:
         if any(name in table for table in tables):
             raise ValueError(f"`{name}` is inside a table: move it to the first line of the file")
-    return {name: raw.pop(name) for name in names if name in raw}
+        raw.pop(name, None)
 
 
 def _parse_providers(raw: dict[str, Any], kinds: Any) -> Providers:  # noqa: ANN401 - as above

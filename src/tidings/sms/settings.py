@@ -7,7 +7,7 @@ from typing import Annotated
 from msgspec import Meta, ValidationError, convert
 from msgspec.structs import force_setattr
 
-from tidings.delivery.providers_file import Providers, read_providers, simulator_concerns
+from tidings.delivery.providers_file import Providers, read_file_setting, read_providers, simulator_concerns
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.settings import Port, SettingsError, about
@@ -62,7 +62,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         raise SettingsError(f"The SMS service cannot start.\n  {fault}")
 
     def _countries_of_file(self) -> tuple[str, ...]:
-        written = self.providers().settings.get("countries", ())
+        written = read_file_setting(Path(self.providers_file), "countries") or ()
         try:
             codes = convert(written.split(",") if isinstance(written, str) else written, list[str])
             countries = tuple(code.strip().upper() for code in codes)

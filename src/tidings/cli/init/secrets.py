@@ -100,8 +100,8 @@ def secrets(*, root: Path) -> None:
     """Generate any missing secrets.
 
     These are the service secret, the token for metrics, the first API key, and the private keys for Web Push
-    (VAPID) and email (DKIM). The public keys and the DNS record are printed. Services read each secret from
-    the file in TIDINGS_<NAME>_FILE.
+    (VAPID) and email (DKIM). The public keys and the DNS record are printed. Services find the secrets in
+    TIDINGS_SECRETS_FOLDER.
     """
     folder = SecretsFolder(root)
     folder.make()

@@ -6,7 +6,13 @@ import socket
 from collections.abc import Mapping
 from urllib.parse import urlsplit
 
-from tidings.cli.installation.services import enabled_services, listed, removed, services_together
+from tidings.cli.installation.services import (
+    LIST_VARIABLE,
+    enabled_services,
+    listed,
+    removed,
+    services_together,
+)
 from tidings.cli.ports import DEFAULT_PORTS, LOOPBACK
 from tidings.contracts.channels import CHANNELS, ENABLED_BY
 from tidings.kit.secrets_folder import FOLDER_VARIABLE
@@ -47,6 +53,11 @@ def addresses_together(environ: Mapping[str, str]) -> dict[str, str]:
     variables = _as_variables({one: _url(*local_address(one, environ)) for one in services}, environ)
     for channel in channels_without_service(environ):
         variables |= _without_address(channel)
+        if _given_url(channel, {**environ, **variables}):
+            raise SettingsError(
+                f"The secrets folder has the address {channel}_url, but that service does not run. "
+                f"Add {channel} to {LIST_VARIABLE}, or remove the file"
+            )
     return variables
 
 

@@ -59,10 +59,10 @@ def services(service: str | None) -> None:
 def copy(*, service: str | None, source: Path, target: Path, watch: bool) -> None:
     """Give a service its own copies of the secrets that it needs.
 
-    A file that begins with the name of a service is for that service. The others are for all services, but
-    console, intake and outbox only get metrics_token and certificates. Without SERVICE, this fills each
-    subfolder of TARGET that has the name of a service. Only one user can read the copies: the owner of
-    their folder if root runs this, or else you.
+    A service gets the files that begin with its name, and those that its providers file names. Files without
+    the name of a service are shared, but console, intake and outbox only get metrics_token and certificates.
+    Without SERVICE, this fills each subfolder of TARGET that has the name of a service. Only one user can
+    read the copies: the owner of their folder if root runs this, or else you.
     """
     if watch:
         hold_stop_signals()

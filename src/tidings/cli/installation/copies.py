@@ -8,9 +8,9 @@ from pathlib import Path
 from secrets import token_hex
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.installation.file_rules import is_for, owner_of
+from tidings.cli.installation.file_rules import files_for
 from tidings.cli.ports import ALL, TOGETHER
-from tidings.kit.secrets_folder import SecretFiles, UnreadableFile, read_content
+from tidings.kit.secrets_folder import SecretFiles, UnreadableFile
 
 _OWNER_ONLY = 0o600
 
@@ -25,13 +25,11 @@ def copy_secrets(source: Path, target: Path, service: str | None) -> list[str]:
     """
     try:
         folders = _subfolders(target) if service is None else {service: target}
-        files = _read_files(source, set(folders))
+        secrets = SecretFiles(source)
         for folder in folders.values():
-            _refuse_mistake(source, folder, has_files=bool(files))
-        changes = {
-            folder: _fill(folder, {name: one for name, one in files.items() if is_for(reader, name, one)})
-            for reader, folder in folders.items()
-        }
+            _refuse_mistake(source, folder, has_files=bool(secrets.paths))
+        wanted = {folder: files_for(reader, secrets) for reader, folder in folders.items()}
+        changes = {folder: _fill(folder, files) for folder, files in wanted.items()}
     except UnreadableFile as error:
         raise CannotContinue(f"Nothing was copied: {error}.") from error
     except OSError as error:
@@ -44,12 +42,6 @@ def _subfolders(target: Path) -> dict[str, Path]:
     if not found:
         raise CannotContinue(f"{target} has no subfolder with the name of a service. Name a service instead.")
     return found
-
-
-def _read_files(source: Path, services: set[str]) -> dict[str, bytes]:
-    paths = SecretFiles(source).paths
-    needed = [path for path in paths if ALL in services or owner_of(path.name) in {None, *services}]
-    return {path.name: content for path in needed if (content := read_content(path))}
 
 
 def _refuse_mistake(source: Path, folder: Path, *, has_files: bool) -> None:

@@ -1,12 +1,17 @@
 """Decides which files of the secrets folder a service gets."""
 
+import re
+from pathlib import PurePath
+
 from tidings.cli.ports import ALL, TOGETHER
-from tidings.kit.secrets_folder import plain_name
+from tidings.kit.secrets_folder import SecretFiles, plain_name, read_content
 
 _OUTSIDERS = frozenset({"console", "intake", "outbox"})
 """The services that only use the public API, and so need none of the shared secrets."""
 _FOR_EVERYONE = frozenset({"metrics_token", "email_sender", *(f"{service}_url" for service in TOGETHER)})
 """Settings that any service may read, although most begin with the name of one."""
+_REFERENCE = re.compile(r"""\$\{([\w.-]+)\}|_file *= *["']([\w./-]+)""")
+"""A file in a providers file: `${NAME}`, or a path."""
 
 
 def owner_of(file_name: str) -> str | None:
@@ -16,13 +21,33 @@ def owner_of(file_name: str) -> str | None:
     return first if first in TOGETHER and name not in _FOR_EVERYONE else None
 
 
-def is_for(service: str, file_name: str, content: bytes) -> bool:
-    """Whether a service, or `all`, gets this file."""
-    if service == ALL:
-        return True
-    if owner := owner_of(file_name):
-        return owner == service
-    return service not in _OUTSIDERS or plain_name(file_name) in _FOR_EVERYONE or _is_certificate(content)
+def files_for(service: str, folder: SecretFiles) -> dict[str, bytes]:
+    """The files that a service, or `all`, gets, with their content.
+
+    Raises:
+        UnreadableFile: one of them cannot be read.
+    """
+    named = _named_by_providers(service, folder)
+    files = {}
+    for path in folder.paths:
+        name, owner = plain_name(path.name), owner_of(path.name)
+        is_own = service in {ALL, owner} or name in named
+        content = read_content(path) if is_own or owner is None else None
+        if content and (
+            is_own or service not in _OUTSIDERS or name in _FOR_EVERYONE or _is_certificate(content)
+        ):
+            files[path.name] = content
+    return files
+
+
+def _named_by_providers(service: str, folder: SecretFiles) -> set[str]:
+    """The files that a service's providers need. That of `${GATEWAY_TOKEN}` only looks like the gateway's."""
+    path = folder.find(f"{service}_providers")
+    lines = ((path and read_content(path)) or b"").decode(errors="replace").splitlines()
+    references = (
+        one for line in lines if not line.lstrip().startswith("#") for one in _REFERENCE.findall(line)
+    )
+    return {plain_name(variable or PurePath(file).name) for variable, file in references}
 
 
 def _is_certificate(content: bytes) -> bool:

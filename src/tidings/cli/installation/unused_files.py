@@ -31,9 +31,9 @@ def unused_files(service: str, settings: Settings, environ: Mapping[str, str]) -
         name, owner = plain_name(path.name), owner_of(path.name)
         if name in known or name in mentioned or owner not in {service, None}:
             continue
-        # A shared file may be for another service, so only a typing error counts.
         meant = next(iter(get_close_matches(name, known, cutoff=_ALIKE)), None)
-        if owner == service or meant:
+        # A shared file may be for another service, and `gateway_…` for a provider. Only typing errors count.
+        if meant or owner not in {None, "gateway"}:
             unused[path.name] = meant
     return unused
 

@@ -182,10 +182,13 @@ def _unresponsive_finding(subject: Subject, variable: str, reports: Iterable[Pro
         return subject.error(f"It could not start at {failed.process}: {fault}", remedy)
     remedy = "Start it, or read the end of its log. "
     if setting := ENABLED_BY.get(subject.name):
-        remedy += f"`tidings run all` only starts it if {setting} is set. "
+        remedy += (
+            f"`tidings run all` only starts it if {setting} is set, or TIDINGS_OPTIONAL_SERVICES lists it. "
+        )
     remedy += f"If it runs, check whether {variable} is its address"
     if setting or subject.name in _FRONT_ENDS:
-        remedy += ". If you do not use it, remove that variable"
+        remedy += ". If you do not use it, remove that variable, and "
+        remedy += "take it off the list" if setting else f"add no-{subject.name} to TIDINGS_OPTIONAL_SERVICES"
     return subject.error("It is not responding", remedy)
 
 

@@ -1,0 +1,105 @@
+"""Which services an installation has, and where they reach one another."""
+
+import pytest
+
+from support.commands import output_of, run_command, start_command
+from support.polling import eventually
+from tidings.cli.installation.addresses import addresses_apart, addresses_together
+from tidings.cli.installation.services import services_together
+
+ALWAYS = {"gateway", "users", "templates", "email", "push", "console", "intake"}
+LIST = "TIDINGS_OPTIONAL_SERVICES"
+
+
+@pytest.fixture
+def folder(tmp_path):
+    """The variable for a folder with the files of every optional service."""
+    for name in ("inbox_database_url", "sms-providers.toml", "outbox_database_url", "chat_telegram_token"):
+        (tmp_path / name).write_text("left over")
+    return {"TIDINGS_SECRETS_FOLDER": str(tmp_path)}
+
+
+@pytest.mark.parametrize(
+    ("environ", "expected"),
+    [
+        ({}, ALWAYS),
+        ({LIST: "none"}, ALWAYS),
+        ({LIST: '"SMS, chat,"\r'}, {*ALWAYS, "sms", "chat"}),
+        ({LIST: "sms", "TIDINGS_INBOX_URL": "http://inbox:8007"}, {*ALWAYS, "sms", "inbox"}),
+        ({LIST: "no-intake"}, ALWAYS - {"intake"}),
+    ],
+)
+async def test_services(folder, environ, expected):
+    """The list and the older switches turn services on, and files do not."""
+    code, shown = await run_command("services", env=folder | environ)
+    assert (code, set(shown.split())) == (0, expected)
+    assert await run_command("services", "sms", env=folder | environ) == (int("sms" not in expected), "")
+
+
+@pytest.mark.parametrize("command", ["services", "migrate", "health all", "run all", "run sms --if-enabled"])
+async def test_misspelt_entry(command):
+    """Every command that reads the list names the entry."""
+    code, shown = await run_command(*command.split(), env={LIST: "inbox,smss"})
+    assert (code, "there is no service smss" in shown) == (2, True), shown
+
+
+@pytest.mark.parametrize(
+    ("environ", "optional"),
+    [
+        ({}, {"inbox"}),
+        ({"TIDINGS_SMS_URL": "http://127.0.0.1:8008", "TIDINGS_OUTBOX_URL": "http://relay"}, {"inbox"}),
+        ({LIST: ""}, set()),
+        ({LIST: "sms", "TIDINGS_INBOX_URL": "http://127.0.0.1:8007"}, {"inbox", "sms"}),
+    ],
+)
+def test_one_process_keeps_its_services(folder, environ, optional):
+    """With the settings of release 1.0, the inbox stays on, and left-over files start nothing."""
+    assert set(services_together(folder | environ)) == ALWAYS | optional
+
+
+def test_addresses_of_separate_services():
+    """They follow from the host and the ports, unless a variable gives them."""
+    environ = {"TIDINGS_SERVICES_HOST": "t-{service}", "TIDINGS_SMS_PORT": "9008", "TIDINGS_PORT": "1"}
+    found = addresses_apart(environ | {LIST: "sms,outbox,no-intake", "TIDINGS_USERS_URL": "http://other"})
+    assert {name: url for name, url in found.items() if url} == {
+        "TIDINGS_GATEWAY_URL": "http://t-gateway:8000",
+        "TIDINGS_TEMPLATES_URL": "http://t-templates:8002",
+        "TIDINGS_EMAIL_URL": "http://t-email:8003",
+        "TIDINGS_PUSH_URL": "http://t-push:8004",
+        "TIDINGS_SMS_URL": "http://t-sms:9008",
+        "TIDINGS_CONSOLE_SERVICE_URL": "http://t-console:8005",
+        "TIDINGS_OUTBOX_URL": "http://t-outbox:8009",
+    }
+    assert addresses_apart({}) == {}
+
+
+@pytest.mark.parametrize(("host", "reached"), [("::", "[::1]"), ("192.0.2.5", "192.0.2.5")])
+def test_addresses_of_one_process(host, reached):
+    """They are those on which it listens."""
+    environ = {"TIDINGS_HOST": host, "TIDINGS_USERS_PORT": "9001", "TIDINGS_SERVICES_HOST": "{service}"}
+    assert addresses_together(environ)["TIDINGS_USERS_URL"] == f"http://{reached}:9001"
+
+
+@pytest.mark.parametrize(("host", "is_kept"), [("localhost", False), ("sms.internal", True)])
+def test_address_of_a_service_that_is_not_started(host, is_kept):
+    """It only counts if it leads to another machine."""
+    environ = {"TIDINGS_SMS_URL": f"http://{host}:8008"}
+    assert bool((environ | addresses_together(environ))["TIDINGS_SMS_URL"]) == is_kept
+
+
+async def test_service_that_is_turned_off(home, tmp_path):
+    """With --if-enabled, it needs no settings, and waits for SIGTERM."""
+    marker = tmp_path / "tidings-turned-off"
+    process = await start_command(home, "run", "sms", "--if-enabled", env={"TMPDIR": str(tmp_path)})
+    try:
+        await eventually(marker.exists)
+    finally:
+        process.terminate()
+    assert (await process.wait(), marker.exists()) == (0, False)
+    assert "service_turned_off" in output_of(home)
+
+
+async def test_first_key_stays_in_its_installation(folder):
+    """A command does not send the folder's API key to another address."""
+    code, shown = await run_command("search", "--url", "http://other.invalid", env=folder)
+    assert (code, "only sent to http://127.0.0.1:8000" in shown) == (1, True), shown

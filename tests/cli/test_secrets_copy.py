@@ -1,0 +1,101 @@
+"""`tidings secrets copy`: each service gets its own files, and no others."""
+
+import os
+
+import pytest
+
+from support.commands import output_of, run_command, start_command
+from support.polling import eventually
+
+CERTIFICATE = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
+FILES = {
+    "service_secret": "1",
+    "metrics_token": "2",
+    "users_database_url": "3",
+    "intake_key": "4",
+    "gateway_token": "5",
+    "sms-providers.toml": '# "${USERS_DATABASE_URL}"\ntoken = "${GATEWAY_TOKEN}"',
+    "ca.pem": CERTIFICATE,
+    "client.pem": f"-----BEGIN PRIVATE KEY-----\nMIIE\n-----END PRIVATE KEY-----\n{CERTIFICATE}",
+}
+PUBLIC = {"metrics_token", "ca.pem"}
+SHARED = {*PUBLIC, "service_secret", "client.pem"}
+
+
+@pytest.fixture
+def source(tmp_path):
+    """A secrets folder, also with things that no service gets."""
+    folder = tmp_path / "secrets"
+    (folder / "..data").mkdir(parents=True)
+    for name, text in {**FILES, "cache_url": "\n", "service_secret.bak": "0"}.items():
+        (folder / name).write_text(text)
+    return folder
+
+
+async def copy(source, target, *service):
+    return await run_command("secrets", "copy", "--from", str(source), "--to", str(target), *service)
+
+
+def names_in(folder):
+    return {path.name for path in folder.iterdir()}
+
+
+async def test_who_gets_which_file(source, tmp_path):
+    """Each subfolder with the name of a service gets exactly its files, which only their owner can read."""
+    expected = {
+        "all": set(FILES),
+        "users": {*SHARED, "users_database_url"},
+        "sms": {*SHARED, "sms-providers.toml", "gateway_token"},
+        "console": PUBLIC,
+        "intake": {*PUBLIC, "intake_key"},
+        "other": {"left_over"},
+    }
+    for name in expected:
+        (tmp_path / "copies" / name).mkdir(parents=True)
+        (tmp_path / "copies" / name / "left_over").write_text("0")
+    code, shown = await copy(source, tmp_path / "copies")
+    assert code == 0, shown
+    assert {name: names_in(tmp_path / "copies" / name) for name in expected} == expected
+    assert {path.stat().st_mode & 0o777 for path in (tmp_path / "copies/all").iterdir()} == {0o600}
+    assert await copy(source, tmp_path / "copies") == (0, "")
+
+
+async def test_copies_belong_to_the_owner_of_their_folder(source, tmp_path):
+    """Root hands the copies over, and replaces a link instead of writing through it."""
+    target = tmp_path / "console"
+    target.mkdir()
+    (target / "metrics_token").symlink_to(source / "service_secret")
+    os.chown(target, os.geteuid() or 10001, -1)
+    assert (await copy(source, target, "console"))[0] == 0
+    assert {path.lstat().st_uid for path in target.iterdir()} == {target.stat().st_uid}
+    assert ((target / "metrics_token").read_text(), (source / "service_secret").read_text()) == ("2", "1")
+
+
+@pytest.mark.parametrize(
+    ("origin", "message"),
+    [("secrets", "contains the secrets themselves"), ("empty", "has no secrets"), ("none", "cannot be read")],
+)
+async def test_wrong_folders_delete_nothing(source, tmp_path, origin, message):
+    """The secrets survive a command that names their folder as the target."""
+    (tmp_path / "empty").mkdir()
+    before = names_in(source)
+    code, shown = await copy(tmp_path / origin, source, "console")
+    assert (code, message in shown, names_in(source)) == (1, True, before), shown
+
+
+async def test_watch(source, tmp_path, home):
+    """A renewed file is copied, also after a fault, and SIGTERM ends the command in good order."""
+    key = tmp_path / "intake/intake_key"
+    arguments = ["secrets", "copy", "--watch", "--from", str(source), "--to", str(key.parent), "intake"]
+    process = await start_command(home, *arguments)
+    try:
+        await eventually(key.exists)
+        source.rename(tmp_path / "away")
+        await eventually(lambda: "cannot be read" in output_of(home))
+        assert key.read_text() == "4"
+        (tmp_path / "away/intake_key").write_text("renewed")
+        (tmp_path / "away").rename(source)
+        await eventually(lambda: key.read_text() == "renewed")
+    finally:
+        process.terminate()
+    assert await process.wait() == 0
