@@ -12,7 +12,7 @@ from tidings.cli.installation.copies import copy_secrets
 from tidings.cli.installation.services import enabled_services
 from tidings.cli.installation.signals import hold_stop_signals, is_asked_to_stop
 from tidings.cli.ports import ALL, TOGETHER
-from tidings.cli.processes.entry_point import exit_on_wrong_settings
+from tidings.kit.settings import SettingsError
 
 WATCH_SECONDS = 1.0
 
@@ -23,14 +23,16 @@ service_argument = click.argument(
 
 @click.command()
 @service_argument
-@exit_on_wrong_settings()
 def services(service: str | None) -> None:
     """List the services of this installation.
 
     They follow from TIDINGS_OPTIONAL_SERVICES. With SERVICE, this prints nothing, and exits with code 1 if
     that service is turned off.
     """
-    enabled = enabled_services(os.environ)
+    try:
+        enabled = enabled_services(os.environ)
+    except SettingsError as error:
+        raise click.UsageError(str(error)) from error  # code 2, because 1 means that it is turned off
     if service is None:
         click.echo("\n".join(enabled))
     elif service not in {ALL, *enabled}:
