@@ -43,6 +43,16 @@ COMMANDS = [
     LazyCommand("up", "up.app", "Run everything on this machine until Ctrl-C."),
     LazyCommand("run", "run", "Run one service, or all, until SIGTERM."),
     LazyCommand("health", "health", "Check the health of a service on this machine."),
+    LazyCommand("services", "installation.commands", "List the services of this installation."),
+    click.Group(
+        "secrets",
+        help="Hand the secrets to the services.",
+        commands=[
+            LazyCommand(
+                "copy", "installation.commands", "Give a service its own copies of the secrets that it needs."
+            )
+        ],
+    ),
     LazyCommand("migrate", "migrate", "Update the database schemas."),
     LazyCommand("requeue", "requeue", "Requeue notifications that the broker has lost."),
     LazyCommand("after-restore", "restore", "Pause the work that a restored backup would repeat."),
