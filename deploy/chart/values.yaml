@@ -1,4 +1,5 @@
 # You have to set the values without a default: image.repository, publicUrl, emailSender and secrets.
+# Also name a mail server in `settings`, or add email_providers.toml to the secrets.
 
 image:
   # Repository of your image, such as registry.example.com/tidings
@@ -18,32 +19,28 @@ consoleUrl: ""
 # The sender (From) of emails, such as "Example <hello@mail.example.com>"
 emailSender: ""
 
-# Other variables of docs/reference/settings.md that are not secret, for example
+# Other variables of docs/reference/settings.md, OTEL_… and AWS_…, unless they are secret. For example:
 #   TIDINGS_EMAIL_SMTP_HOST: smtp.example.com
-#   TIDINGS_PUSH_VAPID_SUBJECT: mailto:ops@example.com
+#   TIDINGS_EMAIL_SMTP_USERNAME: tidings
+# TIDINGS_PUSH_VAPID_SUBJECT is the address of emailSender, unless you set it.
 settings: {}
 
-# Secrets are mounted as files. The key users_database_url becomes TIDINGS_USERS_DATABASE_URL_FILE of the users
-# service only; a key without the name of a service is for all services. Keys with a dot, such as ca.pem,
-# are files without a variable, at /run/secrets/tidings/<key>. Only the push service gets push_apns.p8.
+# Each key of the Secret is a file that is found by its name, such as email_smtp_password, sms_providers.toml or
+# POSTMARK_SERVER_TOKEN. A pod gets only the files of its service, in /run/secrets/tidings.
 secrets:
   # The name of a Secret in this namespace, for example from
   #   kubectl create secret generic tidings --from-file=secrets/
   existing: ""
-  # The keys in that Secret. Remove keys that yours does not have, and add others, such as email_smtp_password.
-  keys:
-    - service_secret
-    - metrics_token
-    - broker_url
-    - cache_url
-    - gateway_database_url
-    - gateway_bootstrap_api_key
-    - users_database_url
-    - templates_database_url
-    - email_dkim_key
-    - push_vapid_private_key
   # Or the values themselves, by key. The chart creates a Secret from them.
   values: {}
+  # If you list keys of the existing Secret, pods get no others.
+  keys: []
+
+# Any of inbox, sms, chat and outbox. docs/reference/optional-services.md names the secrets that each one needs.
+optionalServices: []
+
+# true: each installation and upgrade stores the ready-made templates that are missing, and Helm waits for that.
+readyMadeTemplates: false
 
 # With autoscaling, `replicas` of email, push, inbox, sms and chat has no effect.
 services:
@@ -83,24 +80,15 @@ services:
     replicas: 2
     resources: *resources
 
-# The in-app inbox. `tidings init database` creates its role and the secret inbox_database_url, which is then added to
-# `secrets.keys` automatically. If the secret does not exist yet, run this command again first.
+# `enabled: true` has the same effect as an entry in optionalServices.
 inbox:
   enabled: false
-
-# Text messages. The key sms_providers.toml of the Secret contains the providers file, and is added to `secrets.keys`
-# automatically.
 sms:
   enabled: false
-  # Countries of your users (ISO 3166-1), such as [GB, IE]. All others share a small daily limit
+  # Replaces `countries` of sms_providers.toml, such as [GB, IE]
   countries: []
-
-# Slack, Teams, Discord, Telegram and webhooks. For Telegram, add chat_telegram_token to the Secret and to `secrets.keys`.
 chat:
   enabled: false
-
-# The relay for the outbox table in your application's database. The keys outbox_database_url and outbox_api_key of the
-# Secret are added to `secrets.keys` automatically.
 outbox:
   enabled: false
 
@@ -114,7 +102,7 @@ clusterAssignsIds: false
 pod: {}
 
 migrations:
-  # true: a Job migrates the schemas, and services wait for it. false: each service migrates its own when it starts.
+  # true: Jobs migrate the schemas, and services wait for them. false: each service migrates its own when it starts.
   job: false
 
 ingress:

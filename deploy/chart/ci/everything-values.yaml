@@ -5,8 +5,10 @@ publicUrl: https://notify.example.com
 emailSender: Example <hello@mail.example.com>
 settings:
   TIDINGS_EMAIL_SMTP_HOST: smtp.example.com
+  TIDINGS_EMAIL_SMTP_USERNAME: tidings
   TIDINGS_LIMIT_NOTIFICATIONS_PER_MINUTE: 1000000
   TIDINGS_PUSH_VAPID_SUBJECT: mailto:ops@example.com
+  OTEL_EXPORTER_OTLP_ENDPOINT: http://collector:4318
 secrets:
   existing: tidings
 pod:
@@ -14,15 +16,8 @@ pod:
   nodeSelector: { kubernetes.io/arch: arm64 }
 migrations:
   job: true
-inbox:
-  enabled: true
-sms:
-  enabled: true
-  countries: [GB, IE]
-chat:
-  enabled: true
-outbox:
-  enabled: true
+optionalServices: [inbox, sms, chat, outbox]
+readyMadeTemplates: true
 ingress:
   enabled: true
   className: nginx

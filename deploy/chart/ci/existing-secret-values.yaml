@@ -1,4 +1,4 @@
-# Secrets come from elsewhere, such as an operator for external secrets, and a Job migrates.
+# Secrets come from elsewhere, such as an operator for external secrets, and pods get only the listed keys. Jobs migrate.
 image:
   repository: registry.example.com/tidings
   digest: sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
@@ -14,6 +14,7 @@ secrets:
     - users_database_url
     - templates_database_url
     - email_providers
+    - push_vapid_private_key
     - ca.pem
 migrations:
   job: true

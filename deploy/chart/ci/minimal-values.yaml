@@ -13,3 +13,4 @@ secrets:
     gateway_database_url: postgresql://tidings_gateway:secret@postgresql/tidings
     users_database_url: postgresql://tidings_users:secret@postgresql/tidings
     templates_database_url: postgresql://tidings_templates:secret@postgresql/tidings
+    push_vapid_private_key: the output of tidings push keys

@@ -3,8 +3,8 @@
   "TIDINGS_HOST" "0.0.0.0"
   "TIDINGS_SHUTDOWN_SECONDS" .Values.shutdownSeconds
   "TIDINGS_MIGRATE" (not .Values.migrations.job)
-  "TIDINGS_PUBLIC_URL" (required "publicUrl is not set: the gateway as recipients reach it, such as https://notify.example.com" .Values.publicUrl)
-  "TIDINGS_EMAIL_SENDER" (required "emailSender is not set: the sender (From) of emails, such as \"Example <hello@mail.example.com>\"" .Values.emailSender)
+  "TIDINGS_PUBLIC_URL" .Values.publicUrl
+  "TIDINGS_EMAIL_SENDER" .Values.emailSender
   "TIDINGS_USERS_SENDER" .Values.emailSender
 }}
 {{- range $service, $port := include "tidings.ports" . | fromYaml }}
@@ -24,22 +24,24 @@
 {{- with .Values.consoleUrl }}
 {{- $_ := set $settings "TIDINGS_CONSOLE_URL" . }}
 {{- end }}
-{{- if .Values.sms.enabled }}
+{{- if hasKey $settings "TIDINGS_SMS_URL" }}
+{{- if include "tidings.mountsKeys" (dict "root" . "service" "sms") }}
 {{- $_ := set $settings "TIDINGS_SMS_PROVIDERS_FILE" "/run/secrets/tidings/sms_providers.toml" }}
-{{- $_ := set $settings "TIDINGS_SMS_COUNTRIES" (required "sms.countries is not set. List the countries of your users, such as [GB, IE]" .Values.sms.countries | join ",") }}
+{{- end }}
+{{- with .Values.sms.countries }}
+{{- $_ := set $settings "TIDINGS_SMS_COUNTRIES" (join "," .) }}
+{{- end }}
 {{- end }}
 {{- with .Values.bounces.domain }}
 {{- $_ := set $settings "TIDINGS_EMAIL_BOUNCE_DOMAIN" . }}
 {{- $_ := set $settings "TIDINGS_EMAIL_BOUNCE_PORT" 2525 }}
 {{- end }}
 {{- range $variable, $value := .Values.settings }}
-{{- if regexMatch "^TIDINGS_([A-Z]+_)?PORT$" $variable }}
-{{- fail (printf "settings.%s: ports are fixed in the cluster" $variable) }}
-{{- end }}
-{{- if regexMatch "(SECRET|TOKEN|PASSWORD|API_KEY|PRIVATE_KEY|DATABASE_URL|BROKER_URL|CACHE_URL)$" $variable }}
-{{- fail (printf "settings.%s is a secret: it belongs into secrets, as %s" $variable (trimPrefix "TIDINGS_" $variable | lower)) }}
-{{- end }}
 {{- $_ := set $settings $variable $value }}
+{{- end }}
+{{- if not (include "tidings.gives" (list (include "tidings.namedSettings" . | fromJsonArray) "push" "vapid_subject")) }}
+{{- $address := regexFindAll `[^\s<>"']+@[^\s<>"']+` .Values.emailSender -1 | last }}
+{{- $_ := set $settings "TIDINGS_PUSH_VAPID_SUBJECT" (print "mailto:" $address) }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap

@@ -1,7 +1,6 @@
 {{- $root := . }}
 {{- range $service, $port := include "tidings.ports" . | fromYaml }}
 {{- $names := dict "root" $root "service" $service }}
-{{- $keys := include "tidings.keys" $names | fromJsonArray }}
 {{- $scaled := and $root.Values.autoscaling.enabled (has $service (include "tidings.channels" $root | fromYamlArray)) }}
 {{- with index $root.Values.services $service }}
 ---
@@ -32,8 +31,7 @@ spec:
         checksum/secrets: {{ include (print $root.Template.BasePath "/secret.yaml") $root | sha256sum }}
     spec:
       {{- include "tidings.pod" $root | nindent 6 }}
-      # The pause below, the last requests, then the messages at work: each may take shutdownSeconds.
-      terminationGracePeriodSeconds: {{ add 15 (mul 2 $root.Values.shutdownSeconds) }}
+      terminationGracePeriodSeconds: {{ include "tidings.gracePeriod" $names }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -46,7 +44,14 @@ spec:
           command: [tidings, run, {{ $service }}]
           envFrom:
             - configMapRef: { name: {{ include "tidings.name" $root }} }
-          env: {{- include "tidings.fileVariables" $keys | trim | default "[]" | nindent 12 }}
+          env:
+            {{- include "tidings.secretVariables" $names | nindent 12 }}
+            {{- if regexMatch `"OTEL_` (keys ($root.Values.settings | default dict) | toJson) }}
+            # OpenTelemetry cannot read the collector's login from a file.
+            - name: OTEL_EXPORTER_OTLP_HEADERS
+              valueFrom:
+                secretKeyRef: { name: {{ include "tidings.secret" $root }}, key: OTEL_EXPORTER_OTLP_HEADERS, optional: true }
+            {{- end }}
           ports:
             - { name: http, containerPort: {{ $port }} }
             {{- if and (eq $service "email") $root.Values.bounces.domain }}
@@ -76,6 +81,6 @@ spec:
             preStop: { sleep: { seconds: 5 } }
           resources: {{- toYaml .resources | nindent 12 }}
           volumeMounts: {{- include "tidings.mounts" $root | nindent 12 }}
-      volumes: {{- include "tidings.volumes" (dict "root" $root "keys" $keys) | nindent 8 }}
+      {{- include "tidings.files" $names | trim | nindent 6 }}
 {{- end }}
 {{- end }}

@@ -3,7 +3,7 @@
 {{- $host := (urlParse .Values.publicUrl).hostname }}
 {{- /* Everything else stays inside: /metrics, /schema, /health and /internal. */}}
 {{- $public := dict "/v1" "gateway" "/unsubscribe" "gateway" "/preferences" "gateway" "/e" "gateway" "/webhooks" "gateway" "/.well-known/jwks.json" "gateway" "/webpush" "push" }}
-{{- if .Values.inbox.enabled }}
+{{- if has "inbox" (include "tidings.optionalServices" . | fromJsonArray) }}
 {{- $_ := set $public "/inbox" "gateway" }}
 {{- end }}
 {{- $console := (urlParse .Values.consoleUrl).hostname }}

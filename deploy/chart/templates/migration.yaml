@@ -1,33 +1,37 @@
 {{- if .Values.migrations.job }}
-{{- $keys := list "gateway_database_url" "users_database_url" "templates_database_url" }}
-{{- if .Values.inbox.enabled }}
-{{- $keys = append $keys "inbox_database_url" }}
-{{- end }}
+{{- $root := . }}
+{{- $checksum := list .Chart.Version .Chart.AppVersion .Values | toJson | sha256sum | trunc 8 }}
+{{- range $service := list "gateway" "users" "templates" "inbox" }}
+{{- if hasKey (include "tidings.ports" $root | fromYaml) $service }}
+{{- $names := dict "root" $root "service" $service }}
 {{- /* A Job cannot be changed, so each release and each change of values has its own. It is not a hook, because a hook before the
-installation would run before the chart's Secret exists. Services wait until the Job has ended. */}}
+installation would run before the chart's Secret exists. A service waits until its Job has ended. */}}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "tidings.name" . }}-migrate-{{ list .Chart.Version .Chart.AppVersion .Values | toJson | sha256sum | trunc 8 }}
+  name: {{ include "tidings.name" $root | trunc 36 | trimSuffix "-" }}-migrate-{{ $service }}-{{ $checksum }}
   labels:
-    {{- include "tidings.labels" . | nindent 4 }}
+    {{- include "tidings.labels" $root | nindent 4 }}
     app.kubernetes.io/component: migrate
 spec:
   backoffLimit: 10
   template:
     metadata:
       labels:
-        {{- include "tidings.labels" . | nindent 8 }}
+        {{- include "tidings.labels" $root | nindent 8 }}
         app.kubernetes.io/component: migrate
     spec:
-      {{- include "tidings.pod" . | nindent 6 }}
+      {{- include "tidings.pod" $root | nindent 6 }}
       restartPolicy: OnFailure
       containers:
         - name: migrate
-          {{- include "tidings.container" . | nindent 10 }}
-          command: [tidings, migrate]
-          env: {{- include "tidings.fileVariables" $keys | trim | nindent 12 }}
-          resources: {{- toYaml .Values.services.gateway.resources | nindent 12 }}
-          volumeMounts: {{- include "tidings.mounts" . | nindent 12 }}
-      volumes: {{- include "tidings.volumes" (dict "root" . "keys" $keys) | nindent 8 }}
+          {{- include "tidings.container" $root | nindent 10 }}
+          command: [tidings, migrate, {{ $service }}]
+          env: {{- include "tidings.secretVariables" $names | nindent 12 }}
+          resources: {{- toYaml (index $root.Values.services $service).resources | nindent 12 }}
+          volumeMounts: {{- include "tidings.mounts" $root | nindent 12 }}
+      {{- include "tidings.files" $names | trim | nindent 6 }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -1,8 +1,5 @@
 {{- $name := include "tidings.name" . }}
 {{- if .Values.monitoring.serviceMonitor }}
-{{- if not (has "metrics_token" (include "tidings.allKeys" . | fromJsonArray)) }}
-{{- fail "monitoring.serviceMonitor needs the secret metrics_token, which Prometheus shows to read /metrics" }}
-{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
