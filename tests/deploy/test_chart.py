@@ -1,46 +1,31 @@
 """The Helm chart, rendered with each of its values files."""
 
 import re
-from pathlib import Path
 
 import jsonschema
 import kubernetes_validate
 import pytest
 import yaml
-from helm_python import Chart, HelmError, lint
+from helm_python import lint
 
+from deploy.chart import CHART, VARIANTS, of_kind, pods_of, render, values_of
 from deploy.custom_resources import SPECS
 from deploy.variables import SERVICES, WITHOUT_SECRET, known_variables, variables_in
+from support.commands import run_command
+from tidings.cli.ports import STORING
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import WORK_QUEUES
 from tidings.gateway.routes import PUBLIC_API
 from tidings.kit.settings import load_settings
 
-CHART = Path(__file__).parents[2] / "deploy" / "chart"
-VARIANTS = {path.name.removesuffix("-values.yaml"): path for path in CHART.glob("ci/*-values.yaml")}
 KUBERNETES = "1.37.0"
-SECRETS = "/run/secrets/tidings/"
+SECRETS = "/run/secrets/tidings"
 INSIDE = ("/metrics", "/schema", "/health", "/internal")
-
-
-def values_of(variant):
-    return yaml.safe_load(VARIANTS[variant].read_text())
-
-
-def render(values):
-    with Chart.load(CHART) as chart:
-        files = chart.render(values, name="tidings", namespace="production")
-    texts = [text for name, text in files.items() if name.endswith(".yaml")]
-    return [found for text in texts for found in yaml.safe_load_all(text) if found]
 
 
 @pytest.fixture(scope="module")
 def rendered():
     return {name: render(values_of(name)) for name in VARIANTS}
-
-
-def of_kind(resources, kind):
-    return {found["metadata"]["name"]: found for found in resources if found["kind"] == kind}
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
@@ -62,10 +47,10 @@ def test_resources_are_valid(rendered, variant):
             kubernetes_validate.validate(found, KUBERNETES, strict=True)
 
 
-def test_services_accept_their_settings(tmp_path):
-    """Each container has valid settings, and no secrets of other services."""
-    optional = {"inbox": {"enabled": True}, "sms": {"enabled": True, "countries": ["GB", "IE"]}}
-    values = values_of("minimal") | optional | {"outbox": {"enabled": True}, "chat": {"enabled": True}}
+async def test_services_accept_their_settings(tmp_path):
+    """After its init container, each service has valid settings, and no secrets of other services."""
+    values = values_of("minimal") | {"optionalServices": ["inbox", "sms", "chat", "outbox"]}
+    values["sms"] = {"countries": ["GB", "IE"]}
     values["secrets"]["values"] |= {
         "chat_telegram_token": "123456:token",
         "inbox_database_url": "postgresql://tidings_inbox:secret@postgresql/tidings",
@@ -76,33 +61,21 @@ def test_services_accept_their_settings(tmp_path):
     resources = render(values)
     config = of_kind(resources, "ConfigMap")["tidings"]["data"]
     secrets = of_kind(resources, "Secret")["tidings"]["stringData"]
+    for key, text in secrets.items():
+        (tmp_path / key).write_text(text)
     for service, kind in SERVICES.items():
-        pod = of_kind(resources, "Deployment")[f"tidings-{service}"]["spec"]["template"]["spec"]
+        container = pods_of(resources)[service]["containers"][0]
         folder = tmp_path / service
         folder.mkdir()
-        for item in pod["volumes"][0].get("secret", {"items": []})["items"]:
-            (folder / item["path"]).write_text(secrets[item["key"]])
-        files = {
-            one["name"]: one["value"].replace(SECRETS, f"{folder}/") for one in pod["containers"][0]["env"]
-        }
+        code, shown = await run_command("secrets", "copy", f"--from={tmp_path}", f"--to={folder}", service)
+        assert code == 0, shown
+        files = {one["name"]: one["value"].replace(SECRETS, str(folder)) for one in container["env"]}
         settings = load_settings(kind, service, config | files)
         assert (settings.service_secret == secrets["service_secret"]) is (service not in WITHOUT_SECRET)
         assert settings.host == "0.0.0.0"
-        assert settings.port == pod["containers"][0]["ports"][0]["containerPort"]
+        assert settings.port == container["ports"][0]["containerPort"]
         others = SERVICES.keys() - {service}
         assert not [path.name for path in folder.iterdir() if path.name.split("_")[0] in others]
-
-
-def test_only_the_intake_gets_its_certificate():
-    """The keys that values.yaml recommends become the intake's settings, and no other pod mounts them."""
-    values = values_of("minimal")
-    values["secrets"]["values"] |= {"intake_certificate": "a certificate", "intake_key": "a key"}
-    pods = {
-        name: one["spec"]["template"]["spec"] for name, one in of_kind(render(values), "Deployment").items()
-    }
-    assert [name for name, pod in pods.items() if "intake_key" in str(pod)] == ["tidings-intake"]
-    variables = {one["name"] for one in pods["tidings-intake"]["containers"][0]["env"]}
-    assert {"TIDINGS_INTAKE_CERTIFICATE_FILE", "TIDINGS_INTAKE_KEY_FILE"} <= variables
 
 
 @pytest.mark.parametrize("replicas", [0, 1])
@@ -137,13 +110,13 @@ def test_pods_are_locked_down(rendered):
     """No container, not even the migration's, runs as root, writes to its image, or has capabilities."""
     resources = rendered["everything"]
     owners = [*of_kind(resources, "Deployment").values(), *of_kind(resources, "Job").values()]
-    assert len(owners) == len(SERVICES) + 1
+    assert len(owners) == len(SERVICES) + len(STORING) + 1
     for owner in owners:
         pod = owner["spec"]["template"]["spec"]
-        container = pod["containers"][0]["securityContext"]
         assert (pod["securityContext"]["runAsUser"], pod["securityContext"]["runAsNonRoot"]) == (10001, True)
-        assert container["readOnlyRootFilesystem"]
-        assert container["capabilities"] == {"drop": ["ALL"]}
+        for container in [*pod["initContainers"], *pod["containers"]]:
+            assert container["securityContext"]["readOnlyRootFilesystem"]
+            assert container["securityContext"]["capabilities"] == {"drop": ["ALL"]}
         assert pod["enableServiceLinks"] is False  # otherwise Kubernetes sets TIDINGS_GATEWAY_PORT to tcp://…
 
 
@@ -188,24 +161,6 @@ def test_ingress_only_exposes_public_paths(rendered):
     strict = [path["path"] for path in paths if path["pathType"] != "ImplementationSpecific"]
     assert [path for path in strict if not re.fullmatch(r"/[A-Za-z0-9/_-]*", path)] == []
     assert len(strict) == len(paths) - 1
-
-
-@pytest.mark.parametrize(
-    ("missing", "words"),
-    [
-        ({"image": {}}, "image.repository is not set"),
-        ({"publicUrl": ""}, "publicUrl is not set"),
-        ({"emailSender": ""}, "emailSender is not set"),
-        ({"secrets": {}}, "secrets.existing is not set"),
-        ({"secrets": {"existing": "mine", "keys": ["service_secret"]}}, "secrets.keys lacks broker_url"),
-        ({"settings": {"TIDINGS_EMAIL_SMTP_PASSWORD": "x"}}, "belongs into secrets, as email_smtp_password"),
-        ({"publicURL": "https://notify.example.com"}, "publicURL"),
-    ],
-)
-def test_invalid_values_are_explained(missing, words):
-    """A missing setting, a secret in plain text or a typing error is rejected with an explanation."""
-    with pytest.raises(HelmError, match=words):
-        render(values_of("minimal") | missing)
 
 
 def test_alerts_and_dashboard_are_unchanged(rendered):

@@ -5,7 +5,7 @@
 {{- $names := list -}}
 {{- range . -}}
   {{- $name := trimPrefix "TIDINGS_" . | lower | replace "-" "_" -}}
-  {{- $names = append $names (regexReplaceAll "(_file|[.](toml|json|pem))$" $name "") -}}
+  {{- $names = append $names (regexReplaceAll "(_file|[.](toml|json|pem|crt|key|txt))$" $name "") -}}
 {{- end -}}
 {{- $names | toJson -}}
 {{- end }}

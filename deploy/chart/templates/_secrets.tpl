@@ -21,12 +21,17 @@
 {{- end }}
 
 {{/*
-"true" if the pod mounts named keys, instead of copying its files from the Secret. That is so with `secrets.keys`. It is
-also so if the values point the console, the intake or the outbox to a shared key, which the copy would withhold.
+"true" if the pod mounts named keys, instead of copying its files from the Secret. That is so with `secrets.keys`, and
+with two forms of `secrets.values` from release 1.0 that would not work with the copy.
 */}}
 {{- define "tidings.mountsKeys" -}}
 {{- $values := .root.Values -}}
 {{- $mounts := and $values.secrets.existing $values.secrets.keys -}}
+{{- /* These keys lack the name of their service. */ -}}
+{{- if pick ($values.secrets.values | default dict) "providers" "dkim_key" "fcm_credentials" "certificate" "key" "openid_client_secret" -}}
+  {{- $mounts = true -}}
+{{- end -}}
+{{- /* These services get no shared keys, but their settings may name one by its path. */ -}}
 {{- if has .service (list "console" "intake" "outbox") -}}
   {{- $own := list -}}
   {{- range $name, $value := merge dict ($values.settings | default dict) ($values.secrets.values | default dict) -}}

@@ -1,0 +1,262 @@
+"""What the Helm chart says about missing and wrong values, and what it derives from the others."""
+
+import base64
+import json
+import re
+import threading
+import typing
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import msgspec
+import pytest
+from helm_python import Config, HelmError
+
+from deploy.chart import manual_values, of_kind, pods_of, render, values_of
+from deploy.variables import SERVICES
+
+FOLDER = "/run/secrets/tidings"
+SECRET = values_of("minimal")["secrets"]["values"]
+UNMARKED_SECRETS = {
+    *("service_secret", "broker_url", "cache_url", "database_url", "database_direct_url"),
+    *("api_key", "bootstrap_api_key", "bootstrap_test_api_key", "vapid_private_key"),
+}
+"""Settings that are secret without the mark `SECRET`, because quotes around their values are removed."""
+
+
+def minimal(*, settings=None, secrets=None, **others):
+    """The least values, with these changes. `None` removes a setting or a key."""
+    values = values_of("minimal") | others
+    values["settings"] = _changed(values["settings"], settings)
+    values["secrets"]["values"] = _changed(SECRET, secrets)
+    return values
+
+
+def _changed(table, changes):
+    return {name: value for name, value in (table | (changes or {})).items() if value is not None}
+
+
+def faults_of(values, cluster=None):
+    with pytest.raises(HelmError) as raised:
+        render(values, cluster)
+    return str(raised.value)
+
+
+def config_of(values):
+    return of_kind(render(values), "ConfigMap")["tidings"]["data"]
+
+
+def mounted_keys(pod):
+    return {item["key"] for item in pod["volumes"][0]["secret"]["items"]}
+
+
+@contextmanager
+def cluster_with(secret):
+    """A stand-in for an API server that has only the Secret `tidings`, or with `None`, nothing."""
+    kind = {
+        "name": "secrets",
+        "singularName": "secret",
+        "kind": "Secret",
+        "namespaced": True,
+        "verbs": ["get"],
+    }
+    responses = {"/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": [kind]}}
+    if secret is not None:
+        data = {key: base64.b64encode(text.encode()).decode() for key, text in secret.items()}
+        path = "/api/v1/namespaces/production/secrets/tidings"
+        responses[path] = {"apiVersion": "v1", "kind": "Secret", "data": data}
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self):
+            found = responses.get(self.path.partition("?")[0])
+            self.send_response(200 if found else 404)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps(found or {}).encode())
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        kubeconfig = {
+            "clusters": [{"name": "test", "cluster": {"server": f"http://127.0.0.1:{server.server_port}"}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test"}}],
+            "current-context": "test",
+        }
+        try:
+            with Config(kubeconfig_content=json.dumps(kubeconfig)) as cluster:
+                yield cluster
+        finally:
+            server.shutdown()
+
+
+def test_all_faults_are_named_together():
+    """One attempt names each missing value, with an example."""
+    faults = faults_of({"secrets": {"values": {"service_secret": "x"}}})
+    named = ["image.repository", "publicUrl", "emailSender", "broker_url", "cache_url", "SMTP_HOST"]
+    assert [name for name in named if not re.search(f"{name}.*such as", faults)] == []
+    assert "lacks users_database_url: `tidings init database`" in faults
+
+
+@pytest.mark.parametrize(
+    ("values", "words"),
+    [
+        (minimal() | {"secrets": {}}, "secrets.existing is not set"),
+        (minimal() | {"secrets": {"existing": "mine", "values": SECRET}}, "are both set"),
+        (
+            minimal() | {"secrets": {"existing": "mine", "keys": ["cache_url"]}},
+            "secrets.keys lacks broker_url",
+        ),
+        (minimal(publicURL="https://notify.example.com"), "publicURL"),
+        (minimal(optionalServices=["smss"]), "optionalServices"),
+        (minimal(optionalServices=["sms"]), "secrets.values lacks sms_providers.toml"),
+        (minimal(optionalServices=["sms"], secrets={"sms_providers.toml": "#"}), "lacks the countries"),
+        (minimal(optionalServices=["inbox"]), "lacks inbox_database_url"),
+        (minimal(optionalServices=["outbox"]), "lacks outbox_api_key"),
+        (minimal(monitoring={"serviceMonitor": True}), "lacks metrics_token"),
+        (minimal(secrets={"push_vapid_private_key": None}), "lacks push_vapid_private_key"),
+        (minimal(secrets={"intake_key": "a key"}), "only one of intake_certificate and intake_key"),
+        (minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": ""}), "TIDINGS_EMAIL_SMTP_HOST is not set"),
+        (minimal(settings={"TIDINGS_EMAIL_SMTP_USERNAME": "tidings"}), "lacks email_smtp_password"),
+        (minimal(settings={"TIDINGS_GATEWAY_PORT": 80}), "ports are fixed"),
+        (minimal(settings={"TIDINGS_EMAIL_DKIM_KEY": "x"}), "as the key email_dkim_key"),
+        (minimal(settings={"POSTMARK_SERVER_TOKEN": "x"}), "write ${POSTMARK_SERVER_TOKEN}"),
+        (minimal(settings={"AWS_SECRET_ACCESS_KEY": "x"}), "as the key AWS_SECRET_ACCESS_KEY"),
+        (minimal(settings={"OTEL_EXPORTER_OTLP_HEADERS": "x"}), "as the key OTEL_EXPORTER_OTLP_HEADERS"),
+    ],
+    ids=lambda one: one if isinstance(one, str) else "",
+)
+def test_invalid_values_are_explained(values, words):
+    """A missing setting, a secret in plain text or a typing error is rejected with an explanation."""
+    assert words in faults_of(values)
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": None}, secrets={"email_providers.toml": "#"}),
+        minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": None}, secrets={"email_smtp_host": "mail"}),
+        minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": None, "TIDINGS_SMTP_HOST": "mail"}),
+        minimal(
+            settings={"TIDINGS_EMAIL_SMTP_HOST": None, "TIDINGS_EMAIL_PROVIDERS_FILE": f"{FOLDER}/a.toml"}
+        ),
+        minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": None}, services={"email": {"replicas": 0}}),
+        minimal(secrets={"push_vapid_private_key": None, "push_fcm_credentials.json": "{}"}),
+        minimal(secrets={"push_vapid_private_key": None}, services={"push": {"replicas": 0}}),
+        minimal(secrets={"sms_providers.toml": "#"}, sms={"enabled": True, "countries": ["GB"]}),
+        minimal(secrets={"sms-providers.toml": 'countries = ["GB"]'}, optionalServices=["sms"]),
+        minimal(settings={"AWS_ROLE_ARN": "a role", "AWS_WEB_IDENTITY_TOKEN_FILE": "/token"}),
+        minimal(settings={"OTEL_TRACES_SAMPLER": "always_on", "OTEL_EXPORTER_OTLP_CLIENT_KEY": "/key"}),
+        minimal(settings={"TIDINGS_GATEWAY_RABBITMQ_API_URL": "http://mq:15672"}),
+        minimal(optionalServices=None, readyMadeTemplates=None),  # as with `--reuse-values` of release 1.0
+    ],
+)
+def test_other_ways_to_give_a_value_are_accepted(values):
+    """The checks reject nothing with which the pods start."""
+    assert render(values)
+
+
+def test_exactly_the_secret_settings_are_rejected():
+    """The chart's rule for `settings` agrees with the services about which settings are secret."""
+    everything = {}
+    for service, kind in SERVICES.items():
+        hints = typing.get_type_hints(kind, include_extras=True)
+        for field in msgspec.structs.fields(kind):
+            is_secret = "'secret': True" in repr(hints[field.name]) or field.name in UNMARKED_SECRETS
+            for prefix in ("", f"{service}_"):
+                everything[f"TIDINGS_{prefix}{field.name}".upper()] = is_secret
+                everything.setdefault(f"TIDINGS_{prefix}{field.name}_FILE".upper(), False)
+    faults = faults_of(minimal(settings=dict.fromkeys(everything, "scheme://user:password@host")))
+    rejected = set(re.findall(r"settings\.(\w+) is a secret", faults))
+    assert rejected == {name for name, is_secret in everything.items() if is_secret}
+    assert "user:password" not in faults
+
+
+def test_existing_secret_is_checked_in_a_cluster():
+    """Keys that are missing or empty are named, and so is a missing mail server."""
+    with cluster_with(SECRET | {"cache_url": ""}) as cluster:
+        faults = faults_of(manual_values(), cluster)
+        assert "TIDINGS_EMAIL_SMTP_HOST is not set" in faults_of(manual_values() | {"settings": {}}, cluster)
+    lacking = re.findall(r"the Secret tidings lacks (\w+)", faults)
+    assert lacking == ["cache_url", "email_smtp_password", "inbox_database_url"]
+
+
+@pytest.mark.parametrize("secret", [SECRET | {"email_providers.toml": "#"}, None], ids=["complete", "later"])
+def test_existing_secret_is_accepted(secret):
+    """A Secret may hold the providers file, or be created later by another program."""
+    with cluster_with(secret) as cluster:
+        assert render(manual_values() | {"settings": {}, "optionalServices": []}, cluster)
+
+
+def test_listed_key_must_exist_if_a_pod_mounts_it():
+    """A pod would wait for a missing key of `secrets.keys`. Keys of services without pods do not matter."""
+    keys = [*SECRET, "email_dkim_key", "chat_telegram_token"]
+    with cluster_with(SECRET) as cluster:
+        faults = faults_of(minimal() | {"secrets": {"existing": "tidings", "keys": keys}}, cluster)
+    assert re.findall(r"lacks (\w+)", faults) == ["email_dkim_key"]
+
+
+def test_keys_outside_the_list_reach_no_pod():
+    """With `secrets.keys`, no container mounts the whole Secret, and each key has its variable."""
+    values = values_of("existing-secret") | {"sms": {"enabled": True, "countries": ["GB", "IE"]}}
+    resources = render(values)
+    pods = pods_of(resources)
+    for pod in [*pods.values(), *pods_of(resources, "Job").values()]:
+        assert "initContainers" not in pod
+        assert mounted_keys(pod) <= {*values["secrets"]["keys"], "sms_providers.toml"}
+    assert mounted_keys(pods["users"]) == {"service_secret", "cache_url", "users_database_url", "ca.pem"}
+    assert "sms_providers.toml" in mounted_keys(pods["sms"])
+    variable = {"name": "TIDINGS_EMAIL_PROVIDERS_FILE", "value": f"{FOLDER}/email_providers"}
+    assert variable in pods["email"]["containers"][0]["env"]
+    assert config_of(values)["TIDINGS_SMS_COUNTRIES"] == "GB,IE"
+
+
+def test_intake_gets_a_shared_key_that_its_settings_name():
+    """A certificate under other names than the usual ones still reaches the intake."""
+    settings = {
+        f"TIDINGS_INTAKE_{name.upper()}_FILE": f"{FOLDER}/tls.{name}" for name in ("certificate", "key")
+    }
+    pods = pods_of(render(minimal(settings=settings, secrets={"tls.certificate": "a", "tls.key": "b"})))
+    assert mounted_keys(pods["intake"]) == {"tls.certificate", "tls.key"}
+
+
+def test_key_without_its_service_keeps_its_variable():
+    """The folder would not find `dkim_key`, so emails would silently lose their signature."""
+    email = pods_of(render(minimal(secrets={"dkim_key": "a key"})))["email"]
+    assert {"name": "TIDINGS_DKIM_KEY_FILE", "value": f"{FOLDER}/dkim_key"} in email["containers"][0]["env"]
+
+
+@pytest.mark.parametrize("service", ["inbox", "sms", "chat", "outbox"])
+def test_switch_equals_entry_in_the_list(service):
+    """`<service>.enabled` gives the same resources as `optionalServices`."""
+    values = manual_values() | {"optionalServices": [], "ingress": {"enabled": True}}
+    listed = render(values | {"optionalServices": [service]})
+    assert service in pods_of(listed)
+    assert listed == render(values | {service: {"enabled": True}})
+
+
+@pytest.mark.parametrize(
+    ("values", "subject"),
+    [
+        (minimal(), "mailto:hello@mail.example.com"),
+        (minimal(emailSender='"Shop @ home" <shop@example.com>'), "mailto:shop@example.com"),
+        (minimal(emailSender="shop@example.com"), "mailto:shop@example.com"),
+        (minimal(settings={"TIDINGS_PUSH_VAPID_SUBJECT": "https://example.com"}), "https://example.com"),
+        (minimal(secrets={"push_vapid_subject": "https://example.com"}), None),
+    ],
+)
+def test_vapid_subject_is_the_sender_by_default(values, subject):
+    """Web Push needs no setting of its own, and a given subject is not overridden."""
+    assert config_of(values).get("TIDINGS_PUSH_VAPID_SUBJECT") == subject
+
+
+@pytest.mark.parametrize(
+    ("values", "seconds"),
+    [
+        (minimal(), 75),
+        (minimal(shutdownSeconds=0), 15),
+        (minimal(settings={"TIDINGS_SHUTDOWN_SECONDS": 60}), 195),
+        (minimal(settings={"TIDINGS_SHUTDOWN_SECONDS": 1, "TIDINGS_EMAIL_SHUTDOWN_SECONDS": "99.5"}), 315),
+    ],
+)
+def test_grace_period_follows_the_time_for_stopping(values, seconds):
+    """Kubernetes does not kill a worker that may still finish a send, wherever that time is set."""
+    assert pods_of(render(values))["email"]["terminationGracePeriodSeconds"] == seconds
