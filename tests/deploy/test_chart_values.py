@@ -10,9 +10,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import msgspec
 import pytest
-from helm_python import Config, HelmError
+from helm_python import Chart, Config, HelmError
 
-from deploy.chart import manual_values, of_kind, pods_of, render, values_of
+from deploy.chart import CHART, manual_values, of_kind, pods_of, render, values_of
 from deploy.variables import SERVICES
 
 FOLDER = "/run/secrets/tidings"
@@ -112,7 +112,6 @@ def test_all_faults_are_named_together():
         (minimal(optionalServices=["inbox"]), "lacks inbox_database_url"),
         (minimal(optionalServices=["outbox"]), "lacks outbox_api_key"),
         (minimal(monitoring={"serviceMonitor": True}), "lacks metrics_token"),
-        (minimal(secrets={"push_vapid_private_key": None}), "lacks push_vapid_private_key"),
         (minimal(secrets={"intake_key": "a key"}), "only one of intake_certificate and intake_key"),
         (minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": ""}), "TIDINGS_EMAIL_SMTP_HOST is not set"),
         (minimal(settings={"TIDINGS_EMAIL_SMTP_USERNAME": "tidings"}), "lacks email_smtp_password"),
@@ -154,6 +153,14 @@ def test_other_ways_to_give_a_value_are_accepted(values):
     assert render(values)
 
 
+@pytest.mark.parametrize("key", [None, "a key"])
+def test_values_without_push_get_a_warning(key):
+    """An installation that only sends emails can be upgraded, and learns why its push pods do not start."""
+    with Chart.load(CHART) as chart:
+        notes = chart.render(minimal(secrets={"push_vapid_private_key": key}))["tidings/templates/NOTES.txt"]
+    assert ("lacks push_vapid_private_key" in notes) is (key is None)
+
+
 def test_exactly_the_secret_settings_are_rejected():
     """The chart's rule for `settings` agrees with the services about which settings are secret."""
     everything = {}
@@ -172,11 +179,11 @@ def test_exactly_the_secret_settings_are_rejected():
 
 def test_existing_secret_is_checked_in_a_cluster():
     """Keys that are missing or empty are named, and so is a missing mail server."""
-    with cluster_with(SECRET | {"cache_url": ""}) as cluster:
+    with cluster_with(SECRET | {"cache_url": "", "push_vapid_private_key": ""}) as cluster:
         faults = faults_of(manual_values(), cluster)
         assert "TIDINGS_EMAIL_SMTP_HOST is not set" in faults_of(manual_values() | {"settings": {}}, cluster)
     lacking = re.findall(r"the Secret tidings lacks (\w+)", faults)
-    assert lacking == ["cache_url", "email_smtp_password", "inbox_database_url"]
+    assert lacking == ["cache_url", "email_smtp_password", "inbox_database_url", "push_vapid_private_key"]
 
 
 @pytest.mark.parametrize("secret", [SECRET | {"email_providers.toml": "#"}, None], ids=["complete", "later"])

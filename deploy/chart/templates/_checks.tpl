@@ -122,6 +122,13 @@ cluster, and another program may still have to create it. Its keys are then unkn
 {{- end }}
 {{- end }}
 
+{{/* The argument is (dict "given" settings "place" text). */}}
+{{- define "tidings.checkPush" -}}
+{{- if not (include "tidings.gives" (list .given "push" "vapid_private_key" "fcm_credentials" "providers")) -}}
+{{ .place }} lacks push_vapid_private_key: `tidings init secrets` writes it. Or add push_fcm_credentials.json or push_providers.toml, or set services.push.replicas=0
+{{- end }}
+{{- end }}
+
 {{/* `given` lists the settings that the `running` services find. `files` has the keys whose content is known. */}}
 {{- define "tidings.checkNeeds" -}}
 {{- $given := .given }}
@@ -157,8 +164,9 @@ cluster, and another program may still have to create it. Its keys are then unkn
 {{- if and (has "email" .running) (not (include "tidings.gives" (list $given "email" "smtp_host" "providers"))) }}
 settings.TIDINGS_EMAIL_SMTP_HOST is not set: the mail server, such as smtp.example.com. Or add email_providers.toml to {{ .place }}
 {{- end }}
-{{- if and (has "push" .running) (not (include "tidings.gives" (list $given "push" "vapid_private_key" "fcm_credentials" "providers"))) }}
-{{ .place }} lacks push_vapid_private_key: `tidings init secrets` writes it. Or add push_fcm_credentials.json or push_providers.toml, or set services.push.replicas=0
+{{- /* Values that name their keys may leave out push and still send emails. They only get a warning in NOTES.txt. */}}
+{{- if and (has "push" .running) (not (include "tidings.namedKeys" .root | fromJsonArray)) }}
+{{ include "tidings.checkPush" (dict "given" $given "place" .place) }}
 {{- end }}
 {{- if and (has "intake" .running) (ne (include "tidings.gives" (list $given "intake" "certificate")) (include "tidings.gives" (list $given "intake" "key"))) }}
 {{ .place }} has only one of intake_certificate and intake_key. Add the other one
