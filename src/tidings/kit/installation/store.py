@@ -1,0 +1,25 @@
+"""The ids of an installation. The gateway, users and templates each have one in their own schema."""
+
+from typing import Final
+
+import asyncpg
+
+OWNERS: Final = ("gateway", "users", "templates")
+
+_MAY_CHANGE = """
+select nspname from pg_class join pg_namespace on pg_namespace.oid = relnamespace
+where relname = 'installation' and nspname = any($1::text[]) and has_table_privilege(pg_class.oid, 'update')
+"""
+
+
+async def renew_installation_ids(connection: "asyncpg.Connection[asyncpg.Record]") -> None:
+    """Make a restored database a new installation, which the original's Redis and broker do not serve.
+
+    It changes the schemas that the role may change: an administrator's connection changes all. A backup of
+    release 1.0 lacks some ids, and gets new ones with its migrations.
+    """
+    for row in await connection.fetch(_MAY_CHANGE, [*OWNERS, "broker"]):
+        if row["nspname"] == "broker":  # it was copied with the database, so it belongs to the copy
+            await connection.execute("delete from broker.installation")
+        else:
+            await connection.execute(f"update {row['nspname']}.installation set id = gen_random_uuid()")  # noqa: S608 - one of OWNERS
