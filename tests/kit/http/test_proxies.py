@@ -38,17 +38,8 @@ async def test_metrics_token_is_accepted() -> None:
                 assert answer.status_code == status, (path, shown)
 
 
-async def test_trusted_proxy_names_the_client() -> None:
-    """Only clients on this machine need no credential. Without the proxy's header, none does without."""
+async def test_request_from_listed_proxy_counts_as_remote() -> None:
+    """A listed proxy may add no header, or pass on that of its client, so its requests need a credential."""
     async with running(trusted_proxies=HERE) as (_, client):
-        for addresses, status in {
-            HERE: 200,
-            f"{HERE}, ::1": 200,
-            ELSEWHERE: 401,
-            f"{HERE}, {ELSEWHERE}": 401,
-            f"{ELSEWHERE}, {HERE}": 401,
-            "": 401,
-        }.items():
-            answer = await client.get("/metrics", headers={"X-Forwarded-For": addresses})
-            assert answer.status_code == status, addresses
-        assert (await client.get("/metrics")).status_code == 401
+        for headers in ({}, {"X-Forwarded-For": HERE}, {"X-Forwarded-For": ELSEWHERE}):
+            assert (await client.get("/metrics", headers=headers)).status_code == 401, headers

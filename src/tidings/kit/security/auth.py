@@ -255,12 +255,10 @@ def _is_local_request(connection: ASGIConnection[Any, Any, Any, Any]) -> bool:
     """Whether a request comes from this machine, and was not forwarded by a proxy."""
     if connection.client is None or connection.client.host not in LOOPBACK:
         return False
-    headers = connection.headers
-    if connection.client.host not in connection.app.state.trusted_proxies:
-        # Every client can send these headers. So they may only close access, never open it.
-        return not any(name in headers for name in FORWARDED)
-    addresses = [one.strip() for line in headers.getall("x-forwarded-for", []) for one in line.split(",")]
-    return bool(addresses) and LOOPBACK.issuperset(addresses)
+    # A proxy may add no header, and pass on those of its clients. Then only its address shows it.
+    if connection.client.host in connection.app.state.trusted_proxies:
+        return False
+    return not any(name in connection.headers for name in FORWARDED)
 
 
 def _has_metrics_token(connection: ASGIConnection[Any, Any, Any, Any]) -> bool:
