@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from msgspec.structs import force_setattr, replace
 
+from tidings.delivery.ignored_settings import ignored_settings_concern
 from tidings.delivery.providers_file import (
     ProviderConfig,
     Providers,
@@ -16,6 +17,7 @@ from tidings.delivery.providers_file import (
 from tidings.delivery.settings import ChannelSettings
 from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.smtp.config import SmtpConfig
+from tidings.email.providers.smtp.server import IMPLICIT_TLS_PORT
 from tidings.email.senders.domains import EmailDomainConfig, open_domain
 from tidings.email.senders.sender import EmailSenders
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain, sender_address
@@ -43,9 +45,13 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
     smtp_host: Annotated[str | None, about("the SMTP server", "smtp.example.com")] = None
     smtp_port: Annotated[int, about("port of the SMTP server", "587", ge=1, le=65535)] = 587
     smtp_tls: Annotated[
-        Literal["none", "starttls", "implicit"],
-        about("encryption; `none` only for a server on this machine, `implicit` for port 465", "starttls"),
-    ] = "starttls"
+        Literal["none", "starttls", "implicit"] | None,
+        about(
+            "encryption; by default `implicit` for port 465, otherwise `starttls`; `none` only for a server "
+            "on this machine",
+            "starttls",
+        ),
+    ] = None
     smtp_username: Annotated[str | None, about("login, if the SMTP server requires one", "apikey")] = None
     smtp_password: Annotated[
         str | None, about("password of that login", "from your provider's console", extra=SECRET)
@@ -123,6 +129,13 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         providers = self.providers()
         domain = parseaddr(self.sender)[1].rpartition("@")[2]
         concerns = {**super().concerns(), **simulator_concerns(providers)}
+        replaceable = {
+            "TIDINGS_EMAIL_SMTP_HOST": self.smtp_host,
+            "TIDINGS_EMAIL_SMTP_USERNAME": self.smtp_username,
+            "TIDINGS_EMAIL_SMTP_PASSWORD": self.smtp_password,
+        }
+        if self.providers_file is not None:
+            concerns |= ignored_settings_concern(providers, replaceable)
         if is_reserved(domain):
             concerns["sender"] = f"{domain} is an example. Set TIDINGS_EMAIL_SENDER to an address of yours"
         through_smtp = any(
@@ -158,7 +171,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         server = SmtpConfig(
             host=self.smtp_host,
             port=self.smtp_port,
-            tls=self.smtp_tls,
+            tls=self.smtp_tls or ("implicit" if self.smtp_port == IMPLICIT_TLS_PORT else "starttls"),
             username=self.smtp_username,
             password=self.smtp_password,
         )

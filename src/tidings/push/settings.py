@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import Annotated
 from urllib.parse import urlsplit
 
+from tidings.delivery.ignored_settings import ignored_settings_concern
 from tidings.delivery.providers_file import (
     ProviderConfig,
     Providers,
@@ -74,6 +75,14 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
         subjects = [one.subject for one in providers.configs.values() if isinstance(one, WebPushConfig)]
         domains = [urlsplit(one).hostname or one.rpartition("@")[2] for one in subjects]
         concerns = {**super().concerns(), **simulator_concerns(providers)}
+        replaceable = {
+            "TIDINGS_PUSH_FCM_CREDENTIALS_FILE": self.fcm_credentials_file,
+            # `tidings init secrets` always generates a key, so only a subject shows that it should be used.
+            "TIDINGS_PUSH_VAPID_PRIVATE_KEY": self.vapid_subject and self.vapid_private_key,
+            "TIDINGS_PUSH_VAPID_SUBJECT": self.vapid_subject,
+        }
+        if self.providers_file is not None:
+            concerns |= ignored_settings_concern(providers, replaceable)
         if any(map(is_reserved, domains)):
             concerns["vapid_subject"] = (
                 "it is an example, and push services may refuse it. Set TIDINGS_PUSH_VAPID_SUBJECT to an "

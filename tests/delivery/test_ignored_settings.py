@@ -1,0 +1,53 @@
+"""Settings of a single provider, alone and beside a providers file."""
+
+import pytest
+
+from tidings.email.settings import EmailSettings
+from tidings.push.settings import PushSettings
+
+SHARED = {
+    "service_secret": "a secret that is long enough for a service",
+    "broker_url": "amqp://mq",
+    "cache_url": "redis://cache",
+    "users_url": "http://users",
+    "templates_url": "http://templates",
+}
+EMAIL = {**SHARED, "sender": "hello@example.com", "smtp_host": "smtp.example.com"}
+
+
+@pytest.mark.parametrize(
+    ("port", "given", "used"),
+    [(465, None, "implicit"), (587, None, "starttls"), (465, "starttls", "starttls")],
+)
+def test_port_465_means_implicit_tls(port, given, used):
+    """The port chooses the encryption, unless a setting names it."""
+    assert EmailSettings(**EMAIL, smtp_port=port, smtp_tls=given).providers().configs["smtp"].tls == used
+
+
+@pytest.mark.parametrize(
+    ("text", "is_ignored"),
+    [
+        ('[providers.other]\nkind = "smtp"\nhost = "mail.example.org"', True),
+        ('[providers.same]\nkind = "smtp"\nhost = "smtp.example.com"', False),
+        ('[domains."example.com"]', False),
+    ],
+)
+def test_replaced_mail_server_is_named(tmp_path, text, is_ignored):
+    """A mail server in the settings is a concern if the providers file does not use it."""
+    (tmp_path / "providers.toml").write_text(text)
+    concerns = EmailSettings(**EMAIL, providers_file=str(tmp_path / "providers.toml")).concerns()
+    assert ("TIDINGS_EMAIL_SMTP_HOST" in concerns.get("ignored_settings", "")) is is_ignored
+
+
+def test_replaced_push_settings_are_named(tmp_path):
+    """FCM's settings are named if the file replaces them. A generated VAPID key alone is not."""
+    (tmp_path / "providers.toml").write_text('[providers.expo]\nkind = "expo"')
+    settings = PushSettings(
+        **SHARED,
+        providers_file=str(tmp_path / "providers.toml"),
+        fcm_credentials_file="fcm.json",
+        vapid_private_key="generated",
+    )
+    concern = settings.concerns()["ignored_settings"]
+    assert "TIDINGS_PUSH_FCM_CREDENTIALS_FILE" in concern
+    assert "VAPID" not in concern
