@@ -7,12 +7,12 @@ from math import inf
 from time import monotonic
 from typing import Any, Final, cast
 
-from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.delivery.channel import Provider, Send
 from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.claims import SendClaim
 from tidings.delivery.ledger.entries import EntryChange
-from tidings.delivery.outcome import Outcome, ProviderAccepted, ProviderResponse, Refused
+from tidings.delivery.outcome import Outcome, ProviderAccepted, ProviderResponse, Refused, Retry
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
 from tidings.kit.concurrency.deadline_timer import DeadlineTimer
@@ -27,6 +27,9 @@ SLOW_SECONDS: Final = 0.05
 """A provider is slow if its response comes this long after the claim."""
 RESUME_SECONDS: Final = 0.02
 """How long a recorded message may wait while its connection sends others, whose records it would delay."""
+WORKER_STOPS: Final = Retry(
+    Reason.SERVICE_UNAVAILABLE, "The worker was stopped before this send began", after=1.0, counted=False
+)
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -121,6 +124,7 @@ class LedgerBatcher:
         self._recorded: dict[InFlightSend, ProviderAccepted] = {}
         self.providers_are_slow = False
         """Whether the last accepted send had a slow provider."""
+        self._claims_until = inf
 
     async def __call__(
         self,
@@ -159,6 +163,13 @@ class LedgerBatcher:
         if bug is not None:
             raise redacted_bug(bug)
         return [not send.result.done() for send in sends]
+
+    def stop_claiming(self, *, after: float) -> None:
+        """Begin no send later than `after` seconds from now, because the worker stops.
+
+        If the worker ended before the provider's response, the next one would repeat that send.
+        """
+        self._claims_until = min(self._claims_until, monotonic() + after)
 
     def resume(self) -> None:
         """Wake the tasks whose sends have been recorded in the ledger."""
@@ -200,7 +211,9 @@ class LedgerBatcher:
 
     async def _record_and_claim(self, batch: _LedgerBatch) -> None:
         """Make the ledger call of a batch, and end each send whose claim is denied."""
-        requests = _collect_claim_requests(batch.following, batch.changes)
+        requests = _collect_claim_requests(
+            batch.following, batch.changes, is_stopping=monotonic() >= self._claims_until
+        )
         if requests:
             self._awaited = {send for send, _, _ in requests}
         claim_results = await self._arbiter.record_and_claim(
@@ -242,7 +255,7 @@ async def _recheck_send(send: InFlightSend, claim: SendClaim) -> None:
 
 
 def _collect_claim_requests(
-    sends: Sequence[InFlightSend], changes: list[EntryChange]
+    sends: Sequence[InFlightSend], changes: list[EntryChange], *, is_stopping: bool
 ) -> list[tuple[InFlightSend, SendClaim, SendClaimRequest]]:
     """List the ledger claims to request for these sends, and end the sends that must no longer be made.
 
@@ -254,7 +267,9 @@ def _collect_claim_requests(
             send.end(None)
         elif send.claim is not None:
             step = send.claim.plan_ledger_step(send.provider, in_batch=send.in_batch)
-            if isinstance(step, SendClaimRequest):
+            if isinstance(step, SendClaimRequest) and is_stopping:
+                send.end(WORKER_STOPS)
+            elif isinstance(step, SendClaimRequest):
                 requests.append((send, send.claim, step))
             elif isinstance(step, EntryChange):
                 changes.append(step)
