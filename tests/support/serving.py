@@ -20,7 +20,10 @@ from support.connections import http_client
 from support.polling import eventually
 from tidings.cli.processes.forks import Forks
 from tidings.kit.http.fast_path import connection_factory
-from tidings.kit.settings import HttpSettings
+from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.marks import RedisMarks
+from tidings.kit.redis.servers import UNREACHABLE
+from tidings.kit.settings import HttpSettings, SettingsError
 
 BESIDE_EXAMPLES = pytest.mark.filterwarnings(
     "ignore:Do not use the `random` module inside strategies:hypothesis.errors.HypothesisDeprecationWarning"
@@ -131,7 +134,16 @@ async def service_process(
             yield process
         finally:
             await process.end()
+            await _remove_marks(settings)
             print(log.read().decode(errors="replace"))  # noqa: T201 - pytest shows it with a failure
+
+
+async def _remove_marks(settings: HttpSettings) -> None:
+    """Free the Redis of a process for later tests, which have other databases. It may be down or hang."""
+    if url := getattr(settings, "cache_url", None):
+        with suppress(*UNREACHABLE, SettingsError):
+            async with asyncio.timeout(5), open_redis(url, seconds=5) as redis:
+                await RedisMarks(redis).remove()
 
 
 async def _answers(process: ServiceProcess, http: httpx.AsyncClient) -> bool:

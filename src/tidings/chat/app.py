@@ -54,4 +54,4 @@ async def open_app(settings: ChatSettings) -> AsyncIterator[Litestar]:
             yield app
 
 
-SERVICE = Service("chat", ChatSettings, serving(open_app))
+SERVICE = Service("chat", ChatSettings, serving(open_app, id_from="users"))

@@ -160,4 +160,4 @@ def _return_path(settings: EmailSettings) -> ReturnPath:
     return ReturnPath(settings.service_secret, old_secrets=settings.old_service_secrets)
 
 
-SERVICE = Service("email", EmailSettings, serving(open_app))
+SERVICE = Service("email", EmailSettings, serving(open_app, id_from="users"))

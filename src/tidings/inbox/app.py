@@ -105,4 +105,4 @@ def _jobs(
     return Jobs("inbox", jobs, PollConfig(database, seconds=2))
 
 
-SERVICE = Service("inbox", InboxSettings, serving(open_inbox))
+SERVICE = Service("inbox", InboxSettings, serving(open_inbox, id_from="users"))

@@ -74,4 +74,4 @@ def _report_url(settings: PushSettings, notification_id: UUID, device_id: UUID) 
     return settings.public_url.rstrip("/") + path
 
 
-SERVICE = Service("push", PushSettings, serving(open_app))
+SERVICE = Service("push", PushSettings, serving(open_app, id_from="users"))

@@ -72,4 +72,4 @@ async def open_app(settings: SmsSettings) -> AsyncIterator[Litestar]:
             yield app
 
 
-SERVICE = Service("sms", SmsSettings, serving(open_app))
+SERVICE = Service("sms", SmsSettings, serving(open_app, id_from="users"))

@@ -95,4 +95,4 @@ async def open_app(settings: TemplatesSettings, *, background: bool = True) -> A
             yield app
 
 
-SERVICE = Service("templates", TemplatesSettings, serving(open_app))
+SERVICE = Service("templates", TemplatesSettings, serving(open_app, id_from="templates"))

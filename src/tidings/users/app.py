@@ -206,4 +206,4 @@ def _jobs(
     return Jobs("users", jobs)
 
 
-SERVICE = Service("users", UsersSettings, serving(open_app))
+SERVICE = Service("users", UsersSettings, serving(open_app, id_from="users"))

@@ -8,6 +8,7 @@ from pathlib import Path
 from tidings.cli.engines.server import find_in_wheel, reply_to, spawn, stop_leftover
 from tidings.cli.home import write_private
 from tidings.cli.ports import LOOPBACK
+from tidings.kit.installation.guard import OWNERS, redis_key
 
 
 class Valkey:
@@ -56,6 +57,11 @@ class Valkey:
         """Whether the server accepts commands, which it does not while it loads its file."""
         reply = await reply_to(f"AUTH {self._password}\r\nPING\r\n".encode(), self.port, size=64)
         return reply.startswith(b"+OK\r\n+PONG")
+
+    async def remove_marks(self) -> None:
+        """Let any installation use the server, because its home folder may get another database."""
+        keys = " ".join(map(redis_key, OWNERS))
+        await reply_to(f"AUTH {self._password}\r\nDEL {keys}\r\nQUIT\r\n".encode(), self.port)
 
 
 def _quoted(path: Path) -> str:

@@ -96,7 +96,7 @@ class Stack:
         """Start a service and wait until it is ready. Only optional dependencies may be missing.
 
         Raises:
-            CannotContinue: it is not ready within half an hour.
+            CannotContinue: it is not ready within half an hour, or a server belongs to another installation.
         """
         spawn = partial(self._forks.start, name, environment, self._home.log_file(name))
         patient_until = 0.0
@@ -105,6 +105,8 @@ class Stack:
         async def passes() -> bool:
             nonlocal patient_until
             health = await fetch_health(self._ports.host, self._ports.http[name])
+            if health is not None and (conflict := health.checks.get("installation")):
+                raise CannotContinue(f"{name} cannot start: {conflict.detail}")
             if health is None or health.status not in {"pass", "warn"}:
                 return False
             self._starting.discard(name)

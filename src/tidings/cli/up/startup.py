@@ -69,7 +69,7 @@ class Startup:
         async with asyncio.TaskGroup() as engines:
             engines.create_task(self.stack.prepare_forks())
             engines.create_task(self._database())
-            engines.create_task(self._engine("valkey", self.plan.valkey))
+            engines.create_task(self._cache())
             engines.create_task(self._broker())
             # The simulator writes the credentials that the push service reads at its start.
             if "simulator" in self.services:
@@ -100,6 +100,11 @@ class Startup:
         if engine:
             with self.progress.step(name):
                 await self.stack.start_engine(name, engine)
+
+    async def _cache(self) -> None:
+        await self._engine("valkey", self.plan.valkey)
+        if self.plan.valkey:
+            await self.plan.valkey.remove_marks()
 
     async def _broker(self) -> None:
         await self._engine("rabbitmq", self.plan.rabbitmq)

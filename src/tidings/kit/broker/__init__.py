@@ -4,6 +4,7 @@ from contextlib import AbstractAsyncContextManager
 from urllib.parse import urlsplit
 
 from tidings.kit.broker.port import Broker, BrokerTopology
+from tidings.kit.installation.guard import Marks
 
 PUBLISH_LIMIT = 5.0
 """Seconds that a publish may take before it raises `BrokerUnavailable`.
@@ -38,3 +39,14 @@ def open_broker(
             raise ValueError(
                 f"no broker speaks {scheme!r}: the URL must start with amqp://, amqps:// or postgresql://"
             )
+
+
+def open_broker_marks(url: str) -> AbstractAsyncContextManager[Marks]:
+    """The ids of the installation that the broker at `url` belongs to. Errors become `BrokerUnavailable`."""
+    if urlsplit(url).scheme.startswith("amqp"):
+        from tidings.kit.broker.rabbitmq.link import open_rabbitmq_marks  # noqa: PLC0415 - see above
+
+        return open_rabbitmq_marks(url)
+    from tidings.kit.broker.postgres.broker import open_postgres_marks  # noqa: PLC0415 - see above
+
+    return open_postgres_marks(url)

@@ -9,6 +9,7 @@ import structlog
 
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.errors import Unavailable
+from tidings.kit.installation.guard import REMEDY, current_guard
 from tidings.kit.telemetry.failures import CallKind, current_failures, still_failing
 from tidings.kit.telemetry.logs import mask_address
 
@@ -46,6 +47,7 @@ class CheckRunner:
         self._service = service
         self._checks = checks
         self._failures = current_failures.get()
+        self._guard = current_guard.get()
         self.process: str | None = None
         """The host and pid of this process, while it leaves reports for the doctor."""
 
@@ -60,6 +62,9 @@ class CheckRunner:
     async def _run_checks(self, checks: Sequence[DiagnosticCheck]) -> list[Finding]:
         found = await asyncio.gather(*map(_run_check_with_timeout, checks))
         found.append([_repeated_failure_finding(*one) for one in still_failing(self._failures or {}).items()])
+        if self._guard:
+            subject = Subject(Area.SETTINGS, "installation")
+            found.append([subject.error(one, REMEDY) for one in self._guard.conflicts.values()])
         return [msgspec.structs.replace(one, services=[self._service]) for each in found for one in each]
 
 

@@ -15,6 +15,7 @@ from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.findings import Finding
 from tidings.kit.diagnosis.reports import DATA_FORMAT
 from tidings.kit.http.routes import Routes
+from tidings.kit.installation.guard import ID_HEADER, REMEDY
 from tidings.kit.jobs import JobState, read_job_states
 from tidings.kit.security.auth import from_this_machine
 
@@ -54,7 +55,10 @@ routes = Routes(tags=["health"], security=[{}])
 @routes.get("/health/live", summary="Check that the process is running")
 async def read_liveness(request: Request[Any, Any, Any]) -> Response[Health]:
     health = Health(status="pass", service=request.app.state.service)
-    return Response(health, headers={FORMAT_HEADER: str(DATA_FORMAT)})
+    headers = {FORMAT_HEADER: str(DATA_FORMAT)}
+    if (guard := request.app.state.guard) and guard.owner == health.service:
+        headers[ID_HEADER] = guard.installation_id
+    return Response(health, headers=headers)
 
 
 @routes.get("/health/ready", summary="Check the service and its dependencies")
@@ -102,9 +106,12 @@ async def _check_readiness(state: State) -> Response[Health]:
         *(_run_health_check(check, "fail") for check in state.checks.values()),
         *(_run_health_check(check, "warn") for check in state.optional_checks.values()),
     )
-    found = {result.status for result in results}
-    status: Verdict = "fail" if "fail" in found else "warn" if "warn" in found else "pass"
     named = dict(zip([*state.checks, *state.optional_checks], results, strict=True))
+    if state.guard and state.guard.conflicts:
+        detail = ". ".join([*state.guard.conflicts.values(), REMEDY])
+        named["installation"] = CheckResult(status="fail", ms=0, detail=detail)
+    found = {result.status for result in named.values()}
+    status: Verdict = "fail" if "fail" in found else "warn" if "warn" in found else "pass"
     health = Health(status=status, service=state.service, checks=named)
     return Response(health, status_code=503 if status == "fail" else 200)
 

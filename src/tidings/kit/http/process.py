@@ -26,6 +26,7 @@ from tidings.kit.diagnosis.reports import report_failed_start, reporting
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.connection import BoundedConnection
 from tidings.kit.http.fast_path import connection_factory
+from tidings.kit.http.guarding import guarding
 from tidings.kit.http.slow_clients import HeaderTimeouts, limit_bodies
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError, load_settings
 from tidings.kit.telemetry.failures import current_failures
@@ -106,16 +107,21 @@ shared_server: ContextVar[SharedServer | None] = ContextVar("shared_server", def
 
 def serving(
     open_app: Callable[[S], AbstractAsyncContextManager[Litestar]],
+    *,
+    id_from: str | None = None,
 ) -> Callable[[S], Coroutine[None, None, None]]:
     """Create a service's `run` function, which opens its application and serves it over HTTP.
 
     If `open_app` raises `Unavailable`, because PostgreSQL is slow or restarts, the start begins again.
+    `id_from` names the service whose id shows which Redis and broker belong to this installation.
     """
 
     async def run(settings: S) -> None:
         outage = OutageLogger("waiting_for_postgresql")
         current_failures.set({})
         async with AsyncExitStack() as stack:
+            if id_from:
+                await stack.enter_async_context(guarding(id_from, settings))
             while True:
                 try:
                     app = await stack.enter_async_context(open_app(settings))

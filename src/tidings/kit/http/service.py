@@ -31,6 +31,7 @@ from tidings.kit.http.requests import UNLOGGED_PATH, log_requests
 from tidings.kit.http.schemas import StructSchemas
 from tidings.kit.http.slashes import keep_slashes
 from tidings.kit.http.webhooks import DescribedWebhook
+from tidings.kit.installation.guard import current_guard
 from tidings.kit.postgres.commit_barrier import CommitBarrier
 from tidings.kit.security.auth import Authenticator
 from tidings.kit.settings import HttpSettings
@@ -142,6 +143,7 @@ def build_app(
             "readings": readings,
             "trusted_proxies": (),
             "metrics_token": None,
+            "guard": current_guard.get(),
             "metrics_of": api.name,
             "service": api.name,
             "release": api.version,

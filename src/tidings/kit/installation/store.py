@@ -1,10 +1,8 @@
 """The ids of an installation. The gateway, users and templates each have one in their own schema."""
 
-from typing import Final
-
 import asyncpg
 
-OWNERS: Final = ("gateway", "users", "templates")
+from tidings.kit.installation.guard import OWNERS
 
 _MAY_CHANGE = """
 select nspname from pg_class join pg_namespace on pg_namespace.oid = relnamespace
@@ -22,4 +20,4 @@ async def renew_installation_ids(connection: "asyncpg.Connection[asyncpg.Record]
         if row["nspname"] == "broker":  # it was copied with the database, so it belongs to the copy
             await connection.execute("delete from broker.installation")
         else:
-            await connection.execute(f"update {row['nspname']}.installation set id = gen_random_uuid()")  # noqa: S608 - one of OWNERS
+            await connection.execute(f"update {row['nspname']}.installation set id = gen_random_uuid()")

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
@@ -15,6 +15,7 @@ from tidings.kit.concurrency.background import background
 from tidings.kit.concurrency.fair_queuing import current_traffic_class
 from tidings.kit.concurrency.timeouts import SteadyTimer
 from tidings.kit.errors import Unavailable
+from tidings.kit.installation.guard import current_guard
 from tidings.kit.postgres.commit_barrier import EMPTY_COMMIT, CommitBarrier
 from tidings.kit.postgres.indexes import build_indexes_concurrently
 from tidings.kit.postgres.migrations import CONNECT_TIMEOUT, Migrator, retry_until_available
@@ -207,11 +208,12 @@ def sparse(column: list[Any]) -> list[Any]:
     return column if column != [None] * len(column) else []
 
 
-def open_storage(
+@asynccontextmanager
+async def open_storage(
     service: str, settings: StorageSettings, *, pool_size: int = 10
-) -> AbstractAsyncContextManager[Database]:
+) -> AsyncIterator[Database]:
     """Open the database of a service. The schema has the service's name; the rest is in its settings."""
-    return open_database(
+    async with open_database(
         settings.database_url,
         direct_url=settings.database_direct_url,
         schema=service,
@@ -219,7 +221,10 @@ def open_storage(
         pool_size=pool_size,
         min_timeout=settings.database_seconds,
         migrating=settings.migrate,
-    )
+    ) as database:
+        if (guard := current_guard.get()) and guard.owner == service:
+            guard.installation_id = await database.fetchval("select id::text from installation")
+        yield database
 
 
 @asynccontextmanager

@@ -19,8 +19,10 @@ from redis.exceptions import TimeoutError as RedisTimeoutError
 from redis.maint_notifications import MaintNotificationsConfig
 
 from tidings.kit.concurrency.background import background
+from tidings.kit.installation.guard import current_guard
 from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import with_hash_tag
+from tidings.kit.redis.marks import guard_connections
 from tidings.kit.redis.sentinel import PrimaryConnection, PrimaryTlsConnection, PrimaryTracker
 from tidings.kit.redis.servers import (
     UNREACHABLE,
@@ -118,7 +120,8 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
     connection. This is not an outage.
 
     A connection to a new server first deletes the key `deleting`, and fails if it cannot. So the client never
-    reads a value of that key from before a restart or a failover.
+    reads a value of that key from before a restart or a failover. In a service, the Redis of another
+    installation counts as unreachable.
 
     Raises:
         SettingsError: the URL cannot be read, or does not fit its server.
@@ -137,7 +140,8 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
         maint_notifications_config=MaintNotificationsConfig(enabled=False),
     )
     pool = partial(pool, **options)
-    connect = on_new_server(partial(_delete_key, deleting)) if deleting else None
+    guard = current_guard.get()
+    connect = guard_connections(guard, on_new_server(partial(_delete_key, deleting)) if deleting else None)
     async with AsyncExitStack() as stack:
 
         def close_on_exit(client: Redis) -> Redis:
@@ -145,7 +149,7 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
             return client
 
         if kind == "cluster":
-            yield close_on_exit(Cluster(servers, pool, deleting))
+            yield close_on_exit(Cluster(servers, pool, deleting, guard))
             return
         if kind == "sentinel":
             pools = [pool(host=host, port=port, db=0, **sentinel_login) for host, port in servers]

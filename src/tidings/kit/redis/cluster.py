@@ -22,6 +22,8 @@ from redis.commands.core import AsyncScript
 from redis.crc import key_slot
 
 from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.installation.guard import InstallationGuard
+from tidings.kit.redis.marks import guard_connections
 from tidings.kit.redis.servers import UNREACHABLE, Address, count_rejection, on_new_server, redis_reason
 
 PAUSE_SECONDS = 0.02
@@ -46,12 +48,17 @@ class Cluster(Redis):
     """
 
     def __init__(
-        self, seeds: Sequence[Address], pool: Callable[..., ConnectionPool], deleting: str | None
+        self,
+        seeds: Sequence[Address],
+        pool: Callable[..., ConnectionPool],
+        deleting: str | None,
+        guard: InstallationGuard | None,
     ) -> None:
         super().__init__(connection_pool=pool())
         self._seeds = seeds
         self._pool = pool
         self._deleting = deleting
+        self._guard = guard
         self._seconds = self.connection_pool.connection_kwargs["socket_timeout"]
         self._slots: dict[int, Address] = {}
         self._known: set[Address] = set()
@@ -223,9 +230,8 @@ class Cluster(Redis):
 
     def _node_client_and_batcher(self, address: Address) -> tuple[Redis, Batcher[Sequence[Command], Any]]:
         if address not in self._nodes:
-            pool = self._pool(
-                host=address[0], port=address[1], redis_connect_func=on_new_server(self._count_new_server)
-            )
+            connect = guard_connections(self._guard, on_new_server(self._count_new_server))
+            pool = self._pool(host=address[0], port=address[1], redis_connect_func=connect)
             node = Redis.from_pool(pool)
             self._nodes[address] = node, Batcher(partial(_send_batch, node))
         return self._nodes[address]

@@ -13,6 +13,7 @@ from tidings.cli.output import counted
 from tidings.cli.setup.database import connected
 from tidings.cli.setup.roles import OWNERS, role_name, without_login
 from tidings.contracts.queues import topology
+from tidings.kit.broker.rabbitmq.marks import RabbitMarks
 from tidings.kit.broker.rabbitmq.topology import Layout
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.hash_slots import primaries
@@ -99,6 +100,7 @@ async def own_queues(url: str, delays: tuple[float, ...]) -> AsyncIterator[None]
                 await channel.queue_delete(name)
             for name in (layout.direct, layout.retry, layout.dead):
                 await channel.exchange_delete(name)
+            await RabbitMarks(connection).remove()
 
 
 @asynccontextmanager

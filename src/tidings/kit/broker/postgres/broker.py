@@ -21,14 +21,17 @@ from tidings.kit.broker.port import (
 )
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.consumer import PostgresConsumer
+from tidings.kit.broker.postgres.marks import PostgresMarks
 from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.broker.postgres.session import (
     CONNECTION_ERRORS,
     check_publishing,
     describe_error,
+    open_connection,
     prepare_connection,
 )
 from tidings.kit.broker.postgres.watch import QueueWatcher, Subscriber
+from tidings.kit.installation.guard import Marks
 from tidings.kit.postgres.session_limits import CANCEL_SECONDS
 from tidings.kit.postgres.urls import CONNECT_SHARE, close_pool, create_pool
 
@@ -166,3 +169,13 @@ async def open_postgres(url: str, topology: BrokerTopology, publish_limit: float
         yield with_tracing(broker, "postgresql", {})
     finally:
         await broker.close()
+
+
+@asynccontextmanager
+async def open_postgres_marks(url: str) -> AsyncIterator[Marks]:
+    """The marks of the broker at a `postgresql://` URL, on a connection of their own."""
+    try:
+        async with open_connection(url, "tidings-broker marks") as connection:
+            yield PostgresMarks(connection)
+    except CONNECTION_ERRORS as error:
+        raise BrokerUnavailable(describe_error(error)) from error

@@ -34,12 +34,19 @@ COMMENT ON COLUMN broker.message.owner IS 'advisory lock that the consumer holds
 CREATE INDEX IF NOT EXISTS message_waiting ON broker.message (queue, available_at, seq) WHERE owner IS NULL;
 CREATE INDEX IF NOT EXISTS message_leased ON broker.message (queue) WHERE owner IS NOT NULL;
 """
+# Separate, because release 1.0 did not create it, and the statements above would lock its messages.
+_MARKS = "CREATE TABLE IF NOT EXISTS broker.installation (owner text PRIMARY KEY, id text NOT NULL)"
 
 
 async def ensure_schema(connection: Connection) -> None:
     """Create missing tables. If several processes start together, only one does this."""
-    if await connection.fetchval("SELECT to_regclass('broker.message_leased') IS NOT NULL"):
+    if await connection.fetchval(
+        "SELECT to_regclass('broker.installation') IS NOT NULL "
+        "AND to_regclass('broker.message_leased') IS NOT NULL"
+    ):
         return
     async with connection.transaction():
         await connection.execute("SELECT pg_advisory_xact_lock($1)", _LOCK)
-        await connection.execute(_SCHEMA)
+        if await connection.fetchval("SELECT to_regclass('broker.message_leased') IS NULL"):
+            await connection.execute(_SCHEMA)
+        await connection.execute(_MARKS)

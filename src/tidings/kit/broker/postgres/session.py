@@ -14,7 +14,9 @@ from tidings.kit.broker.deadletters import DELIVERY_LIMIT, dead_letter_headers, 
 from tidings.kit.broker.handler_runner import SendSettlement
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Requeue, Settlement
 from tidings.kit.broker.postgres import store
+from tidings.kit.broker.postgres.marks import PostgresMarks
 from tidings.kit.broker.postgres.schema import Connection, ensure_schema
+from tidings.kit.installation.guard import NotAdmitted, SharedService, current_guard
 from tidings.kit.postgres.pooler import is_from_pooler
 from tidings.kit.postgres.session_limits import broker_limits_sql
 from tidings.kit.postgres.urls import connect
@@ -210,9 +212,15 @@ async def open_connection(url: str, name: str) -> AsyncIterator[Connection]:
 
 
 async def prepare_connection(connection: Connection, *, seconds: float) -> None:
-    """Create the broker's tables if they are missing, and set the connection's timeouts to `seconds`."""
+    """Create the broker's tables if they are missing, and set the connection's timeouts to `seconds`.
+
+    Raises:
+        NotAdmitted: the broker belongs to another installation.
+    """
     await ensure_schema(connection)
     await connection.execute(broker_limits_sql(seconds))
+    if guard := current_guard.get():
+        await guard.admit(SharedService.BROKER, PostgresMarks(connection))
 
 
 async def check_publishing(connection: Connection, *, always_writes: bool = False) -> None:
@@ -233,7 +241,7 @@ async def check_publishing(connection: Connection, *, always_writes: bool = Fals
 def describe_error(error: BaseException) -> str:
     if is_from_pooler(error):
         return "TIDINGS_BROKER_URL leads to a pooler such as PgBouncer. Set it to PostgreSQL itself"
-    return repr(error)
+    return str(error) if isinstance(error, NotAdmitted) else repr(error)
 
 
 class ReconnectBackoff:

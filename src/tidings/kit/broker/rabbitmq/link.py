@@ -1,8 +1,8 @@
 """One connection with one channel, and the reason why it ended."""
 
 import asyncio
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -24,8 +24,10 @@ from yarl import URL
 
 from tidings.kit.broker.port import BrokerUnavailable, QueueCounts
 from tidings.kit.broker.rabbitmq.errors import errors_as_unavailable
+from tidings.kit.broker.rabbitmq.marks import RabbitMarks
 from tidings.kit.broker.rabbitmq.topology import Layout, declare
 from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.installation.guard import Marks, NotAdmitted, SharedService, current_guard
 
 log = structlog.get_logger(__name__)
 
@@ -185,12 +187,14 @@ async def open_link(url: str, layout: Layout, *, purpose: str) -> Link:
     """Connect, declare the topology and open a channel with confirms. Operators see `purpose` in RabbitMQ.
 
     Raises:
-        BrokerUnavailable: no connection within 10 s, or the topology was not declared 30 s later.
+        BrokerUnavailable: no connection within 10 s, or the topology was not declared 30 s later, or the
+            virtual host belongs to another installation.
     """
     async with errors_as_unavailable(f"connecting to {purpose}", CONNECT_SECONDS):
-        connection = await _connect(url, layout, purpose)
+        connection = await _connect(url, f"{layout.direct}: {purpose}")
     try:
         async with errors_as_unavailable(f"declaring queues to {purpose}", DECLARE_SECONDS):
+            await _require_own_virtual_host(RabbitMarks(connection))
             channel = await connection.channel(publisher_confirms=True, on_return_raises=True)
             underlay = await _aiormq_channel(channel)
             link = Link(connection, channel, AcknowledgementBatcher(underlay))
@@ -203,6 +207,24 @@ async def open_link(url: str, layout: Layout, *, purpose: str) -> Link:
         await connection.close()
         raise
     return link
+
+
+@asynccontextmanager
+async def open_rabbitmq_marks(url: str) -> AsyncIterator[Marks]:
+    """The marks of the virtual host at an `amqp://` URL, on a connection of their own."""
+    async with (
+        errors_as_unavailable("asking for the installation", DECLARE_SECONDS),
+        await _connect(url, "tidings: marks") as connection,
+    ):
+        yield RabbitMarks(connection)
+
+
+async def _require_own_virtual_host(marks: Marks) -> None:
+    if guard := current_guard.get():
+        try:
+            await guard.admit(SharedService.BROKER, marks)
+        except NotAdmitted as error:
+            raise BrokerUnavailable(str(error)) from error
 
 
 async def _declare_optional(connection: AbstractConnection, layout: Layout, service: str) -> None:
@@ -233,12 +255,12 @@ async def _closing_reason(channel: Channel) -> BaseException | None:
     return closing.exception() if closing.done() and not closing.cancelled() else None
 
 
-async def _connect(url: str, layout: Layout, purpose: str) -> AbstractConnection:
+async def _connect(url: str, name: str) -> AbstractConnection:
     try:
         return await aio_pika.connect(
             url,
             heartbeat=_HEARTBEAT,
-            client_properties={"connection_name": f"{layout.direct}: {purpose}"},
+            client_properties={"connection_name": name},
             connection_class=_Connection,
         )
     except (AuthenticationError, ProbableAuthenticationError) as error:
