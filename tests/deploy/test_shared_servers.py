@@ -11,8 +11,6 @@ from deploy.emailing import prepared, send, until_sent
 from simulator.running import running, settings_in
 from support.commands import folder_for_homes
 from support.polling import eventually
-from tidings.kit.installation.store import renew_installation_ids
-from tidings.kit.postgres.urls import connected
 from tidings.kit.redis.cache import open_redis
 
 pytestmark = pytest.mark.long
@@ -80,7 +78,7 @@ async def holds_all_ids(redis):
 
 
 async def test_restored_database_is_another_installation():
-    """A new service secret changes nothing. With new ids, the same secrets no longer open the old Redis."""
+    """A new service secret changes nothing. After a restore, the same secrets do not open the old Redis."""
     with folder_for_homes() as folder:
         async with (
             running(settings_in(folder)) as simulator,
@@ -91,8 +89,10 @@ async def test_restored_database_is_another_installation():
             (installation.folder / "secrets/service_secret").write_text("another secret " * 4)
             await installation.start("all")
             await installation.stop("all")
-            async with connected(installation.admin_url) as connection:
-                await renew_installation_ids(connection)
+            await installation.run(
+                'for file in secrets/*_url; do name=${file#*/}; export "TIDINGS_${name^^}_FILE=$file"; done; '
+                "tidings after-restore"
+            )
             await installation.spawn("all")
 
             async def only_redis_is_foreign(service):
