@@ -109,3 +109,28 @@ async def test_killed_worker_is_replaced(
     names = Counter(email["subject"] for email in await emails_to(simulator, address))
     assert len(names) == 40
     assert names.total() <= 40 + len(again)
+
+
+async def test_stopping_worker_begins_no_late_send(
+    *,
+    settings: EmailSettings,
+    broker: Broker,
+    simulator: Simulator,
+    reports: Reports,
+    new_message: NewMessage,
+    address: str,
+) -> None:
+    """Emails that wait for a connection at SIGTERM are left to the next worker, which sends them once."""
+    messages = [new_message(variables={"name": f"Ada {number}"}) for number in range(45)]
+    first = msgspec.structs.replace(settings, port=free_port(), shutdown_seconds=10)
+    await misbehave(simulator, {"latency_s": 7, "stage": "data", "match": address})
+    async with service_process("email", first) as worker:
+        await publish(broker, *messages)
+        await eventually(lambda: fault_fired(simulator))
+        assert await worker.end(signal.SIGTERM) == 0
+    await misbehave(simulator)
+    async with open_app(settings):
+        ends = [await reports.settled(message.notification_id) for message in messages]
+    assert {(end.status, end.attempt) for end in ends} == {(Status.SENT, 1)}
+    assert not any("sent again" in (end.detail or "") for end in ends)
+    assert len(await emails_to(simulator, address)) == len(messages)
