@@ -79,6 +79,7 @@ COMMANDS = [
     LazyCommand(
         "demo", "demo.commands", "Run a demo of a shop's day on a running `tidings up`.", package="lab"
     ),
+    LazyCommand("take-over", "take_over", "Use the Redis and the broker of an installation that is gone."),
     LazyCommand("doctor", "doctor.commands", "Find problems in an installation and how to fix them."),
     click.Group(
         "providers",

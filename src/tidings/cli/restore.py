@@ -8,6 +8,7 @@ import click
 from tidings.cli import schedules
 from tidings.cli.broadcasts import tables as broadcasts
 from tidings.cli.errors import CannotContinue
+from tidings.cli.installation_ids import renew_ids_of_snapshot
 from tidings.cli.migrate import MigrationSettings
 from tidings.cli.options import run_async
 from tidings.cli.output import counted, moment, out
@@ -59,6 +60,8 @@ async def after_restore() -> None:
         raise CannotContinue(
             "PostgreSQL stopped responding. Run this command again before you start the services."
         ) from error
+    if not held.gateway_runs:
+        await renew_ids_of_snapshot()
     _show(held)
 
 

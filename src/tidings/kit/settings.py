@@ -91,8 +91,8 @@ class HttpSettings(LogSettings, frozen=True, kw_only=True):
     trusted_proxies: Annotated[
         tuple[Annotated[str, Meta(pattern=r"^[0-9A-Fa-f.:]+$")], ...],
         about(
-            "addresses of reverse proxies on this machine whose `X-Forwarded-For` is "
-            "trusted; it decides who can read metrics and schemas without a key",
+            "addresses of reverse proxies on this machine; requests from them need a token or a key for "
+            "metrics and schemas",
             "127.0.0.1",
         ),
     ] = ()
