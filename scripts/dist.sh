@@ -15,7 +15,7 @@ rm -f "$out"/tidings{,_client}-*.whl "$out"/tidings-{client,inbox}-*.tgz
 
 "$uv" build --quiet --wheel --out-dir "$out" .
 "$uv" build --quiet --wheel --out-dir "$out" clients/python
-"$uv" export --quiet --frozen --no-dev --no-emit-project --no-header --output-file "$out/requirements.txt"
+"$uv" export --quiet --frozen --no-dev --all-extras --no-emit-project --no-header --output-file "$out/requirements.txt"
 
 # npm packs only the files of a folder, so a copy gets the licence and the version.
 for package in typescript inbox; do

@@ -1,6 +1,7 @@
-"""Installs and starts the release in this folder. If it is not healthy, the previous one is restored.
+"""Installs and starts the release in this folder. If it does not answer, the previous one is restored.
 
-`deploy` copies this file here, with a wheel and its requirements. It needs only the standard library.
+`deploy` copies this file here, with a wheel and its requirements. It needs only the standard library, and
+with systemd also `units.py` and the units.
 """
 
 import argparse
@@ -15,6 +16,8 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from http.client import HTTPException
 from pathlib import Path
 
 PORTS = {
@@ -32,21 +35,29 @@ PORTS = {
 }
 """The services with their default ports. They can be restarted in any order."""
 STORING = ("gateway", "users", "templates", "inbox")
-OPTIONAL = {"inbox": "DATABASE_URL", "sms": "PROVIDERS_FILE", "outbox": "DATABASE_URL", "chat": "URL"}
-"""Services that an installation only has if this setting exists for them."""
+OPTIONAL_IN_1_0 = {"inbox": "DATABASE_URL", "sms": "PROVIDERS_FILE", "outbox": "DATABASE_URL", "chat": "URL"}
+"""Release 1.0 cannot list its services. It has these only if this setting exists for them."""
 ALL = "all"
 """The process that runs every service."""
 KEPT = 3
 """Number of releases that stay on the server."""
+UNFINISHED = "first-installation"
+"""This file exists until the first deployment has succeeded."""
+LISTENING = "0A"
+"""The state of a socket in /proc/net/tcp."""
 
 
 class Failure(Exception):
     """The release cannot be started. The text contains the reason."""
 
 
+FAILURES = (Failure, subprocess.CalledProcessError, OSError)
+
+
 def main() -> None:
     """Read the options, and run one deployment at a time."""
     options = _options()
+    os.umask(0o022)  # the services' users have to read the release
     home: Path = options.home
     home.mkdir(parents=True, exist_ok=True)
     with (home / "deploying").open("w") as lock:
@@ -55,107 +66,278 @@ def main() -> None:
         except BlockingIOError:
             sys.exit(f"Another deployment to {home} is running.")
         try:
-            _deploy(home, Services(options.services, options.config, options.restart, options.patience))
-        except Failure as failure:
+            if options.install_only:
+                _install_only(home)
+            else:
+                processes = OwnProcesses(options) if options.restart else SystemdProcesses(options)
+                _deploy(home, Settings(options.config), processes, options.patience)
+        except FAILURES as failure:
             sys.exit(f"{failure}")
 
 
 def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="deploy HOST WHEEL", description="Install a release on a server and start it."
+        prog="deploy HOST [WHEEL]", description="Install a release on a server and start it."
     )
     parser.add_argument(
         "--home",
-        type=Path,
+        type=_absolute,
         default="/opt/tidings",
         help="folder of the releases; `current` is a link to the active one",
     )
     parser.add_argument(
-        "--config", type=Path, default="/etc/tidings", help="folder with tidings.env and secrets/"
+        "--config", type=_absolute, default="/etc/tidings", help="folder with tidings.env and secrets/"
     )
+    parser.add_argument("--units", type=_absolute, default="/etc/systemd/system", help="folder of the units")
     parser.add_argument(
         "--services",
         nargs="+",
         choices=[ALL, *PORTS],
-        default=list(PORTS),
-        help="processes on this server; `all` is a single process for all services",
+        help="processes on this server; `all` is a single process for all services. By default, the units "
+        "that are enabled, and `all` on a new server. With --restart, a process for each service",
     )
     parser.add_argument(
         "--restart",
-        default="systemctl restart tidings@{}.service",
-        help="command that restarts the service {}, and returns when its old process has ended",
+        help="command that restarts the service {} instead of systemctl, and returns when its old process "
+        "has ended. The units then do not change",
     )
     parser.add_argument(
         "--patience", type=float, default=120, help="seconds for each service to become healthy"
     )
+    parser.add_argument(
+        "--install-only",
+        action="store_true",
+        help="on a new server, only install the command `tidings`, for example to restore a backup",
+    )
     return parser.parse_args()
 
 
-class Services:
-    """The services of this server, as their settings describe them."""
+def _absolute(path: str) -> Path:
+    return Path(path).absolute()
 
-    def __init__(self, names: Sequence[str], config: Path, restart: str, patience: float) -> None:
-        self._settings = _settings(config)
-        missing = {name for name in OPTIONAL if not self._is_set_up(name)}
-        self._names = [name for name in names if name not in missing]
-        self._ports = {name: port for name, port in PORTS.items() if name not in missing}
-        self._restart = restart
-        self._patience = patience
 
-    def _is_set_up(self, name: str) -> bool:
-        variable = f"TIDINGS_{name.upper()}_{OPTIONAL[name]}"
-        return not {variable, f"{variable}_FILE"}.isdisjoint(self._settings)
+class Settings:
+    """The file tidings.env and the secrets of this server."""
 
-    def migrate(self, release: Path) -> None:
-        """Migrate the schemas for the release. The running services can use them, too."""
-        present = self._ports if ALL in self._names else self._names
-        storing = [name for name in STORING if name in present]
-        if storing:
-            _run([release / "bin/tidings", "migrate", *storing], self._settings)
+    def __init__(self, config: Path) -> None:
+        self.secrets = config / "secrets"
+        self.admin_url_file = config / "admin_database_url"
+        try:
+            lines = (config / "tidings.env").read_text(encoding="utf-8-sig").splitlines()
+        except OSError as error:
+            raise Failure(f"{error.filename} cannot be read: {error.strerror}") from error
+        pairs = (line.strip().partition("=") for line in lines)
+        given = {name.strip(): value.strip().strip("\"'") for name, _, value in pairs}
+        self._given = {name: value for name, value in given.items() if name.isidentifier()}
 
-    def restart(self) -> None:
-        """Restart the services one by one, each after the previous one is healthy."""
-        for name in self._names:
+    def variables(self) -> dict[str, str]:
+        """The variables for a command of any release: those of tidings.env, and one for each secret."""
+        files = [file for file in self.secrets.iterdir() if file.is_file() and file.stat().st_size]
+        named = {f"TIDINGS_{file.name.upper()}": str(file) for file in files}
+        secrets = {f"{name}_FILE": file for name, file in named.items() if not self._given.get(name)}
+        return secrets | self._given
+
+    def find_services(self, release: Path) -> list[str]:
+        """The services that a release runs with these settings."""
+        command = [release / "bin/tidings", "services"]
+        environment = {**os.environ, "TIDINGS_SECRETS_FOLDER": str(self.secrets), **self._given}
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - ours
+        if "No such command" in done.stderr:
+            return [name for name in PORTS if self._is_set_up_in_1_0(name)]
+        if done.returncode:
+            raise Failure(done.stderr.strip())
+        return [name for name in PORTS if name in done.stdout.split()]
+
+    def _is_set_up_in_1_0(self, service: str) -> bool:
+        if service not in OPTIONAL_IN_1_0:
+            return True
+        variable = f"TIDINGS_{service.upper()}_{OPTIONAL_IN_1_0[service]}"
+        return not {variable, f"{variable}_FILE"}.isdisjoint(self.variables())
+
+    def port(self, service: str) -> int:
+        """The port of a service's HTTP server."""
+        variable = f"TIDINGS_{service.upper()}_PORT"
+        port = self._given.get(variable) or str(PORTS[service])
+        if not port.isdecimal():
+            raise Failure(f"{variable} is {port!r}, and must be a port, like {PORTS[service]}.")
+        return int(port)
+
+    def url(self, service: str) -> str:
+        """The address of a service for this machine."""
+        host = self._given.get(f"TIDINGS_{service.upper()}_HOST") or self._given.get("TIDINGS_HOST")
+        if not host or host == "0.0.0.0":
+            host = "127.0.0.1"
+        elif ":" in host:
+            host = f"[{host}]"
+        return f"http://{host}:{self.port(service)}"
+
+
+class OwnProcesses:
+    """Processes that the operator's own command restarts."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.names: Sequence[str] = options.services or list(PORTS)
+        self._command: str = options.restart
+
+    def prepare(self) -> None:
+        """The operator prepares these processes."""
+
+    def revert(self) -> None:
+        """There is nothing to undo."""
+
+    def restart(self, name: str, *, is_turned_on: bool) -> None:
+        """Restart a process, unless its service is turned off."""
+        if is_turned_on:
             print(f"restarting {name}", flush=True)
-            _run(shlex.split(self._restart.replace("{}", name)))
-            for service in self._ports if name == ALL else [name]:
-                self._wait_for(service)
+            _run(shlex.split(self._command.replace("{}", name)))
 
-    def _wait_for(self, name: str) -> None:
-        port = self._settings.get(f"TIDINGS_{name.upper()}_PORT", PORTS[name])
-        host = self._settings.get("TIDINGS_HOST", "127.0.0.1").replace("0.0.0.0", "127.0.0.1")
-        url = f"http://{host}:{port}/health/ready"
-        end = time.monotonic() + self._patience
-        while fault := _fault_of(url):
+
+class SystemdProcesses:
+    """The processes of the units `tidings@…`."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        import units  # noqa: PLC0415 - with --restart, this file works alone
+
+        self._systemd = units
+        self._files = units.Units(options.units, options.home, options.config)
+        self._in_use = units.find_in_use([ALL, *PORTS])
+        self.names: Sequence[str] = options.services or self._in_use or [ALL]
+        self._started: set[str] = set()
+
+    def prepare(self) -> None:
+        """Install the units of the new release. On a new server, also enable them."""
+        self._files.update()
+        if not self._in_use:
+            self._systemd.enable(self.names)
+
+    def revert(self) -> None:
+        """Stop the units that only this deployment has started, and put the earlier files back."""
+        if self._in_use:
+            for name in self._started.difference(self._in_use):
+                self._systemd.stop(name)
+            self.names = [name for name in self.names if name in self._in_use]
+        self._files.revert()
+
+    def restart(self, name: str, *, is_turned_on: bool) -> None:
+        """Restart a unit. One that is in use may have been turned off, or turned on by a drop-in."""
+        if is_turned_on or name in self._in_use:
+            print(f"restarting {name}", flush=True)
+            self._started.add(name)
+            self._systemd.restart(name)
+
+
+Processes = OwnProcesses | SystemdProcesses
+
+
+class Release:
+    """An installed release, with the settings and processes of this server."""
+
+    def __init__(self, folder: Path, settings: Settings, processes: Processes) -> None:
+        self._folder = folder
+        self._settings = settings
+        self._processes = processes
+        self._turned_on = settings.find_services(folder)
+
+    def migrate(self) -> None:
+        """Migrate the schemas for the release. The running services can use them, too."""
+        if storing := [name for name in STORING if self._runs_here(name)]:
+            _run([self._folder / "bin/tidings", "migrate", *storing], self._settings.variables())
+
+    def start(self, patience: float) -> None:
+        """Restart the processes one by one, each after the previous one is healthy."""
+        for name in self._processes.names:
+            services = [service for service in self._turned_on if name in {ALL, service}]
+            self._processes.restart(name, is_turned_on=bool(services))
+            for service in services:
+                self._wait_for(service, patience)
+
+    def store_templates(self) -> None:
+        """Store the ready-made templates that are missing, if this server runs the template service."""
+        if self._runs_here("templates"):
+            print("storing the ready-made templates", flush=True)
+            command = ["init", "templates", "--templates-url", self._settings.url("templates")]
+            _run([self._folder / "bin/tidings", *command], self._settings.variables())
+
+    def _runs_here(self, service: str) -> bool:
+        return service in self._turned_on and not {ALL, service}.isdisjoint(self._processes.names)
+
+    def _wait_for(self, service: str, patience: float) -> None:
+        url = f"{self._settings.url(service)}/health/ready"
+        end = time.monotonic() + patience
+        while True:
+            # The order matters: an older process can answer, and then leave the port to a new one.
+            is_ours = _listens(self._folder, self._settings.port(service))
+            fault = _fault_of(url)
+            if is_ours and not fault:
+                return
             if time.monotonic() > end:
-                raise Failure(f"{name} is not healthy after {self._patience:g} s: {url} {fault}")
+                fault = fault or f"is answered by a process that does not run {self._folder.name}"
+                raise Failure(f"{service} is not healthy after {patience:g} s: {url} {fault}")
             time.sleep(0.5)
 
 
-def _deploy(home: Path, services: Services) -> None:
+def _deploy(home: Path, settings: Settings, processes: Processes, patience: float) -> None:
     current = home / "current"
+    is_first = _begin_if_first(home)
     before = current.resolve() if current.exists() else None
-    release = _install(home)
+    if is_first and before and not any(_listens(before, settings.port(name)) for name in PORTS):
+        before = None  # it was installed, but does not run
+    folder = _install(home)
     try:
-        services.migrate(release)
-    except Failure:
-        shutil.rmtree(release)
+        if is_first:
+            _initialise(folder, settings)
+        release = Release(folder, settings, processes)
+        release.migrate()
+    except FAILURES:
+        shutil.rmtree(folder)
         raise
-    _lead(current, release)
     try:
-        services.restart()
-    except Failure as failure:
+        _lead(current, folder)
+        processes.prepare()
+        release.start(patience)
+    except FAILURES as failure:
+        print(f"{failure}\nThe reason is in the log, such as `journalctl -u 'tidings@*'`.", flush=True)
         if before is None:
-            raise Failure(f"{failure}\nThere is no previous release to restore.") from failure
-        print(f"{failure}\nrestoring {before.name}", flush=True)
+            raise Failure("There is no previous release to restore.") from failure
+        print(f"restoring {before.name}", flush=True)
         _lead(current, before)
-        services.restart()
-        shutil.rmtree(release)
-        raise Failure(f"{release.name} was removed, and {before.name} is running again.") from failure
-    print(f"{release.name} is running", flush=True)
+        processes.revert()
+        try:
+            Release(before, settings, processes).start(patience)
+        except FAILURES as again:
+            raise Failure(f"{before.name} was restored, but does not work either: {again}") from again
+        shutil.rmtree(folder)
+        raise Failure(f"{folder.name} was removed, and {before.name} is running again.") from failure
+    if is_first:
+        release.store_templates()
+        (home / UNFINISHED).unlink()
+    print(f"{folder.name} is running", flush=True)
     for old in sorted((home / "releases").iterdir(), key=lambda path: path.stat().st_mtime)[:-KEPT]:
-        if old != before:
+        if old.resolve() != before:
             shutil.rmtree(old)
+
+
+def _install_only(home: Path) -> None:
+    if not _begin_if_first(home):
+        raise Failure(f"--install-only is for a new server, and {home} already has a release.")
+    _lead(home / "current", _install(home))
+    print(f"{home}/current/bin/tidings is installed. To start the services, deploy again.", flush=True)
+
+
+def _begin_if_first(home: Path) -> bool:
+    """Whether this is the first installation. That stays so until a deployment has succeeded."""
+    if not (home / "current").exists():
+        (home / UNFINISHED).touch()
+    return (home / UNFINISHED).exists()
+
+
+def _initialise(release: Path, settings: Settings) -> None:
+    """Create the missing secrets, roles and schemas, if the operator has left the administrator's URL."""
+    if settings.admin_url_file.exists():
+        init: list[str | Path] = [release / "bin/tidings", "init"]
+        admin = {"TIDINGS_ADMIN_DATABASE_URL_FILE": str(settings.admin_url_file)}
+        _run([*init, "secrets", "--folder", settings.secrets])
+        _run([*init, "database", "--broker", "--folder", settings.secrets], admin)
 
 
 def _install(home: Path) -> Path:
@@ -177,7 +359,7 @@ def _install(home: Path) -> Path:
         _run([uv, "venv", *quietly, "--python", sys.executable, release])
         _run([*install, "--require-hashes", "-r", wheel.with_name("requirements.txt")])
         _run([*install, "--no-deps", wheel])
-    except Failure:
+    except FAILURES:
         shutil.rmtree(release, ignore_errors=True)
         raise
     return release
@@ -191,23 +373,39 @@ def _lead(link: Path, release: Path) -> None:
     new.replace(link)
 
 
-def _settings(config: Path) -> dict[str, str]:
-    """The variables that the units give to services: the lines of tidings.env, and one for each secret."""
-    try:
-        lines = (config / "tidings.env").read_text().splitlines()
-        files = sorted((config / "secrets").iterdir())
-    except OSError as error:
-        raise Failure(f"{error.filename} cannot be read: {error.strerror}") from error
-    pairs = (line.partition("=") for line in lines if line.strip() and not line.lstrip().startswith("#"))
-    given = {name.strip(): value.strip().strip("\"'") for name, _, value in pairs}
-    return {f"TIDINGS_{file.name.upper()}_FILE": str(file) for file in files} | given
-
-
 def _run(command: Sequence[str | Path], settings: Mapping[str, str] | None = None) -> None:
+    code = subprocess.run(command, check=False, env={**os.environ, **(settings or {})}).returncode  # noqa: S603 - an operator's own
+    if code:
+        raise Failure(f"`{shlex.join(map(str, command))}` has failed with code {code}.")
+
+
+def _listens(release: Path, port: int) -> bool:
+    """Whether a process of the release listens on a port.
+
+    The kernel knows this for every release, also for two with the same version.
+    """
+    tables = [table for table in (Path("/proc/net/tcp"), Path("/proc/net/tcp6")) if table.exists()]
+    rows = [line.split() for table in tables for line in table.read_text().splitlines()[1:]]
+    owners = {
+        f"socket:[{inode}]": int(user)
+        for _, address, _, state, _, _, _, user, _, inode, *_ in rows
+        if state == LISTENING and address.endswith(f":{port:04X}")
+    }
+    for process in Path("/proc").glob("[0-9]*") if owners else ():
+        with suppress(OSError):  # the process has ended, or has closed a file
+            python = Path(os.fsdecode((process / "cmdline").read_bytes().partition(b"\0")[0]))
+            is_ours = python.is_absolute() and python.parent.parent.resolve() == release.resolve()
+            if is_ours and _holds_socket(process, owners):
+                return True
+    return False
+
+
+def _holds_socket(process: Path, owners: Mapping[str, int]) -> bool:
+    """Whether a process has one of the sockets. Without the right to see that, whether its user has."""
     try:
-        subprocess.run(command, check=True, env={**os.environ, **(settings or {})})  # noqa: S603 - an operator's own
-    except (subprocess.CalledProcessError, OSError) as error:
-        raise Failure(f"{error}") from error
+        return any(str(file.readlink()) in owners for file in (process / "fd").iterdir())
+    except PermissionError:
+        return process.stat().st_uid in owners.values()
 
 
 def _fault_of(url: str) -> str | None:
@@ -217,13 +415,19 @@ def _fault_of(url: str) -> str | None:
             answer.read()
         return None
     except urllib.error.HTTPError as error:
-        checks = json.loads(error.read() or "{}").get("checks", {})
-        details = [
-            f"{name}: {check.get('detail')}" for name, check in checks.items() if check["status"] == "fail"
-        ]
-        return f"answers {error.code} ({'; '.join(details)})"
-    except OSError as error:
+        return f"answers {error.code} ({_failed_checks(error.read())})"
+    except (OSError, HTTPException) as error:
         return f"does not answer ({error})"
+
+
+def _failed_checks(body: bytes) -> str:
+    try:
+        checks = json.loads(body)["checks"]
+    except (ValueError, LookupError, TypeError):
+        return "without health checks"
+    return "; ".join(
+        f"{name}: {one.get('detail')}" for name, one in checks.items() if one["status"] == "fail"
+    )
 
 
 if __name__ == "__main__":
