@@ -36,7 +36,7 @@ PORTS = {
 """The services with their default ports. They can be restarted in any order."""
 STORING = ("gateway", "users", "templates", "inbox")
 OPTIONAL_IN_1_0 = {"inbox": "DATABASE_URL", "sms": "PROVIDERS_FILE", "outbox": "DATABASE_URL", "chat": "URL"}
-"""Release 1.0 cannot list its services. It has these only if this setting exists for them."""
+"""In release 1.0, and without the list of optional services, these run if this setting exists for them."""
 ALL = "all"
 """The process that runs every service."""
 KEPT = 3
@@ -138,12 +138,17 @@ class Settings:
         return secrets | self._given
 
     def find_services(self, release: Path) -> list[str]:
-        """The services that a release runs with these settings."""
+        """The services that a release is set up to run on this server."""
+        as_in_1_0 = [name for name in PORTS if self._is_set_up_in_1_0(name)]
+        if "TIDINGS_OPTIONAL_SERVICES" not in self._given:
+            return as_in_1_0
+        # An address alone can be that of another server.
+        elsewhere = {"TIDINGS_SMS_URL": "", "TIDINGS_OUTBOX_URL": ""}
         command = [release / "bin/tidings", "services"]
-        environment = {**os.environ, "TIDINGS_SECRETS_FOLDER": str(self.secrets), **self._given}
+        environment = os.environ | self._given | elsewhere
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - ours
         if "No such command" in done.stderr:
-            return [name for name in PORTS if self._is_set_up_in_1_0(name)]
+            return as_in_1_0
         if done.returncode:
             raise Failure(done.stderr.strip())
         return [name for name in PORTS if name in done.stdout.split()]
@@ -185,11 +190,12 @@ class OwnProcesses:
     def revert(self) -> None:
         """There is nothing to undo."""
 
-    def restart(self, name: str, *, is_turned_on: bool) -> None:
-        """Restart a process, unless its service is turned off."""
+    def restart(self, name: str, *, is_turned_on: bool) -> bool:
+        """Restart a process, unless its service is turned off. Returns whether it has to answer."""
         if is_turned_on:
             print(f"restarting {name}", flush=True)
             _run(shlex.split(self._command.replace("{}", name)))
+        return is_turned_on
 
 
 class SystemdProcesses:
@@ -200,7 +206,8 @@ class SystemdProcesses:
 
         self._systemd = units
         self._files = units.Units(options.units, options.home, options.config)
-        self._in_use = units.find_in_use([ALL, *PORTS])
+        self._active = units.find_active([ALL, *PORTS])
+        self._in_use = units.find_enabled([ALL, *PORTS]) or self._active
         self.names: Sequence[str] = options.services or self._in_use or [ALL]
         self._started: set[str] = set()
 
@@ -213,17 +220,22 @@ class SystemdProcesses:
     def revert(self) -> None:
         """Stop the units that only this deployment has started, and put the earlier files back."""
         if self._in_use:
-            for name in self._started.difference(self._in_use):
+            unused = set(self.names).difference(self._in_use, self._active)
+            for name in unused & self._started:
                 self._systemd.stop(name)
-            self.names = [name for name in self.names if name in self._in_use]
+            self.names = [name for name in self.names if name not in unused]
         self._files.revert()
 
-    def restart(self, name: str, *, is_turned_on: bool) -> None:
-        """Restart a unit. One that is in use may have been turned off, or turned on by a drop-in."""
-        if is_turned_on or name in self._in_use:
+    def restart(self, name: str, *, is_turned_on: bool) -> bool:
+        """Restart a unit. Returns whether it has to answer.
+
+        A unit that is not turned on may still run: it has just been turned off, or a drop-in turns it on.
+        """
+        if is_turned_on or name in self._active:
             print(f"restarting {name}", flush=True)
             self._started.add(name)
             self._systemd.restart(name)
+        return is_turned_on or (name in self._active and bool(self._systemd.find_active([name])))
 
 
 Processes = OwnProcesses | SystemdProcesses
@@ -246,10 +258,9 @@ class Release:
     def start(self, patience: float) -> None:
         """Restart the processes one by one, each after the previous one is healthy."""
         for name in self._processes.names:
-            services = [service for service in self._turned_on if name in {ALL, service}]
-            self._processes.restart(name, is_turned_on=bool(services))
-            for service in services:
-                self._wait_for(service, patience)
+            if self._processes.restart(name, is_turned_on=name in {ALL, *self._turned_on}):
+                for service in self._turned_on if name == ALL else [name]:
+                    self._wait_for(service, patience)
 
     def store_templates(self) -> None:
         """Store the ready-made templates that are missing, if this server runs the template service."""

@@ -97,13 +97,16 @@ class Units:
         _systemctl("daemon-reload")
 
 
-def find_in_use(services: Sequence[str]) -> list[str]:
-    """The services whose units are enabled. If none is enabled, those that are active."""
-    for name, wanted in (("UnitFileState", "enabled"), ("ActiveState", "active")):
-        values = zip(services, _show(name, services), strict=True)
-        if found := [service for service, value in values if value.startswith(wanted)]:
-            return found
-    return []
+def find_enabled(services: Sequence[str]) -> list[str]:
+    """The services whose units start with the machine."""
+    states = zip(services, _show("UnitFileState", services), strict=True)
+    return [service for service, state in states if state.startswith("enabled")]
+
+
+def find_active(services: Sequence[str]) -> list[str]:
+    """The services whose units run now."""
+    states = zip(services, _show("ActiveState", services), strict=True)
+    return [service for service, state in states if state == "active"]
 
 
 def enable(services: Iterable[str]) -> None:

@@ -3,10 +3,12 @@
 import getpass
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 import zipfile
+from contextlib import suppress
 from pathlib import Path
 
 import httpx
@@ -34,6 +36,7 @@ def ssh_config(tmp_path):
         subprocess.run(command, check=True)
     port = free_port()
     passed = [f"{name}={value}" for name, value in os.environ.items() if name.startswith(PACKAGES)]
+    passed.append(f"PATH={tmp_path}/bin:{os.environ['PATH']}")  # for a stand-in of systemctl
     lines = [
         f"ListenAddress 127.0.0.1:{port}",
         f"HostKey {tmp_path}/host_key",
@@ -63,13 +66,13 @@ def ssh_config(tmp_path):
 
 @pytest.fixture
 def release(tmp_path):
-    """A wheel of this checkout with its requirements, made as deploy/server/deploy says."""
+    """A wheel of this checkout with its requirements, as `make dist` writes them."""
     uv = shutil.which("uv") or ROOT / ".venv-tools/bin/uv"
     dist = tmp_path / "dist"
     # Tests believe a single authority, which need not be that of the packages.
     clean = {name: value for name, value in os.environ.items() if name != "SSL_CERT_FILE"}
     subprocess.run([uv, "build", "--quiet", "--wheel", "--out-dir", dist], cwd=ROOT, env=clean, check=True)
-    export = ["export", "--quiet", "--frozen", "--no-dev", "--no-emit-project"]
+    export = ["export", "--quiet", "--frozen", "--no-dev", "--all-extras", "--no-emit-project"]
     subprocess.run([uv, *export, "--output-file", dist / "requirements.txt"], cwd=ROOT, env=clean, check=True)
     return next(dist.glob("*.whl"))
 
@@ -88,20 +91,24 @@ def broken(release):
 
 @pytest.fixture
 async def server(service_database, valkey_url, tmp_path):
-    """The folders of a server that is to run the user service, and its port."""
+    """The folders of a server that is to run the user or the template service, and its port."""
     home, config, port = tmp_path / "home", tmp_path / "config", free_port()
     secrets = {
         "service_secret": SERVICE_SECRET,
         "users_database_url": await service_database("users"),
+        "templates_database_url": await service_database("templates"),
         "cache_url": valkey_url,
     }
     write_config(config, port, secrets)
-    return home, config, port
+    yield home, config, port
+    for started in home.glob("*.pid"):
+        with suppress(ProcessLookupError):
+            os.kill(int(started.read_text()), signal.SIGTERM)
 
 
 def write_config(config, port, secrets):
     (config / "secrets").mkdir(parents=True)
-    (config / "tidings.env").write_text(f"TIDINGS_USERS_PORT={port}\n")
+    (config / "tidings.env").write_text(f"TIDINGS_USERS_PORT={port}\nTIDINGS_TEMPLATES_PORT={port}\n")
     for name, value in secrets.items():
         (config / "secrets" / name).write_text(value)
 
@@ -131,3 +138,45 @@ def test_a_release_goes_live_or_is_taken_back(ssh_config, release, server):
     assert is_ready()
     assert (home / "current").resolve() == good
     assert list((home / "releases").iterdir()) == [good]
+
+    # The version is the same, and the old process stays healthy.
+    options = ["--home", home, "--config", config, "--services", "users", "--patience", "1"]
+    command = [ROOT / "deploy/server/deploy", "-F", ssh_config, "server", release, *options]
+    done = subprocess.run([*command, "--restart", "true"], capture_output=True, text=True, check=False)
+    assert (done.returncode, "was removed" in done.stderr) == (1, True), done.stdout + done.stderr
+    assert (home / "current").resolve() == good
+
+
+def test_a_first_installation_and_the_next(ssh_config, release, server, tmp_path):
+    """The first one installs and enables units, and stores templates. The next restarts the enabled units."""
+    home, config, _ = server
+    units, systemctl = tmp_path / "system", tmp_path / "bin/systemctl"
+    units.mkdir()
+    systemctl.parent.mkdir()
+    stand_in = RESTART.with_name("systemctl.py")
+    systemctl.write_text(f'#!/bin/sh\nexec {sys.executable} {stand_in} {home} {config} "$@"\n')
+    systemctl.chmod(0o755)
+    earlier = release.with_name("tidings-9.0.0-py3-none-any.whl")
+    earlier.touch()
+    os.utime(earlier, (0, 0))
+
+    def deploy(*more):
+        options = ["--home", home, "--config", config, "--units", units, "--patience", str(TIMEOUT), *more]
+        command = [ROOT / "deploy/server/deploy", "-F", ssh_config, "server", release, earlier, *options]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    deploy("--install-only")
+    assert not (home / "systemctl.log").exists()
+    subprocess.run([home / "current/bin/python", "-c", "import botocore, opentelemetry.sdk"], check=True)
+
+    assert "password-reset" in deploy("--services", "templates")
+    assert "password-reset" not in deploy()
+    assert (units / "tidings@.service").exists()
+    assert (home / "systemctl.log").read_text().splitlines() == [
+        "daemon-reload",
+        "enable tidings.target tidings@templates.service",
+        "restart tidings@templates.service",
+        "restart tidings@templates.service",
+    ]

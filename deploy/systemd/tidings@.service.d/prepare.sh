@@ -8,8 +8,8 @@ variables=$RUNTIME_DIRECTORY.env
 is_turned_off() {
   # Without the list, every unit runs that is enabled.
   [ "$service" != all ] && [ -n "${TIDINGS_OPTIONAL_SERVICES+set}" ] || return 1
-  "$tidings" services "$service" >/dev/null 2>&1
-  [ $? = 1 ]
+  # An error has a message, which the start then logs.
+  ! message=$("$tidings" services "$service" 2>&1) && [ -z "$message" ]
 }
 
 is_release_1_0() {
@@ -45,7 +45,7 @@ prepare_release_1_0() {
 
 rm -f "$variables"
 if is_turned_off; then
-  echo "$service does not start, because it is not in TIDINGS_OPTIONAL_SERVICES"
+  echo "$service is turned off. To turn it on, change TIDINGS_OPTIONAL_SERVICES"
   exit 1
 elif error=$("$tidings" secrets copy --from "$secrets" --to "$copies" "$service" 2>&1); then
   exit 0
