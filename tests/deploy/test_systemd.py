@@ -52,7 +52,7 @@ def prepare(tmp_path):
         copies = tmp_path / unit
         copies.mkdir(exist_ok=True)
         command = ["sh", UNITS / "tidings@.service.d/prepare.sh", unit, release, secrets]
-        environment = {"PATH": os.environ["PATH"], "RUNTIME_DIRECTORY": str(copies), **variables}
+        environment = {"PATH": os.defpath, "RUNTIME_DIRECTORY": str(copies), **variables}
         return subprocess.run(command, env=environment, capture_output=True, text=True, check=False), copies
 
     return run
@@ -90,8 +90,9 @@ def test_systemd_takes_them(tmp_path):
 @pytest.mark.parametrize("unit", UNIT_NAMES)
 def test_services_accept_their_settings(unit, prepare, tmp_path):
     """The example's settings and the copies of its unit are all that a service needs."""
-    (tmp_path / "secrets/sms_providers.toml").write_text('countries = ["GB"]\n')
+    (tmp_path / "secrets/sms_providers.toml").write_text("[providers.main]\n")
     settings = read_variables(UNITS / "tidings.env") | {"TIDINGS_OPTIONAL_SERVICES": "inbox,sms,chat,outbox"}
+    settings["TIDINGS_SMS_COUNTRIES"] = "GB"
     done, copies = prepare(unit, **settings)
     assert done.returncode == 0, done.stderr
     settings["TIDINGS_SECRETS_FOLDER"] = str(copies)
