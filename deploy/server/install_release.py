@@ -144,7 +144,7 @@ class Settings:
             return as_in_1_0
         # An address alone can be that of another server.
         elsewhere = {"TIDINGS_SMS_URL": "", "TIDINGS_OUTBOX_URL": ""}
-        command = [release / "bin/tidings", "services"]
+        command = [str(release / "bin/tidings"), "services"]
         environment = os.environ | self._given | elsewhere
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - ours
         if "No such command" in done.stderr:
