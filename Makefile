@@ -34,7 +34,7 @@ SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus p
 LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
 	msmtp php-cli libphp-phpmailer node-nodemailer \
 	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel npm
-SHELL_SCRIPTS := .ci/run deploy/compose/upgrade deploy/server/deploy $(wildcard scripts/*.sh tests/*/*/*.sh)
+SHELL_SCRIPTS := .ci/run deploy/compose/upgrade deploy/server/deploy $(wildcard deploy/systemd/*/*.sh scripts/*.sh tests/*/*/*.sh)
 # These scripts define names for other scripts, which the linter takes for unused.
 SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layout/preview.js
 
@@ -96,7 +96,8 @@ check: $(READY_TO_TEST) $(TYPESCRIPT_BUILT) $(MERMAID)
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
-	$(BIN)/mypy scripts/site scripts/ci_summary.py deploy/server/install_release.py deploy/smoke
+	$(BIN)/mypy scripts/site scripts/ci_summary.py deploy/smoke
+	MYPYPATH=deploy/server $(BIN)/mypy deploy/server
 	$(BIN)/lint-imports
 	$(BIN)/shellcheck $(SHELL_SCRIPTS)
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint --ignore=$(SHARING_NAMES) src tests
