@@ -73,7 +73,7 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
         markdown = re.sub(r"(?m)^!\[.*\n", "", markdown.replace("# Tidings", "# Quick start", 1), count=1)
     text = _PICTURE.sub(_picture, f"{markdown}\n")
     text = _LINK.sub(lambda link: _link(link, page.file, files, config.extra["source_url"]), text)
-    text = re.sub(r"(?m)^( *```.*) skip-test", r"\1", text)
+    text = re.sub(r"(?m)^( *```.*) skip-test(?: smoke=\S+)?", r"\1", text)
     # In a table, GitHub needs a backslash before `|` even in code. MkDocs would show it.
     text = re.sub(
         r"(?m)^\|.*", lambda row: re.sub("`[^`]*`", lambda c: c[0].replace("\\|", "|"), row[0]), text
