@@ -5,15 +5,16 @@ from functools import partial
 
 import click
 
-from tidings.cli import schedules
-from tidings.cli.broadcasts import tables as broadcasts
+from tidings.cli.backup.catch_up import STEP_TIMEOUT, catch_up_later
+from tidings.cli.backup.changes import print_changes
+from tidings.cli.backup.held_work import show_held_work
 from tidings.cli.errors import CannotContinue
 from tidings.cli.installation_ids import renew_ids_of_snapshot
 from tidings.cli.migrate import MigrationSettings
-from tidings.cli.options import run_async
-from tidings.cli.output import counted, moment, out
+from tidings.cli.options import SecretOption, run_async
+from tidings.cli.output import out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.gateway.upkeep.restore.store import HeldWork, hold_work
+from tidings.gateway.upkeep.restore.store import hold_work, record_restore
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import open_database
 from tidings.kit.postgres.migrations import (
@@ -26,20 +27,56 @@ from tidings.kit.postgres.urls import connected
 from tidings.kit.settings import load_settings
 from tidings.kit.telemetry.logs import configure_logging
 
-STEP_TIMEOUT = 600.0
-"""Seconds for each step. A restored database has no statistics and an empty cache."""
-
 
 @click.command()
+@click.option(
+    "--old-database",
+    cls=SecretOption,
+    envvar="TIDINGS_OLD_DATABASE_URL",
+    metavar="URL",
+    help="Administrator's address of the database that was replaced. It is only read. You can also set "
+    "TIDINGS_OLD_DATABASE_URL or TIDINGS_OLD_DATABASE_URL_FILE.",
+)
+@click.option(
+    "--database",
+    cls=SecretOption,
+    envvar="TIDINGS_ADMIN_DATABASE_URL",
+    metavar="URL",
+    help="With --old-database: administrator's address of the restored database. You can also set "
+    "TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE.",
+)
+@click.option(
+    "--list-changes",
+    is_flag=True,
+    help="With --old-database: only print the audit entries that the restored database lacks, as JSON lines.",
+)
 @exit_on_wrong_settings()
 @run_async
-async def after_restore() -> None:
+async def after_restore(*, old_database: str | None, database: str | None, list_changes: bool) -> None:
     """Pause the work that a restored backup would repeat.
 
-    Run this after you have restored the database, and before you start the services. It pauses and lists all
-    broadcasts that have not ended, and all overdue schedules, because they may have been sent or stopped
+    Run this after a snapshot or a point-in-time recovery, before you start the services. It pauses and lists
+    all broadcasts that have not ended, and all overdue schedules, because they may have been sent or stopped
     after the backup. You can run it again. Reads TIDINGS_GATEWAY_DATABASE_URL.
+
+    With --old-database, it uses --database instead. It also copies later opt-outs, suppressions, erasures,
+    changes of API keys and outcomes, and requeues the notifications that still wait. If the old server comes
+    back later, you can do this while the services run.
     """
+    if old_database is None:
+        if list_changes:
+            raise click.UsageError("--list-changes needs --old-database.")
+        await _hold_until_requeue()
+    elif database is None:
+        raise click.UsageError("--old-database needs --database, or TIDINGS_ADMIN_DATABASE_URL.")
+    elif list_changes:
+        await print_changes(database, old_database)
+    else:
+        configure_logging("after-restore", "warning", "console")
+        await catch_up_later(database, old_database)
+
+
+async def _hold_until_requeue() -> None:
     settings = load_settings(MigrationSettings, "gateway", os.environ)
     configure_logging("after-restore", settings.log_level, settings.log_format)
     url = settings.database_direct_url or settings.database_url
@@ -56,44 +93,19 @@ async def after_restore() -> None:
             url, schema="gateway", package="tidings.gateway", pool_size=1, min_timeout=STEP_TIMEOUT
         ) as database:
             held = await hold_work(database)
+            await record_restore(database, None)
     except Unavailable as error:
         raise CannotContinue(
             "PostgreSQL stopped responding. Run this command again before you start the services."
         ) from error
     if not held.gateway_runs:
         await renew_ids_of_snapshot()
-    _show(held)
+    show_held_work(held)
+    out("If you can still read the old database, run this command with --old-database. Otherwise start the")
+    out("services, and repeat the changes since the backup, such as opt-outs, erasures and key revocations.")
+    out("Then run `tidings requeue`. The steps are in docs/reference/restore.md.")
 
 
 async def _has_tables(url: str) -> bool:
     async with connected(url, timeout=CONNECT_TIMEOUT) as connection:
         return await connection.fetchval("select to_regclass('gateway.notifications')") is not None
-
-
-def _show(held: HeldWork) -> None:
-    out(f"{counted(len(held.broadcasts), 'broadcast')} paused.")
-    if held.broadcasts:
-        broadcasts.show_list(held.broadcasts)
-        out(
-            "These may have been sent or stopped after the backup. If you resume one, users may get it twice."
-        )
-        out("When the services run, decide for each: `tidings broadcasts resume ID` or `stop ID`.\n")
-    out(f"{counted(len(held.schedules), 'overdue schedule')} paused.")
-    if held.schedules:
-        schedules.show_list(held.schedules)
-        out("`tidings schedules resume ID` continues a schedule from its next date. `end ID` ends it.\n")
-    if held.overdue:
-        out(
-            f"Not paused: {counted(held.overdue, 'scheduled notification')} whose time has passed. Workers "
-            "send these when they start, even if they were sent or cancelled after the backup."
-        )
-    if held.gateway_runs:
-        out("A gateway is connected to this database, so some broadcasts may have continued.", style="yellow")
-        out("If no gateway runs, run this command again before you start the services.", style="yellow")
-    if held.newest_accepted_at:
-        out(f"The newest notification in the database was accepted at {moment(held.newest_accepted_at)}.")
-    else:
-        out("The database has no notifications. If the backup has some, the restore failed.", style="yellow")
-    out("Next, copy the opt-outs from the old database if you can still read it, and start the services.")
-    out("Repeat the other changes since the backup, such as erasures and key revocations.")
-    out("Then run `tidings requeue`. The steps are in docs/backup.md.")

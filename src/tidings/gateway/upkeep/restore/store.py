@@ -1,9 +1,10 @@
 """SQL that holds back the work in a restored database, which may have been done or stopped since."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final, TypeVar
+from uuid import UUID
 
 from tidings.contracts.broadcasts import Broadcast, BroadcastStatus
 from tidings.contracts.cancels import MAX_CANCELS
@@ -13,14 +14,16 @@ from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.overdue_store import WITH_BROKER
+from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.notifications.states import WAITING, NotificationStates, mark_queued
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.schedules.store import ScheduleStore, pause_overdue
-from tidings.kit.audit.store import ACTOR
+from tidings.kit.audit.store import ACTOR, record
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.reader import DatabaseReader
 
 BECAUSE: Final = "A backup was restored. Check what was sent or stopped after the backup before you resume it"
 CANCELLING: Final = CancelTerms(
@@ -51,9 +54,7 @@ class HeldWork:
 
 async def hold_work(database: Database) -> HeldWork:
     """Pause all broadcasts that have not ended, and overdue schedules. Repeating this changes nothing."""
-    subscriptions = Subscriptions(EndpointStore(database))
-    await subscriptions.refresh()
-    recorder = CallbackRecorder(subscriptions, lambda: None)
+    recorder = await open_recorder(database)
     async with database.transaction() as connection:
         await BroadcastStates(database, recorder).pause_all(connection, BECAUSE, actor=ACTOR)
         await pause_overdue(connection, BECAUSE, actor=ACTOR)
@@ -79,6 +80,55 @@ async def hold_work(database: Database) -> HeldWork:
         gateway_runs=gateway_runs,
         newest_accepted_at=newest,
     )
+
+
+async def open_recorder(database: Database) -> CallbackRecorder:
+    """A recorder of callbacks for a command. A gateway sends them when it runs."""
+    subscriptions = Subscriptions(EndpointStore(database))
+    await subscriptions.refresh()
+    return CallbackRecorder(subscriptions, lambda: None)
+
+
+async def requeue_all(database: Database) -> int:
+    """Make all notifications due again that the broker should have; returns how many."""
+    store = DispatchStore(database)
+    count = 0
+    last = UUID(int=0)
+    while ids := await store.requeue(after=last, limit=STEPS_AT_ONCE):
+        count += len(ids)
+        last = max(ids)
+    return count
+
+
+async def release_held(database: Database) -> int:
+    """Requeue if `hold_work` has left notifications waiting for that; returns how many were requeued."""
+    return await requeue_all(database) if await database.fetchval(_WAITS_FOR_REQUEUE) else 0
+
+
+async def record_restore(database: Database, backup_time: datetime | None) -> None:
+    """Add the restore to the audit log. The time of a snapshot is unknown."""
+    detail = {"backup_time": backup_time} if backup_time else {}
+    async with database.transaction() as connection:
+        await record(connection, ACTOR, "backup.restored", "database", detail)
+
+
+async def record_copy(database: Database, counts: Mapping[str, int], unreadable: Sequence[str]) -> None:
+    """Add to the audit log what was copied from the old database, and what could not be read."""
+    detail = {"copied": dict(counts), "unreadable": unreadable}
+    async with database.transaction() as connection:
+        await record(connection, ACTOR, "old_database.copied", "database", detail)
+
+
+async def was_held(old: DatabaseReader, database: Database) -> bool:
+    """Whether this restore is in the audit log already. Earlier restores are in the old database too."""
+    last = await database.fetchval(_LAST_RESTORE)
+    return last is not None and not await old.fetch("select from gateway.audit_log where id = $1", last)
+
+
+async def has_gateway(reader: DatabaseReader) -> bool:
+    """Whether a gateway is connected to a database."""
+    [(is_connected,)] = await reader.fetch(_GATEWAY_RUNS)
+    return bool(is_connected)
 
 
 async def leave_out_restored_steps(database: Database) -> None:
@@ -130,5 +180,9 @@ _WAIT_FOR_REQUEUE = f"""
 update notifications set expected_at = 'infinity'
 where id = any(array(select id from notifications where {WITH_BROKER} order by id for update))
 """
+_WAITS_FOR_REQUEUE = (
+    f"select exists (select from notifications where {WITH_BROKER} and expected_at = 'infinity')"
+)
+_LAST_RESTORE = "select id from audit_log where action = 'backup.restored' order by id desc limit 1"
 _OVERDUE = "select count(*) from notifications where status = 'scheduled' and dispatch_at <= now()"
 _NEWEST = "select accepted_at from notifications order by id desc limit 1"

@@ -1,0 +1,196 @@
+"""Prepares a restored database for the start of the services.
+
+It pauses what may have been sent since the backup, copies what protects people from the old database, and
+requeues the notifications that still wait. It needs neither the services, nor Redis, nor the broker.
+"""
+
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from contextlib import asynccontextmanager, suppress
+from datetime import datetime
+from typing import Final
+from urllib.parse import urlencode, urlsplit
+
+from tidings.cli.backup.changes import summarise_changes
+from tidings.cli.backup.held_work import show_held_work
+from tidings.cli.backup.old_database import open_both, open_installation
+from tidings.cli.errors import CannotContinue
+from tidings.cli.output import counted, moment, out, warn
+from tidings.cli.setup.database import connected
+from tidings.gateway.upkeep.restore import access_store, finished_store
+from tidings.gateway.upkeep.restore.store import (
+    has_gateway,
+    hold_work,
+    record_copy,
+    record_restore,
+    release_held,
+    was_held,
+)
+from tidings.kit.errors import Unavailable
+from tidings.kit.postgres.database import Database, open_database
+from tidings.kit.postgres.reader import DatabaseReader, UnreadableDatabase
+from tidings.users.restore import store as users_store
+
+STEP_TIMEOUT: Final = 600.0
+"""Seconds for each step. A restored database has no statistics and an empty cache."""
+
+_Steps = Mapping[str, Callable[[DatabaseReader, Database], Awaitable[int]]]
+USERS_STEPS: Final[_Steps] = {
+    "opt-outs": users_store.copy_opt_outs,
+    "muted topics": users_store.copy_mutes,
+    "suppressed email addresses and devices": users_store.copy_suppressed_emails,
+    "suppressed phone numbers": users_store.copy_suppressed_phones,
+    "suppressed chat destinations": users_store.copy_suppressed_destinations,
+    "removed chat destinations": users_store.remove_destinations,
+    "removed devices": users_store.remove_devices,
+    "erasures": users_store.request_erasures,
+}
+GATEWAY_STEPS: Final[_Steps] = {
+    "revoked API keys": access_store.revoke_keys,
+    "new API keys": access_store.add_keys,
+    "rotated API keys": access_store.rotate_keys,
+    "changed API keys": access_store.change_keys,
+    "ended sessions": access_store.end_sessions,
+    "finished or cancelled notifications": finished_store.finish_notifications,
+    "ended broadcasts": finished_store.stop_broadcasts,
+    "paused or ended schedules": finished_store.halt_schedules,
+}
+_OWNER: Final = "select pg_get_userbyid(nspowner) from pg_namespace where nspname = $1"
+
+
+async def check_old_database(url: str) -> None:
+    """Check that the old database can be read, before a restore changes anything.
+
+    Raises:
+        CannotContinue: it cannot be read, or has no tables of Tidings, like the empty target of the restore.
+    """
+    async with open_installation(url, "--old-database"):
+        pass
+
+
+async def catch_up(admin_url: str, *, old_admin_url: str | None, backup_time: datetime) -> None:
+    """Prepare a database that was just restored and migrated, and print the next step.
+
+    Raises:
+        CannotContinue: the old database was refused, or a part of it cannot be read. The restored data stays.
+    """
+    async with _open_schema(admin_url, "gateway") as gateway:
+        if old_admin_url is None:
+            await _hold(gateway, backup_time)
+            await _requeue(gateway)
+            _show_losses(backup_time)
+            return
+        try:
+            async with open_both(admin_url, old_admin_url) as (old, new):
+                unreadable = await _copy(old, admin_url, gateway)
+                await _show_rest(old, new, gateway)
+        except CannotContinue as error:
+            await _hold(gateway, backup_time)
+            raise CannotContinue(
+                f"{error}\nThe backup is restored, and its waiting notifications are on hold. Run `tidings "
+                "after-restore --old-database URL`, or `tidings requeue` to do without the old database."
+            ) from error
+        await _hold(gateway, backup_time)
+        await _finish(gateway, unreadable)
+    out("Next, start the services.")
+
+
+async def catch_up_later(admin_url: str, old_admin_url: str) -> None:
+    """Do the same after a snapshot, or again. Work is only paused once for each restore.
+
+    Raises:
+        CannotContinue: as for `catch_up`.
+    """
+    async with (
+        open_both(admin_url, old_admin_url) as (old, new),
+        _open_schema(admin_url, "gateway") as gateway,
+    ):
+        unreadable = await _copy(old, admin_url, gateway)
+        await _show_rest(old, new, gateway)
+        is_held = False
+        with suppress(UnreadableDatabase):  # Pausing twice does less harm than not pausing.
+            is_held = await was_held(old, gateway)
+        if not is_held:
+            await _hold(gateway, None)
+        await _finish(gateway, unreadable)
+    out("Next, start the services. If they run already, they apply these changes within a minute.")
+
+
+@asynccontextmanager
+async def _open_schema(admin_url: str, schema: str) -> AsyncIterator[Database]:
+    """Open a service's schema as its owner, so that missing migrations create tables that it can use."""
+    async with connected(admin_url) as connection:
+        owner = await connection.fetchval(_OWNER, schema)
+    if owner is None:
+        raise CannotContinue(f"--database has no schema {schema}, so the backup has not been restored.")
+    url = f"{admin_url}{'&' if urlsplit(admin_url).query else '?'}{urlencode({'role': owner})}"
+    try:
+        async with open_database(
+            url, schema=schema, package=f"tidings.{schema}", pool_size=1, min_timeout=STEP_TIMEOUT
+        ) as database:
+            yield database
+    except Unavailable as error:
+        raise CannotContinue(
+            "PostgreSQL stopped responding. Run `tidings after-restore` before you start the services."
+        ) from error
+
+
+async def _copy(old: DatabaseReader, admin_url: str, gateway: Database) -> list[str]:
+    """Run all steps, and print the result of each; returns the names of those that could not read."""
+    out("Copying from the old database:")
+    counts: dict[str, int] = {}
+    unreadable = []
+    async with _open_schema(admin_url, "users") as users:
+        for database, steps in ((users, USERS_STEPS), (gateway, GATEWAY_STEPS)):
+            for name, step in steps.items():
+                try:
+                    counts[name] = await step(old, database)
+                except UnreadableDatabase as error:
+                    unreadable.append(name)
+                    out(f"  {name}: cannot be read: {error}", style="yellow")
+                else:
+                    out(f"  {name}: {counts[name]:,}")
+    await record_copy(gateway, {name: count for name, count in counts.items() if count}, unreadable)
+    return unreadable
+
+
+async def _show_rest(old: DatabaseReader, new: DatabaseReader, gateway: Database) -> None:
+    """Print what cannot be copied from the old database."""
+    await summarise_changes(old, new)
+    try:
+        if await has_gateway(old):
+            warn("A gateway still uses the old database. Stop the old services, and copy its changes again.")
+        lost, unfinished = await finished_store.count_lost(old, gateway)
+    except UnreadableDatabase as error:
+        warn(f"Cannot count the lost notifications: {error}")
+    else:
+        out(f"Lost: {counted(lost, 'notification')} accepted after the backup, {unfinished:,} not yet sent.")
+
+
+async def _hold(gateway: Database, backup_time: datetime | None) -> None:
+    held = await hold_work(gateway)
+    await record_restore(gateway, backup_time)
+    show_held_work(held)
+
+
+async def _finish(gateway: Database, unreadable: list[str]) -> None:
+    """Requeue, unless a part of the old database is missing. Then the operator decides."""
+    if unreadable:
+        raise CannotContinue(
+            f"The backup is restored, but the old database cannot show all {', '.join(unreadable)}. The rest "
+            "was copied. If you can repair it, run `tidings after-restore --old-database URL`. Otherwise "
+            "start the services, repeat these changes (docs/reference/restore.md), and run `tidings requeue`."
+        )
+    await _requeue(gateway)
+
+
+async def _requeue(gateway: Database) -> None:
+    out(f"{counted(await release_held(gateway), 'waiting notification')} requeued.")
+
+
+def _show_losses(backup_time: datetime) -> None:
+    out(
+        f"Lost: everything after {moment(backup_time)}, including opt-outs, erasures and revoked API keys. "
+        "Requeued notifications that were sent after that time arrive twice."
+    )
+    out("If you can still read the old database, run `tidings after-restore --old-database URL` first.")
+    out("Next, start the services, and repeat the lost changes: docs/reference/restore.md lists them.")

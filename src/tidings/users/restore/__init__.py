@@ -1,0 +1,1 @@
+"""Prepares the users in a database that was restored from a backup."""

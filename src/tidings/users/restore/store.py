@@ -1,0 +1,151 @@
+"""SQL that copies what protects recipients from the old database into a restored one.
+
+It only adds protection, so it can be repeated, also after the services have started. Each function returns
+how many rows it has changed.
+"""
+
+from tidings.kit.audit.store import ACTOR
+from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.reader import DatabaseReader
+
+
+async def read_installation_mark(reader: DatabaseReader) -> set[str]:
+    """A value that only the databases of one installation share, because it is random and never changes."""
+    rows = await reader.fetch("select encode(sha256(salt), 'hex') from users.address_salt")
+    return {mark for (mark,) in rows}
+
+
+async def copy_opt_outs(old: DatabaseReader, database: Database) -> int:
+    """Copy opt-outs. Users who were merged after the backup get those of their remaining users."""
+    count = await old.copy("table users.opt_outs", database, _ADD_OPT_OUTS)
+    await old.copy("select * from users.opt_outs where narrowed_from is not null", database, _NARROW)
+    if await old.has_table("users.merges"):
+        count += await old.copy(_OPT_OUTS_OF_MERGED, database, _ADD_OPT_OUTS)
+    return count
+
+
+async def copy_mutes(old: DatabaseReader, database: Database) -> int:
+    """Copy the muted topics of the users who are in the backup."""
+    return await old.copy("table users.mutes", database, _ADD_MUTES)
+
+
+async def copy_suppressed_emails(old: DatabaseReader, database: Database) -> int:
+    """Copy suppressed email addresses and devices. Of two entries for the same reason, the stricter stays."""
+    statement = _suppress_sql("suppressions", "lower(email), reason", "allows", "category")
+    count = await old.copy("select * from users.suppressions where email is not null", database, statement)
+    statement = _suppress_sql("suppressions", "token_sha256, reason")
+    return count + await old.copy("select * from users.suppressions where email is null", database, statement)
+
+
+async def copy_suppressed_phones(old: DatabaseReader, database: Database) -> int:
+    """Copy suppressed phone numbers."""
+    statement = _suppress_sql("suppressed_phones", "phone, reason")
+    return await old.copy("table users.suppressed_phones", database, statement)
+
+
+async def copy_suppressed_destinations(old: DatabaseReader, database: Database) -> int:
+    """Copy suppressed chat destinations."""
+    statement = _suppress_sql("suppressed_destinations", "key, reason")
+    return await old.copy("table users.suppressed_destinations", database, statement)
+
+
+async def remove_destinations(old: DatabaseReader, database: Database) -> int:
+    """Remove the chat destinations that were removed after the backup."""
+    query = "select id, reason from users.removed_destinations where reason is distinct from 'merged'"
+    return await old.copy(query, database, _REMOVE_DESTINATIONS)
+
+
+async def remove_devices(old: DatabaseReader, database: Database) -> int:
+    """Remove the devices that were removed after the backup, for example when their users signed out."""
+    return await old.copy(
+        "select id, reason, removed_at from users.removed_push_tokens", database, _REMOVE_DEVICES
+    )
+
+
+async def request_erasures(old: DatabaseReader, database: Database) -> int:
+    """Store later erasures as waiting ones. They block sends immediately, and the service completes them."""
+    count = await old.copy(_ERASED, database, _REQUEST_ERASURES)
+    if await old.has_table("users.pending_erasures"):  # Release 1.0 has neither of these tables.
+        count += await old.copy("table users.pending_erasures", database, _REQUEST_ERASURES)
+        await old.copy("table users.erased_addresses", database, _ADD_ERASED_ADDRESSES)
+    return count
+
+
+def _rows_of(table: str) -> str:
+    return f"jsonb_populate_recordset(null::{table}, $1)"
+
+
+def _suppress_sql(table: str, key: str, *exceptions: str) -> str:
+    """SQL that adds suppressions. `exceptions` are the columns that let some messages through."""
+    columns = ("source", "created_at", "expires_at", *exceptions)
+
+    def strictness(row: str) -> str:
+        terms = [f"coalesce({row}.expires_at, 'infinity')", *(f"{row}.{name} is null" for name in exceptions)]
+        return f"({', '.join(terms)})"
+
+    return f"""
+    insert into {table} as kept select * from {_rows_of(table)}
+    on conflict ({key}) do update set {", ".join(f"{name} = excluded.{name}" for name in columns)}
+    where {strictness("excluded")} > {strictness("kept")}
+    """
+
+
+# The subject of a user's own opt-out is the id. Those of erased and merged users must not come back.
+_ADD_OPT_OUTS = f"""
+insert into opt_outs select * from {_rows_of("opt_outs")} as copied
+where not exists (
+    select from opt_outs
+    where (subject, channel, category) = (copied.subject, copied.channel, copied.category)
+) and not exists (
+    select from users
+    where id = case when length(subject) = 16 then encode(subject, 'hex')::uuid end and erased_at is not null
+)
+on conflict do nothing
+"""
+_NARROW = f"""
+update opt_outs set narrowed_from = least(opt_outs.narrowed_from, copied.narrowed_from)
+from {_rows_of("opt_outs")} as copied
+where (opt_outs.subject, opt_outs.channel, opt_outs.category)
+    = (copied.subject, copied.channel, copied.category)
+"""
+_OPT_OUTS_OF_MERGED = """
+select uuid_send(id) as subject, channel, category, said_at, said_by, narrowed_from
+from users.users join users.opt_outs on subject = uuid_send(merged_into)
+"""
+_IS_PRESENT = "exists (select from users where id = copied.user_id and erased_at is null)"
+_ADD_MUTES = f"""
+insert into mutes select * from {_rows_of("mutes")} as copied where {_IS_PRESENT} on conflict do nothing
+"""
+_REMOVE_DESTINATIONS = f"""
+with gone as (
+    delete from destinations using {_rows_of("removed_destinations")} as copied
+    where destinations.id = copied.id returning destinations.*, copied.reason
+)
+insert into removed_destinations (id, user_id, provider, name, shown, reason)
+select id, user_id, provider, name, shown, reason from gone on conflict do nothing
+"""
+_REMOVE_DEVICES = f"""
+with gone as (
+    delete from push_tokens using {_rows_of("removed_push_tokens")} as copied
+    where push_tokens.id = copied.id and push_tokens.registered_at <= copied.removed_at
+    returning push_tokens.*, copied.reason
+)
+insert into removed_push_tokens (id, user_id, provider, token, platform, reason, created_at, registered_at)
+select id, user_id, provider, token, platform, reason, created_at, registered_at from gone
+on conflict do nothing
+"""
+_ERASED = f"""
+select distinct user_id, '{{}}'::uuid[] as notification_ids, erased_at as erase_by, '{ACTOR}' as actor
+from users.erasures
+"""
+# An erasure that was waiting in the backup, and has been completed since, no longer lets anything through.
+_REQUEST_ERASURES = f"""
+insert into pending_erasures as kept (erasure_id, user_id, notification_ids, erase_by, actor)
+select gen_random_uuid(), user_id, notification_ids, erase_by, actor
+from {_rows_of("pending_erasures")} as copied where {_IS_PRESENT}
+on conflict (user_id) do update set notification_ids = excluded.notification_ids, erase_by = excluded.erase_by
+where excluded.notification_ids = '{{}}' and kept.notification_ids <> '{{}}'
+"""
+_ADD_ERASED_ADDRESSES = f"""
+insert into erased_addresses select * from {_rows_of("erased_addresses")} on conflict do nothing
+"""
