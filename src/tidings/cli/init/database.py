@@ -19,7 +19,15 @@ from tidings.cli.options import SecretOption, run_async
 from tidings.cli.output import table
 from tidings.cli.ports import STORING
 from tidings.cli.setup.database import connected
-from tidings.cli.setup.roles import address_of, with_login, without_login
+from tidings.cli.setup.roles import (
+    address_of,
+    check_database_url,
+    database_name,
+    is_postgres,
+    with_login,
+    without_login,
+)
+from tidings.kit.formats.logins import find_login_fault
 from tidings.kit.postgres.urls import connect as open_connection
 from tidings.kit.postgres.urls import is_verified
 
@@ -88,6 +96,7 @@ async def database(
         setup.print_sql(plain=plain_passwords)
     else:
         await setup.apply(plain=plain_passwords)
+        setup.show()
 
 
 class _Login(msgspec.Struct, frozen=True, kw_only=True):
@@ -117,13 +126,9 @@ class DatabaseInit:
     ) -> None:
         self._folder = folder
         self._url = url
-        parts = urlsplit(url)
-        self._database = unquote(parts.path.lstrip("/"))
-        if parts.scheme not in {"postgres", "postgresql"} or not self._database:
-            raise CannotContinue(
-                "--database names no database of PostgreSQL. It looks like postgresql://postgres@db/tidings"
-            )
-        self._project = _project_suffix(url)
+        check_database_url(url, "--database")
+        self._database = database_name(url)
+        self._project = project_suffix(url)
         folder.make()
         # compose.small.yaml asks for the broker at each start, also after a move to RabbitMQ.
         self._has_moved = broker and (folder.read(BROKER_FILE) or "").startswith(("amqp://", "amqps://"))
@@ -133,7 +138,7 @@ class DatabaseInit:
         ]
 
     async def apply(self, *, plain: bool) -> None:
-        """Create missing roles and schemas, write the URLs, and print the result for each.
+        """Create missing roles and schemas, and write the URLs.
 
         Without `plain`, only a server that needs them and has proven its identity gets the passwords.
         """
@@ -146,7 +151,6 @@ class DatabaseInit:
                 raise CannotContinue(str(error)) from error
         for login in self._logins:
             await self._check(login)
-        self._show()
 
     async def _create(self, connection: asyncpg.Connection, *, plain: bool) -> None:
         setup = self._setup(plain=plain)
@@ -176,7 +180,8 @@ class DatabaseInit:
             f"{form}.\nbegin;\nset local tidings.setup = '{setup}';\n\n{_script()}\ncommit;"
         )
 
-    def _show(self) -> None:
+    def show(self) -> None:
+        """Print the file and the role of each service."""
         rows = [
             (
                 str(self._folder.root / login.file),
@@ -197,11 +202,7 @@ class DatabaseInit:
         here = address_of(self._url)
         names = (*(f"{schema}_database_url" for schema in STORING), BROKER_FILE)
         kept = {name: self._folder.read(name) or "" for name in names}
-        others = {
-            name: url
-            for name, url in kept.items()
-            if url.startswith(("postgres://", "postgresql://")) and address_of(url) != here
-        }
+        others = {name: url for name, url in kept.items() if is_postgres(url) and address_of(url) != here}
         if not others:
             return
         broker = " with --broker" if BROKER_FILE in others else ""
@@ -215,14 +216,16 @@ class DatabaseInit:
         )
 
     def _login(self, schema: str, role: str, *, new: bool) -> _Login:
-        file = BROKER_FILE if schema == BROKER else f"{schema}_database_url"
+        file = url_file(schema)
         kept = self._folder.read(file)
         url = kept or with_login(self._url, role + self._project, generate_secret(PASSWORD_LETTERS))
-        if not url.startswith(("postgres://", "postgresql://")):
+        if not is_postgres(url):
             raise CannotContinue(
                 f"{self._folder.root / file} is not an address of PostgreSQL. Delete the file, or leave out "
                 "--broker if you use RabbitMQ."
             )
+        if fault := find_login_fault(url):
+            raise CannotContinue(f"{self._folder.root / file} cannot be used: {fault}.")
         role = unquote(urlsplit(url).username or "")
         if not role:
             raise CannotContinue(f"{self._folder.root / file} is not a URL with a role. Restore the file.")
@@ -237,7 +240,7 @@ class DatabaseInit:
             ) from None
         return _Login(
             schema=schema,
-            role=role.removesuffix(_project_suffix(url)),
+            role=role.removesuffix(project_suffix(url)),
             password=password,
             verifier=verifier,
             is_known=kept is not None,
@@ -288,7 +291,12 @@ class DatabaseInit:
         )
 
 
-def _project_suffix(url: str) -> str:
+def url_file(schema: str) -> str:
+    """The name of the file with the URL for a schema."""
+    return BROKER_FILE if schema == BROKER else f"{schema}_database_url"
+
+
+def project_suffix(url: str) -> str:
     """The text after the role in each login at the host of `url`."""
     parts = urlsplit(url)
     if not (parts.hostname or "").endswith(SUPABASE_POOLER):

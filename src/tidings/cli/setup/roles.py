@@ -1,9 +1,11 @@
 """The database roles of a home folder. The server may contain roles of other installations too."""
 
-from urllib.parse import parse_qsl, quote, urlencode, urlsplit, urlunsplit
+from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit, urlunsplit
 
+from tidings.cli.errors import CannotContinue
 from tidings.cli.home import HomeState
 from tidings.cli.ports import STORING
+from tidings.kit.formats.logins import address_without_login, find_login_fault
 
 _LOGIN = frozenset({"user", "password", "passfile", "sslcert", "sslkey", "sslpassword"})
 """Parameters of a URL that contain a login."""
@@ -33,8 +35,32 @@ def with_login(url: str, role: str, password: str) -> str:
 
 def without_login(url: str) -> str:
     """The URL without its login, for messages, which must not show passwords."""
-    parts = urlsplit(url)
-    return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{parts.path}"
+    scheme, separator, _ = url.partition("://")
+    return f"{scheme}://{address_without_login(url)}" if separator else "(not a URL)"
+
+
+def is_postgres(url: str) -> bool:
+    """Whether a URL leads to PostgreSQL, and not to RabbitMQ, for example."""
+    return url.startswith(("postgres://", "postgresql://"))
+
+
+def check_database_url(url: str, source: str) -> None:
+    """Reject a URL that names no database. `source` is the option or the file that it came from."""
+    if fault := find_login_fault(url):
+        raise CannotContinue(f"{source} cannot be used: {fault}.")
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        parts = urlsplit("")
+    if parts.scheme not in {"postgres", "postgresql"} or not database_name(url):
+        raise CannotContinue(
+            f"{source} names no database of PostgreSQL. It looks like postgresql://postgres@db/tidings"
+        )
+
+
+def database_name(url: str) -> str:
+    """The name of the database in a URL."""
+    return unquote(urlsplit(url).path.lstrip("/"))
 
 
 def address_of(url: str) -> tuple[str, str, tuple[str, ...]]:

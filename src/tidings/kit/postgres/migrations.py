@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 import asyncpg
 import structlog
 
+from tidings.kit.formats.logins import address_without_login
 from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_indexes
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
 from tidings.kit.postgres.session_limits import KEEPALIVES, TABLE_WAIT, lock_timeout_sql, migration_limits_sql
@@ -132,7 +133,7 @@ async def retry_until_available(
         SettingsError: waiting would not help, because the login is rejected, or a permission is missing.
     """
     outage = OutageLogger("waiting_for_postgresql")
-    address = _address_without_login(url)
+    address = address_without_login(url)
     while True:
         try:
             return await work()
@@ -161,12 +162,6 @@ def _unusable_url_error(schema: str, setting: str, address: str, why: str) -> Se
         f"The {schema} service cannot start.\n"
         f"  TIDINGS_{schema.upper()}_{setting} is not usable at {address}: {why}"
     )
-
-
-def _address_without_login(url: str) -> str:
-    """The address in the URL, without the login."""
-    parts = urlsplit(url)
-    return f"{parts.netloc.rpartition('@')[2]}{parts.path}"
 
 
 async def migrate(url: str, schema: str, package: str, min_timeout: float = CONNECT_TIMEOUT) -> list[Index]:
@@ -237,6 +232,11 @@ async def _find_missing_migrations(
         indexes = [] if lacking else await missing_indexes(connection, package)
         await connection.execute("commit")
     return MissingMigrations(lacking, [index.name for index in indexes])
+
+
+def newest_migration(package: str) -> str:
+    """The number of the last migration that this release has for a package."""
+    return max(_migration_scripts(package))
 
 
 def _migration_scripts(package: str) -> dict[str, Path]:

@@ -18,6 +18,7 @@ from weakref import WeakSet
 
 import asyncpg
 
+from tidings.kit.formats.logins import find_login_fault
 from tidings.kit.postgres.connection import Connection
 from tidings.kit.postgres.hosts import connect_to_any, split_hosts
 
@@ -136,8 +137,10 @@ async def connect(
     `target_session_attrs`, that decides instead of `writable`. `options` go to `asyncpg.connect`.
 
     Raises:
-        ValueError: a parameter of the URL is not supported, or PostgreSQL rejects it.
+        ValueError: the login breaks the URL, a parameter is not supported, or PostgreSQL rejects it.
     """
+    if fault := find_login_fault(url):
+        raise ValueError(fault)
     options.setdefault("connection_class", Connection)
     address = urlsplit(url)
     parameters = _filter_url_parameters(dict(parse_qsl(address.query, strict_parsing=bool(address.query))))
@@ -245,7 +248,7 @@ def _system_tls_context(parameters: dict[str, str]) -> ssl.SSLContext | None:
     authority = parameters.get("sslrootcert") or os.environ.get("PGSSLROOTCERT")
     mode = parameters.get("sslmode") or os.environ.get("PGSSLMODE")
     verified = mode in {"verify-ca", "verify-full"}
-    if authority != _SYSTEM and (authority or not verified or os.access(_default_ca_path(), os.R_OK)):
+    if authority != _SYSTEM and (authority or not verified or os.access(default_ca_path(), os.R_OK)):
         return None
     if lacking := {"sslcrl", "ssl_min_protocol_version", "ssl_max_protocol_version"} & parameters.keys():
         raise ValueError(f"Name an sslrootcert in the URL as well: {', '.join(sorted(lacking))} needs it")
@@ -257,6 +260,6 @@ def _system_tls_context(parameters: dict[str, str]) -> ssl.SSLContext | None:
     return context
 
 
-def _default_ca_path() -> str:
+def default_ca_path() -> str:
     """The default path of an authority in libpq and asyncpg. Without a home folder, no such file exists."""
     return os.path.expanduser("~/.postgresql/root.crt")  # noqa: PTH111 - that of `Path` raises there
