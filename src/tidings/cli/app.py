@@ -55,6 +55,8 @@ COMMANDS = [
     ),
     LazyCommand("migrate", "migrate", "Update the database schemas."),
     LazyCommand("requeue", "requeue", "Requeue notifications that the broker has lost."),
+    LazyCommand("backup", "backup.commands", "Save the database and the secrets in one file."),
+    LazyCommand("restore", "backup.commands", "Restore a backup into an empty database, or test it."),
     LazyCommand("after-restore", "restore", "Pause the work that a restored backup would repeat."),
     click.Group(
         "push",

@@ -1,0 +1,1 @@
+"""`tidings backup` and `tidings restore`."""

@@ -1,0 +1,108 @@
+"""Reads what a database of Tidings contains, to describe a backup and to check it."""
+
+import hmac
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+
+import asyncpg
+import msgspec
+
+from tidings.cli.ports import STORING
+from tidings.contracts.codes import Status
+from tidings.contracts.users.destinations import SealedDestination, unseal_destination
+from tidings.kit.security.encryption import Unsealable, unseal
+
+REQUIRED_SCHEMAS = ("gateway", "users", "templates")
+"""The schemas that have tables in every installation. The inbox is optional."""
+
+_COUNTS = """
+select (select count(*) from users.users where erased_at is null) as users,
+    (select count(*) from users.opt_outs) as opt_outs,
+    (select count(*) from gateway.api_keys where revoked_at is null) as api_keys,
+    (select count(*) from gateway.notifications where status = any($1::text[])) as waiting
+"""
+_SCHEMAS_WITH_TABLES = """
+select nspname from pg_namespace
+where nspname = any($1::text[]) and exists (
+    select from pg_class where relnamespace = pg_namespace.oid
+        and relname in ('migrations', 'alembic_version')
+)
+"""
+_NEWEST_CHANGE = """
+select greatest(
+    (select max(at) from gateway.audit_log), (select max(at) from users.audit_log),
+    (select max(accepted_at) from gateway.notifications)
+)
+"""
+
+
+class Counts(msgspec.Struct, frozen=True, kw_only=True):
+    """The numbers by which an operator recognises a backup."""
+
+    users: int
+    opt_outs: int
+    api_keys: int
+    waiting: int
+
+    def rows(self) -> list[tuple[str, str]]:
+        """The numbers with their names, for a table."""
+        return [
+            ("users", f"{self.users:,}"),
+            ("opt-outs", f"{self.opt_outs:,}"),
+            ("API keys", f"{self.api_keys:,}"),
+            ("waiting notifications", f"{self.waiting:,}"),
+        ]
+
+
+async def count_contents(connection: asyncpg.Connection) -> Counts:
+    """Count what the database contains."""
+    [row] = await connection.fetch(_COUNTS, [status.value for status in Status if not status.settled])
+    return Counts(**dict(row))
+
+
+async def find_schemas(connection: asyncpg.Connection) -> list[str]:
+    """The schemas in which a service has created its tables."""
+    found = {row["nspname"] for row in await connection.fetch(_SCHEMAS_WITH_TABLES, STORING)}
+    return [schema for schema in STORING if schema in found]
+
+
+async def read_origin(connection: asyncpg.Connection) -> str:
+    """A name for this data. It is random in a new database, and stays the same through restores."""
+    return str(await connection.fetchval("select encode(sha256(salt), 'hex') from users.address_salt"))
+
+
+async def read_newest_migrations(connection: asyncpg.Connection, schemas: Sequence[str]) -> Mapping[str, str]:
+    """The number of the newest migration in each schema."""
+    return {
+        schema: await connection.fetchval(f"select max(number) from {schema}.migrations")  # noqa: S608 - our names
+        for schema in schemas
+    }
+
+
+async def find_newest_change(connection: asyncpg.Connection) -> datetime:
+    """The last time at which the data is known to be complete. A file of `pg_dump` has no time zone."""
+    found: datetime | None = await connection.fetchval(_NEWEST_CHANGE)
+    return found or datetime.fromtimestamp(0, UTC)
+
+
+async def can_decrypt(connection: asyncpg.Connection, service_secrets: Sequence[str]) -> bool:
+    """Whether the secrets decrypt any of the newest encrypted rows. True if there are no such rows."""
+    keys = await connection.fetch(
+        "select id, sealed_private_key from gateway.signing_keys order by created_at desc limit 10"
+    )
+    for key in keys:
+        with suppress(Unsealable):
+            unseal(service_secrets, key["id"], key["sealed_private_key"])
+            return True
+    destinations = await connection.fetch("select * from users.destinations order by id desc limit 10")
+    for destination in destinations:
+        with suppress(Unsealable):
+            unseal_destination(service_secrets, msgspec.convert(dict(destination), SealedDestination))
+            return True
+    return not (keys or destinations)
+
+
+def fingerprint(service_secret: str) -> str:
+    """A value that recognises a service secret, and does not reveal it."""
+    return hmac.new(service_secret.encode(), b"tidings backup", "sha256").hexdigest()

@@ -1,0 +1,143 @@
+"""Loads the output of `pg_dump` into a database.
+
+`pg_restore` only turns the dump into SQL, which runs on our own connection. So all schemas are restored in
+one transaction, each as its own role, and a `pg_restore` that is newer than the server works too.
+"""
+
+import asyncio
+import re
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Self
+
+import asyncpg
+
+from tidings.cli.backup.archive import CHUNK_BYTES, Backup
+from tidings.cli.backup.programs import find_program, running
+from tidings.cli.backup.progress import Advance, step
+from tidings.cli.ports import STORING
+
+_MIN_VERSIONS = {b"\x01\x0f": 16, b"\x01\x10": 17}
+"""The first `pg_restore` that reads each version of the format (`pg_backup_archiver.h` in PostgreSQL)."""
+_OLDEST_VERSION = 15
+_FORMAT_VERSION = slice(5, 7)
+
+_COPY = re.compile(rb'COPY (\w+)\."?(\w+)"? \(([^)]*)\) FROM stdin;\n')
+_END_OF_ROWS = b"\\.\n"
+_LEFT_OUT = (b"\\restrict ", b"\\unrestrict ", b"SET transaction_timeout = ")
+"""Commands for `psql`, and a setting that servers before version 17 reject."""
+_ANALYZE = """
+select string_agg(format('analyze %s;', oid::regclass), '') from pg_class
+where relnamespace = to_regnamespace($1) and relkind in ('r', 'p') and not relispartition
+"""
+NO_TIME_LIMITS = """
+select set_config(name, '0', false) from pg_settings
+where name in ('statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout',
+    'transaction_timeout', 'idle_session_timeout')
+"""
+
+
+@dataclass(frozen=True)
+class Dump:
+    """The dump in a backup, with a `pg_restore` that can read it."""
+
+    backup: Backup
+    program: Path
+
+    @classmethod
+    async def open(cls, backup: Backup) -> Self:
+        """Find the program for a backup."""
+        with backup.open_dump() as file:
+            version = file.read(_FORMAT_VERSION.stop)[_FORMAT_VERSION]
+        needed = max(
+            (one for first, one in _MIN_VERSIONS.items() if first <= version), default=_OLDEST_VERSION
+        )
+        return cls(backup, await find_program("pg_restore", needed, str(backup.path)))
+
+    async def find_newest_migrations(self) -> dict[str, str]:
+        """Read the whole dump, and return the number of the newest migration in each of our schemas."""
+        newest = {}
+        with step("Reading the dump", self.backup.dump_bytes) as advance:
+            async with self._script("--data-only", advance=advance) as script:
+                while line := await _read_line(script):
+                    if not (copy := _COPY.fullmatch(line)):
+                        continue
+                    async for rows in _read_rows(script):
+                        if copy[2] == b"migrations" and copy[1].decode() in STORING:
+                            numbers = [row.partition("\t")[0] for row in rows.decode().splitlines()]
+                            newest[copy[1].decode()] = max(numbers)
+        return newest
+
+    async def load(self, connection: asyncpg.Connection, roles: Mapping[str, str | None]) -> None:
+        """Fill each schema of `roles` as its role, or as the connection's own. This needs a transaction."""
+        for schema, role in roles.items():
+            await connection.execute("select set_config('role', $1, true)", role or "none")
+            with step(f"Restoring the schema {schema}", self.backup.dump_bytes) as advance:
+                async with self._script(f"--schema={schema}", advance=advance) as script:
+                    last_statements = await _run_up_to_last_rows(connection, script)
+                # These build the indexes. Only now is it certain that the script is complete.
+                await connection.execute(last_statements + await connection.fetchval(_ANALYZE, schema))
+        await connection.execute("reset role")
+
+    @asynccontextmanager
+    async def _script(self, selection: str, *, advance: Advance) -> AsyncIterator[asyncio.StreamReader]:
+        arguments = [
+            selection,
+            "--no-owner",
+            "--no-privileges",
+            "--no-tablespaces",
+            "--no-publications",
+            "--file=-",
+        ]
+        with self.backup.open_dump() as source:
+            async with running(self.program, arguments, source=source, advance=advance) as script:
+                yield script
+
+
+async def _run_up_to_last_rows(connection: asyncpg.Connection, script: asyncio.StreamReader) -> str:
+    """Run a script, and return the statements that follow the rows of its last table."""
+    statements: list[bytes] = []
+    while line := await _read_line(script):
+        if copy := _COPY.fullmatch(line):
+            # asyncpg fails on a text that has only comments.
+            await connection.execute(b"".join(statements).decode() + "select")
+            statements.clear()
+            await connection.copy_to_table(
+                copy[2].decode(),
+                schema_name=copy[1].decode(),
+                columns=[column.strip('"') for column in copy[3].decode().split(", ")],
+                source=_read_rows(script),
+            )
+        elif not line.startswith(_LEFT_OUT):
+            statements.append(line)
+    return b"".join(statements).decode()
+
+
+async def _read_rows(script: asyncio.StreamReader) -> AsyncIterator[bytes]:
+    """The rows of one table, in pieces. No row looks like the end mark, because backslashes are doubled."""
+    rows = bytearray()
+    while (line := await _read_line(script)) != _END_OF_ROWS:
+        if not line:
+            raise asyncio.IncompleteReadError(b"", None)
+        rows += line
+        if len(rows) >= CHUNK_BYTES:
+            yield bytes(rows)
+            rows.clear()
+    if rows:
+        yield bytes(rows)
+
+
+async def _read_line(script: asyncio.StreamReader) -> bytes:
+    """A line of any length, such as the row of an attachment. It is empty at the end of the script."""
+    start = bytearray()
+    while True:
+        try:
+            line = await script.readuntil()
+        except asyncio.LimitOverrunError as error:
+            start += await script.readexactly(error.consumed)
+        except asyncio.IncompleteReadError as error:
+            return bytes(start) + error.partial
+        else:
+            return bytes(start) + line if start else line

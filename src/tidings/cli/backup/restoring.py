@@ -1,0 +1,125 @@
+"""Restores a backup, in steps that the same command can repeat after a failure.
+
+1. Everything is checked.
+2. The roles are created. Their passwords wait in a hidden subfolder, so the secrets do not change yet.
+3. One transaction loads all data, and marks the restore as unfinished. A repetition skips this step.
+4. The files are written, the schemas are migrated, and the data catches up. Then the mark is removed.
+"""
+
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+
+import asyncpg
+
+from tidings.cli.backup import target
+from tidings.cli.backup.archive import Backup
+from tidings.cli.backup.catch_up import catch_up, check_old_database
+from tidings.cli.backup.checks import CheckedBackup, check_backup
+from tidings.cli.backup.contents import count_contents
+from tidings.cli.backup.dump import NO_TIME_LIMITS
+from tidings.cli.backup.files import (
+    SETTINGS,
+    SWITCHES,
+    InstallationFiles,
+    check_writable,
+    make_private_folder,
+    path_of,
+)
+from tidings.cli.backup.logins import LoginChooser, RestoredLogin
+from tidings.cli.backup.placing import FilePlacer
+from tidings.cli.backup.servers import read_state
+from tidings.cli.errors import CannotContinue
+from tidings.cli.init.database import BROKER, BROKER_FILE, DatabaseInit, url_file
+from tidings.cli.init.folder import SecretsFolder
+from tidings.cli.output import moment, out, table
+from tidings.cli.ports import STORING
+from tidings.cli.setup.database import connected
+from tidings.cli.setup.roles import is_postgres
+from tidings.kit.installation.store import renew_installation_ids
+
+DRAFTS = ".restoring"
+_READ_MARK = "select obj_description(to_regnamespace('gateway'), 'pg_namespace')"
+
+
+async def restore_backup(backup: Backup, admin_url: str, folder: Path, *, old_url: str | None) -> None:
+    """Restore the data into the database of `admin_url`, and the secrets into `folder`."""
+    checked = await check_backup(backup, folder)
+    present = InstallationFiles.read(folder)
+    # Without its own secrets, the backup goes with those in the folder.
+    is_same = (
+        not backup.files.service_secrets() or backup.files.service_secrets()[0] in present.service_secrets()
+    )
+    _check_files_can_be_written(backup, folder)
+    async with connected(admin_url) as connection:
+        await connection.execute(NO_TIME_LIMITS)
+        if not await connection.fetchval("select pg_try_advisory_lock(hashtext('tidings-restore'))"):
+            raise CannotContinue("Another restore is filling this database. Wait until it has ended.")
+        is_loaded = await connection.fetchval(_READ_MARK) == _mark(backup)
+        if not is_loaded:
+            await target.check_empty(connection, admin_url)
+        here = await read_state(connection)
+        await target.check_folder(
+            folder, present, admin_url, here, is_same=is_same, has_old=is_loaded or bool(old_url)
+        )
+        if old_url:
+            await check_old_database(old_url)
+        chooser = LoginChooser(
+            admin_url, here.identity, present, [InstallationFiles.read(folder / DRAFTS), backup.files]
+        )
+        logins = await chooser.choose(connection, _list_schemas(present, backup.files))
+        await target.check_rights(connection, logins)
+
+        await _create_roles(connection, admin_url, folder, logins)
+        if is_loaded:
+            out("The data is already restored. Continuing with the remaining steps.")
+        else:
+            await _load(checked, admin_url, logins)
+        FilePlacer(folder, present, backup.files).place(logins, is_same=is_same)
+        shutil.rmtree(folder / DRAFTS)
+        out("Updating the schemas …")
+        await checked.migrate({schema: login.url for schema, login in logins.items()})
+        taken_at = await checked.find_time(connection)
+        out(f"\nRestored the data of {moment(taken_at)}:")
+        table([(f"  {name}", number) for name, number in (await count_contents(connection)).rows()])
+        out("")
+        await catch_up(admin_url, old_admin_url=old_url, backup_time=taken_at)
+        await connection.execute("comment on schema gateway is null")
+
+
+def _mark(backup: Backup) -> str:
+    return f"Unfinished restore of the dump with the SHA-256 {backup.dump_sha256}"
+
+
+def _check_files_can_be_written(backup: Backup, folder: Path) -> None:
+    check_writable(folder)
+    if backup.files.contents.keys() & {SETTINGS, SWITCHES}:
+        check_writable(path_of(SETTINGS, folder).parent)
+
+
+def _list_schemas(present: InstallationFiles, saved: InstallationFiles) -> tuple[str, ...]:
+    """The schemas that need a role. A broker that was prepared here wins over the backup's."""
+    broker_url = present.setting(BROKER_FILE) or saved.setting(BROKER_FILE) or ""
+    return (*STORING, BROKER) if is_postgres(broker_url) else STORING
+
+
+async def _create_roles(
+    connection: asyncpg.Connection, admin_url: str, folder: Path, logins: Mapping[str, RestoredLogin]
+) -> None:
+    make_private_folder(folder / DRAFTS)
+    drafts = SecretsFolder(folder / DRAFTS)
+    for schema, login in logins.items():
+        drafts.replace(url_file(schema), login.url)
+    await target.drop_foreign_schemas(connection, logins)
+    setup = DatabaseInit(drafts, admin_url, prefix="tidings", broker=BROKER in logins, new_passwords=False)
+    await setup.apply(plain=False)
+
+
+async def _load(checked: CheckedBackup, admin_url: str, logins: Mapping[str, RestoredLogin]) -> None:
+    # The dump changes the settings of its session, so it gets its own.
+    async with connected(admin_url) as connection:
+        await connection.execute(NO_TIME_LIMITS)
+        async with connection.transaction():
+            await checked.load(connection, {schema: login.role for schema, login in logins.items()})
+            await renew_installation_ids(connection)
+            await connection.execute(f"comment on schema gateway is '{_mark(checked.backup)}'")

@@ -1,0 +1,51 @@
+"""Finds out where the database URLs of an installation lead."""
+
+from dataclasses import dataclass
+
+import asyncpg
+
+from tidings.cli.backup.contents import find_schemas
+from tidings.kit.postgres.urls import connected
+
+PROBE_SECONDS = 10.0
+
+_IDENTITY = """
+select concat_ws(' ', extract(epoch from pg_postmaster_start_time()), current_database()) as identity,
+    pg_is_in_recovery() as is_standby,
+    exists (
+        select from pg_stat_activity where datname = current_database() and application_name like 'tidings-%'
+    ) as is_in_use
+"""
+
+
+@dataclass(frozen=True, kw_only=True)
+class DatabaseState:
+    """A database right now. `identity` is the same through each host name and pooler."""
+
+    identity: str
+    is_standby: bool
+    is_in_use: bool
+    schemas: list[str]
+
+
+async def read_state(connection: asyncpg.Connection) -> DatabaseState:
+    """The state of the connected database."""
+    [row] = await connection.fetch(_IDENTITY)
+    return DatabaseState(**dict(row), schemas=await find_schemas(connection))
+
+
+async def probe(url: str) -> DatabaseState | None:
+    """The state of the database at a service's URL, or None if that URL does not work from here."""
+    try:
+        async with connected(
+            url, timeout=PROBE_SECONDS, writable=False, statement_cache_size=0
+        ) as connection:
+            return await read_state(connection)
+    except (
+        OSError,
+        ValueError,
+        asyncpg.PostgresError,
+        asyncpg.InterfaceError,
+        asyncpg.TargetServerAttributeNotMatched,
+    ):
+        return None

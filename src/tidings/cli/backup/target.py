@@ -1,0 +1,119 @@
+"""Checks that a restore harms nothing in the database and the folder that it is to fill."""
+
+from collections.abc import Mapping
+from pathlib import Path
+
+import asyncpg
+
+from tidings.cli.backup.files import InstallationFiles
+from tidings.cli.backup.logins import RestoredLogin
+from tidings.cli.backup.servers import DatabaseState, probe
+from tidings.cli.errors import CannotContinue
+from tidings.cli.init.database import url_file
+from tidings.cli.ports import STORING
+from tidings.cli.setup.roles import OWNERS, address_of, check_database_url, without_login
+
+_FILLED_SCHEMAS = """
+select nspname from pg_namespace
+where nspname = any($1::text[]) and (
+    exists (select from pg_class where relnamespace = pg_namespace.oid)
+    or exists (select from pg_proc where pronamespace = pg_namespace.oid)
+    or exists (select from pg_type where typnamespace = pg_namespace.oid)
+)
+order by nspname
+"""
+_SCHEMA_OWNERS = """
+select nspname, pg_get_userbyid(nspowner) as owner, pg_has_role(nspowner, 'usage') as is_allowed
+from pg_namespace where nspname = any($1::text[])
+"""
+_RIGHTS = """
+select rolsuper or rolcreaterole as roles, has_database_privilege(current_database(), 'create') as schemas
+from pg_roles where rolname = current_user
+"""
+_OTHER_WAYS = "To test the backup, add --test. For a second installation, choose another --folder."
+
+
+async def check_empty(connection: asyncpg.Connection, admin_url: str) -> None:
+    """Reject a database with anything in our schemas. Other schemas do not matter."""
+    if filled := [row["nspname"] for row in await connection.fetch(_FILLED_SCHEMAS, OWNERS)]:
+        raise CannotContinue(
+            f"The database {without_login(admin_url)} is not empty: it has tables in {', '.join(filled)}. "
+            "Nothing was changed. Name a new database (CREATE DATABASE tidings_2;), and do not start the "
+            "services before the restore. To test the backup, add --test."
+        )
+
+
+async def check_folder(
+    folder: Path,
+    present: InstallationFiles,
+    admin_url: str,
+    here: DatabaseState,
+    *,
+    is_same: bool,
+    has_old: bool,
+) -> None:
+    """Reject a folder that an installation still needs for another database.
+
+    `is_same`: the folder has the backup's service secret. `has_old`: the operator named the old database.
+    """
+    if here.is_in_use:
+        raise CannotContinue(
+            f"Services are connected to {without_login(admin_url)}. Nothing was changed. Stop them first."
+        )
+    for schema in STORING:
+        url = present.setting(url_file(schema))
+        if url is None:
+            continue
+        check_database_url(url, str(folder / url_file(schema)))
+        direct = present.setting(f"{schema}_database_direct_url") or url
+        if address_of(admin_url) in {address_of(url), address_of(direct)}:
+            continue
+        there = await probe(url)
+        if there and (there.identity == here.identity or not (there.schemas or there.is_in_use)):
+            continue
+        place = without_login(url)
+        if there and there.is_in_use:
+            raise CannotContinue(
+                f"A running installation uses the folder {folder}, with {place}. Nothing was changed. "
+                f"{_OTHER_WAYS} To replace that installation's data, stop it first."
+            )
+        if not is_same:
+            raise CannotContinue(
+                f"The folder {folder} contains the secrets of another installation, which uses {place}. "
+                "Nothing was changed. Choose another --folder."
+            )
+        if there and not has_old:
+            raise CannotContinue(
+                f"The folder {folder} leads to {place}, which still has its data. Nothing was changed. "
+                f"{_OTHER_WAYS} To replace that database, name it with --old-database, which also keeps its "
+                "later opt-outs."
+            )
+
+
+async def check_rights(connection: asyncpg.Connection, logins: Mapping[str, RestoredLogin]) -> None:
+    """Reject an administrator who cannot create the missing roles and schemas."""
+    [may] = await connection.fetch(_RIGHTS)
+    if not may["roles"] and any(login.is_new for login in logins.values()):
+        missing = "create roles (ALTER ROLE … CREATEROLE)"
+    elif not may["schemas"]:
+        missing = "create schemas (GRANT CREATE ON DATABASE … TO …)"
+    elif foreign := [row for row in await _find_foreign_schemas(connection, logins) if not row["is_allowed"]]:
+        missing = f"replace the empty schema {foreign[0]['nspname']} (GRANT {foreign[0]['owner']} TO …)"
+    else:
+        return
+    raise CannotContinue(
+        f"The user of --database may not {missing}. Nothing was changed. Allow it, or use a superuser."
+    )
+
+
+async def drop_foreign_schemas(connection: asyncpg.Connection, logins: Mapping[str, RestoredLogin]) -> None:
+    """Drop the empty schemas of roles whose passwords are lost. PostgreSQL keeps any that is not empty."""
+    for row in await _find_foreign_schemas(connection, logins):
+        await connection.execute(f"drop schema {row['nspname']} restrict")
+
+
+async def _find_foreign_schemas(
+    connection: asyncpg.Connection, logins: Mapping[str, RestoredLogin]
+) -> list[asyncpg.Record]:
+    rows = await connection.fetch(_SCHEMA_OWNERS, list(logins))
+    return [row for row in rows if row["owner"] != logins[row["nspname"]].role]
