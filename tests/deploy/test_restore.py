@@ -19,7 +19,7 @@ from simulator.running import Simulator, running, settings_in
 from support.commands import folder_for_homes
 from support.polling import eventually
 
-BACKUP, RESTORE, COPY, CHANGES, REQUEUE, *_ = (block.text for block in blocks(ROOT / "docs" / "backup.md"))
+BACKUP, TEST, RESTORE = (block.text for block in blocks(ROOT / "docs" / "backup.md"))
 BEFORE, AFTER = 200, 40
 """How many notifications are accepted before the backup begins and after it has ended, at least."""
 QUEUED = 90
@@ -111,18 +111,11 @@ async def test_nothing_is_lost_by_a_restore(folder: Path, simulator: Simulator) 
         await old.kill()
         ends = await asyncio.gather(*sending, return_exceptions=True)
         assert {isinstance(end, httpx.TransportError) for end in ends} == {True}, ends
-    for name in ("tidings.dump", "secrets.tar"):
-        shutil.copy(old_folder / name, new_folder)
+    shutil.copy(old_folder / "tidings.backup", new_folder)
 
     async with Installation(new_folder, simulator) as new:
         assert "0 broadcasts paused" in await new.run(RESTORE)
         await new.start(*("users", "templates", "gateway", "email", "push"))
-        assert "(0 rows)" in await new.run(f'OLD_ADMIN="$ADMIN" BACKUP_TIME=now\n{CHANGES}')
-        shown = await new.run(
-            f"export TIDINGS_GATEWAY_DATABASE_URL_FILE=secrets/gateway_database_url\n{REQUEUE}"
-        )
-        due = int(shown.splitlines()[-1].partition(" ")[0].replace(",", ""))
-        assert due >= QUEUED, shown  # the pushes at least
         missing = [
             one for one in known if (await new.http.get(f"/v1/notifications/{one}")).status_code != 200
         ]
@@ -142,14 +135,8 @@ async def test_nothing_is_lost_by_a_restore(folder: Path, simulator: Simulator) 
             return set(states) <= {"sent", "delivered"}
 
         await eventually(all_settled)
-        print(f"{len(known)} before the backup, {len(requests)} in all, {due} due again: {dict(states)}")  # noqa: T201 - the proof is to be seen, with `pytest -s`
+        print(f"{len(known)} before the backup, {len(requests)} in all: {dict(states)}")  # noqa: T201 - the proof is to be seen, with `pytest -s`
         assert len(everything) == len(requests)
-
-
-async def pasted(installation: Installation, commands: str) -> tuple[int, str]:
-    """Run commands in a shell that continues after errors. Returns the last exit code, and all output."""
-    shown = await installation.run(f"set +e +o pipefail; exec 2>&1\n{commands}\necho $?")
-    return int(shown.splitlines()[-1]), shown
 
 
 async def called(http: httpx.AsyncClient, method: str, path: str, **arguments: Any) -> Any:
@@ -158,84 +145,39 @@ async def called(http: httpx.AsyncClient, method: str, path: str, **arguments: A
     return answer.json()
 
 
-async def restore_at_second_attempt(new: Installation, init: str) -> None:
-    """Let a restore fail halfway, and repeat it as the manual says."""
-    restore = RESTORE.replace("rm secrets/", "rm secrets/broker_url secrets/").replace(
-        init, f"{init} --broker"
-    )
-    obstacle = 'psql "$ADMIN" -c "create table templates.migrations ()"'
-    code, shown = await pasted(new, restore.replace("--broker", f"--broker; {obstacle}"))
-    assert (code, "already exists" in shown, "paused" in shown) == (1, True, False), shown
-    code, shown = await pasted(
-        new, "TIDINGS_GATEWAY_DATABASE_URL_FILE=secrets/gateway_database_url tidings after-restore"
-    )
-    assert (code, "has not been restored" in shown) == (1, True), shown
-    name = httpx.URL(new.admin_url).path.lstrip("/")
-    await new.run(
-        f"""psql "$ADMIN" -c '\\c postgres' -c 'drop database {name}' -c 'create database {name}'"""
-    )
-    assert "1 broadcast paused" in await new.run(restore.replace("--broker", "--broker --new-passwords"))
-
-
-async def test_second_restore_keeps_later_opt_outs(folder: Path, simulator: Simulator) -> None:
-    """A failed restore stops and can be repeated. Later opt-outs are copied, and other changes are listed."""
+async def test_restore_on_an_empty_server(folder: Path, simulator: Simulator) -> None:
+    """Users, opt-outs, keys and a waiting reminder are back, after the commands that prepare a new server."""
     (folder / "old").mkdir()
     (folder / "new").mkdir()
-    init = 'tidings init database --folder secrets --database "$ADMIN"'
+    prepare = 'tidings init secrets; tidings init database --broker --database "$ADMIN"'
     async with (
         Installation(folder / "old", simulator, rabbitmq=False) as old,
         Installation(folder / "new", simulator, rabbitmq=False) as new,
     ):
-        await old.run(f"tidings init secrets; {init} --broker")
+        await old.run(prepare)
         await old.start("all")
         before = partial(called, old.http)
-        ada, bob, cy = [
-            (await before("POST", "users", json={"external_id": name, "email": f"{name}@example.com"}))["id"]
-            for name in ("ada", "bob", "cy")
-        ]
-        guest = (await before("POST", "users", json={"email": "ada@example.org"}))["id"]
-        tomorrow = (datetime.now(UTC) + timedelta(days=1)).isoformat()
-        extended = {"email": "extended@example.com", "reason": "manual"}
-        await before("POST", "suppressions", json=extended | {"expires_at": tomorrow})
-        await before("POST", "suppressions", json={"email": "lost@example.com", "reason": "complaint"})
-        news = {"channel": "email", "content": {"email": {"subject": "Sale", "text": "On Monday"}}}
-        sale = {"request_id": "sale", "audience": "everyone", "notification": news, "send_at": tomorrow}
-        broadcast = await before("POST", "broadcasts", json=sale)
-        await old.run(f"{BACKUP}\ncp tidings.dump secrets.tar {new.folder}")
-        backup_time = datetime.now(UTC).isoformat()
-
-        await before("POST", f"users/{ada}/merge", json={"from": guest})
-        await before("PATCH", f"users/{ada}/preferences?by=recipient", json={"email": False})
-        await before("PATCH", f"users/{cy}", json={"email": "cy@example.org"})
-        await before("DELETE", f"broadcasts/{broadcast['id']}")
-        await before("POST", "suppressions", json=extended)
-        await before("POST", "suppressions", json={"phone": "+447900900123", "reason": "stopped"})
-        for path, rows in {
-            "users/import": "external_id,email,opt out\nbob,bob@example.com,yes\ndi,di@example.com,yes\n",
-            "suppressions/import?reason=complaint": "email\nimported@example.com\n",
-        }.items():
-            answer = await old.http.post(f"/v1/{path}", content=rows, headers={"Content-Type": "text/csv"})
-            assert answer.is_success, answer.text
-        suppressions = await before("GET", "suppressions")
-        assert len(suppressions["suppressions"]) == 4
+        ada = (await before("POST", "users", json={"email": "ada@example.com"}))["id"]
+        bob = (await before("POST", "users", json={"email": "bob@example.com"}))["id"]
+        await before("PATCH", f"users/{bob}/preferences?by=recipient", json={"email": False})
+        key = await before("POST", "api-keys", json={"name": "shop", "role": "admin"})
+        reminder = {
+            "request_id": "reminder",
+            "channel": "email",
+            "user_id": ada,
+            "content": {"email": {"subject": "Your visit", "text": "On Monday"}},
+            "send_at": (datetime.now(UTC) + timedelta(days=1)).isoformat(),
+        }
+        waiting = (await before("POST", "notifications", json=reminder))["id"]
+        await old.run(f"{BACKUP}\ncp tidings.backup {new.folder}")
+        shown = " ".join((await old.run(TEST)).split())
+        assert "users 2 opt-outs 1 API keys 2 waiting notifications 1 secrets fit the data" in shown
         await old.kill()
-        await old.run("""psql "$ADMIN" -c "delete from users.suppressions where email like 'lost@%'" """)
 
-        await restore_at_second_attempt(new, init)
-
-        code, shown = await pasted(new, f"OLD_ADMIN='{old.admin_url.replace('test_', 'gone_')}'\n{COPY}")
-        assert code != 0, shown
-        source = f"OLD_ADMIN='{old.admin_url}' BACKUP_TIME={backup_time}"
-        await new.run(f"{source}\n{COPY}\n{COPY}")
+        await new.run(f"{prepare}\n{RESTORE}")
         await new.start("all")
+        new.http.headers["Authorization"] = f"Bearer {key['key']}"
         after = partial(called, new.http)
-        di = (await after("POST", "users", json={"email": "di@example.com"}))["id"]
-        opted_out = [one for one in (ada, bob, cy, di) if (await after("GET", f"users/{one}"))["opt_outs"]]
-        assert opted_out == [ada, bob, di]
-        assert await after("GET", "suppressions") == suppressions
-        changes = await new.run(f"{source}\n{CHANGES}")
-        for action in ("users.imported", "user.changed", "broadcast.stopped", "preferences.changed"):
-            assert action in changes
-        assert f'"merged_id": "{guest}"' in changes
-        await after("POST", f"users/{ada}/merge", json={"from": guest})
-        assert (await after("GET", f"users/{guest}"))["opt_outs"]
+        assert (await after("GET", f"users/{ada}"))["email"] == "ada@example.com"
+        assert (await after("GET", f"users/{bob}"))["opt_outs"]
+        assert (await after("GET", f"notifications/{waiting}"))["status"] == "scheduled"

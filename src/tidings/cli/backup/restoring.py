@@ -39,6 +39,7 @@ from tidings.cli.setup.roles import is_postgres
 from tidings.kit.installation.store import renew_installation_ids
 
 DRAFTS = ".restoring"
+_UNFINISHED = "Unfinished restore"
 _READ_MARK = "select obj_description(to_regnamespace('gateway'), 'pg_namespace')"
 
 
@@ -55,7 +56,7 @@ async def restore_backup(backup: Backup, admin_url: str, folder: Path, *, old_ur
         await connection.execute(NO_TIME_LIMITS)
         if not await connection.fetchval("select pg_try_advisory_lock(hashtext('tidings-restore'))"):
             raise CannotContinue("Another restore is filling this database. Wait until it has ended.")
-        is_loaded = await connection.fetchval(_READ_MARK) == _mark(backup)
+        is_loaded = await _is_unfinished(connection, backup)
         if not is_loaded:
             await target.check_empty(connection, admin_url)
         here = await read_state(connection)
@@ -87,8 +88,15 @@ async def restore_backup(backup: Backup, admin_url: str, folder: Path, *, old_ur
         await connection.execute("comment on schema gateway is null")
 
 
-def _mark(backup: Backup) -> str:
-    return f"Unfinished restore of the dump with the SHA-256 {backup.dump_sha256}"
+async def _is_unfinished(connection: asyncpg.Connection, backup: Backup) -> bool:
+    mark = await connection.fetchval(_READ_MARK) or ""
+    return mark.startswith(_UNFINISHED) and mark == await _mark(connection, backup)
+
+
+async def _mark(connection: asyncpg.Connection, backup: Backup) -> str:
+    """The mark of an unfinished restore. It no longer fits once the services have accepted a notification."""
+    newest = await connection.fetchval("select id from gateway.notifications order by id desc limit 1")
+    return f"{_UNFINISHED} of the dump {backup.dump_sha256}, up to the notification {newest}"
 
 
 def _check_files_can_be_written(backup: Backup, folder: Path) -> None:
@@ -122,4 +130,6 @@ async def _load(checked: CheckedBackup, admin_url: str, logins: Mapping[str, Res
         async with connection.transaction():
             await checked.load(connection, {schema: login.role for schema, login in logins.items()})
             await renew_installation_ids(connection)
-            await connection.execute(f"comment on schema gateway is '{_mark(checked.backup)}'")
+            await connection.execute(
+                f"comment on schema gateway is '{await _mark(connection, checked.backup)}'"
+            )
