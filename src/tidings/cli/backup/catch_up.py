@@ -50,6 +50,7 @@ GATEWAY_STEPS: Final[_Steps] = {
     "rotated API keys": access_store.rotate_keys,
     "changed API keys": access_store.change_keys,
     "ended sessions": access_store.end_sessions,
+    "disabled or deleted callback endpoints": access_store.disable_endpoints,
     "finished or cancelled notifications": finished_store.finish_notifications,
     "ended broadcasts": finished_store.stop_broadcasts,
     "paused or ended schedules": finished_store.halt_schedules,

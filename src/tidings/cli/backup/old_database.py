@@ -80,4 +80,5 @@ def _is_postgres_url(url: str) -> bool:
         parts = urlsplit(url)
     except ValueError:
         return False
-    return parts.scheme in {"postgres", "postgresql"} and "@" not in parts.path + parts.query + parts.fragment
+    names_database = bool(parts.path.strip("/")) and "@" not in parts.path + parts.fragment
+    return parts.scheme in {"postgres", "postgresql"} and names_database

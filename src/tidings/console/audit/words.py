@@ -101,6 +101,8 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "partial.replaced": Phrase("changed the partial", "thing"),
     "partial.deleted": Phrase("deleted the partial", "thing"),
     "template_hashes.saved": Phrase("pushed template files"),
+    "backup.restored": Phrase("restored a backup"),
+    "old_database.copied": Phrase("copied changes from the database that a restore replaced"),
     "partition.dropped": Phrase("deleted a week of notifications after their retention period"),
     "audit_entries.dropped": Phrase("deleted entries of this log after their retention period"),
 }

@@ -1,4 +1,4 @@
-"""SQL that copies changes of API keys and sessions from the old database into a restored one.
+"""SQL that copies changes of API keys, sessions and callback endpoints from the old database.
 
 It keeps what was changed after the restore, so it can be repeated. Each function returns how many rows it
 has changed.
@@ -40,6 +40,11 @@ async def end_sessions(old: DatabaseReader, database: Database) -> int:
     return await old.copy(query, database, _END_SESSIONS)
 
 
+async def disable_endpoints(old: DatabaseReader, database: Database) -> int:
+    """Disable the callback endpoints that were disabled or deleted after the backup."""
+    return await old.copy(_UNWANTED_ENDPOINTS, database, _DISABLE)
+
+
 _COPIED = "jsonb_populate_recordset(null::api_keys, $1) as copied"
 _REVOKE = f"""
 update api_keys set revoked_at = copied.revoked_at from {_COPIED}
@@ -77,3 +82,15 @@ where k.id = c.id
     )
 """
 _END_SESSIONS = "delete from sessions where id in (select id from jsonb_to_recordset($1) as ended (id uuid))"
+_UNWANTED_ENDPOINTS = """
+select id, status_because as because, updated_at as at from gateway.callback_endpoints
+where status = 'disabled'
+union all
+select subject::uuid, 'It was deleted after the backup', at from gateway.audit_log
+where action = 'callback_endpoint.deleted'
+"""
+_DISABLE = """
+update callback_endpoints e set status = 'disabled', status_because = because, updated_at = now()
+from jsonb_to_recordset($1) as unwanted (id uuid, because text, at timestamptz)
+where e.id = unwanted.id and status <> 'disabled' and updated_at <= unwanted.at
+"""

@@ -1,0 +1,303 @@
+"""What follows a restore: pausing, requeueing, and the changes that are copied from the old database."""
+
+import json
+import secrets
+from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import Any
+
+import asyncpg
+import httpx
+import pytest
+
+from deploy.installation import PORTS, Installation
+from simulator.running import running, settings_in
+from support.commands import folder_for_homes, run_command
+from support.polling import eventually
+from support.servers import create_database
+from support.serving import ServiceProcess
+from tidings.kit.redis.cache import open_redis
+from upgrades.conftest import FIFTH_FORMAT, extract_release, process_of
+
+pytestmark = pytest.mark.long
+
+EMAIL = {"channel": "email", "content": {"email": {"subject": "Sale", "text": "On Monday"}}}
+RUN = "import runpy, sys; sys.argv[1:] = ['run', '{}']; runpy.run_module('tidings.cli', run_name='__main__')"
+
+
+@pytest.fixture
+async def site() -> AsyncIterator[Installation]:
+    """An installation whose services have not run yet. PostgreSQL is its broker."""
+    with folder_for_homes() as folder:
+        async with (
+            running(settings_in(folder)) as simulator,
+            Installation(folder, simulator, rabbitmq=False) as site,
+        ):
+            await site.run('tidings init secrets; tidings init database --broker --database "$ADMIN"')
+            key = (folder / "secrets" / "gateway_bootstrap_api_key").read_text()
+            site.http.headers["Authorization"] = f"Bearer {key}"
+            yield site
+
+
+@asynccontextmanager
+async def serving(site: Installation, start=None) -> AsyncIterator[None]:
+    """Run all services for a block. `start` starts those of another release."""
+    if start is None:
+        await site.start("all")
+        yield
+        await site.stop("all")
+        return
+    process = ServiceProcess(await start("all", site.settings(), site.folder / "earlier.log"))
+    try:
+        await site.until_ready(*PORTS)
+        yield
+    finally:
+        await process.end()
+
+
+async def call(site: Installation, method: str, path: str, body: Any = None) -> Any:
+    answer = await site.http.request(method, f"/v1/{path}", json=body)
+    assert answer.is_success, answer.text
+    return answer.json() if answer.content else None
+
+
+async def add_user(site: Installation, name: str) -> str:
+    return (await call(site, "POST", "users", {"external_id": name, "email": f"{name}@example.com"}))["id"]
+
+
+async def send(site: Installation, user_id: str, **fields: Any) -> str:
+    request = {**EMAIL, "request_id": secrets.token_hex(8), "user_id": user_id, **fields}
+    return (await call(site, "POST", "notifications", request))["id"]
+
+
+async def has_status(site: Installation, notification_id: str, *statuses: str) -> bool:
+    return (await call(site, "GET", f"notifications/{notification_id}"))["status"] in statuses
+
+
+async def arrived(site: Installation) -> Counter[str]:
+    """How often the simulator received the email of each notification."""
+    messages = (await site.simulator.http.get("/api/inbox")).json()["messages"]
+    return Counter(one["message_id"].strip("<>").split("@")[0] for one in messages)
+
+
+async def is_valid(site: Installation, secret: str) -> bool:
+    answer = await site.http.get("/v1/notifications", headers={"Authorization": f"Bearer {secret}"})
+    return answer.status_code != 401
+
+
+async def execute(url: str, statement: str) -> None:
+    connection = await asyncpg.connect(url)
+    try:
+        await connection.execute(statement)
+    finally:
+        await connection.close()
+
+
+def name_of(url: str) -> str:
+    return httpx.URL(url).path.lstrip("/")
+
+
+def server_of(site: Installation) -> str:
+    return site.admin_url.replace(name_of(site.admin_url), "postgres")
+
+
+async def take_snapshot(site: Installation) -> str:
+    """Copy the database while no service runs; returns the URL of the copy."""
+    return await create_database(server_of(site), template=name_of(site.admin_url))
+
+
+async def go_back_to(site: Installation, snapshot: str) -> str:
+    """Replace the database by a snapshot, and empty the broker and Redis; returns the old database's URL."""
+    name = name_of(site.admin_url)
+    await execute(server_of(site), f"alter database {name} rename to {name}_old")
+    await execute(server_of(site), f"alter database {name_of(snapshot)} rename to {name}")
+    await execute(site.admin_url, "truncate broker.message")
+    async with open_redis(site.settings()["TIDINGS_CACHE_URL"]) as redis:
+        await redis.flushall()
+    return site.admin_url.replace(name, f"{name}_old")
+
+
+async def after_restore(site: Installation, old_url: str, *options: str) -> tuple[int, str]:
+    return await run_command(
+        "after-restore", "--database", site.admin_url, "--old-database", old_url, *options
+    )
+
+
+def tomorrow() -> str:
+    return (datetime.now(UTC) + timedelta(days=1)).isoformat()
+
+
+@pytest.mark.parametrize("release", [None, FIFTH_FORMAT], ids=["current", "1.0"])
+async def test_protection_is_copied(site: Installation, release: str | None, tmp_path_factory) -> None:
+    """Later opt-outs, suppressions, erasures, revocations and stops apply when the services start."""
+    start = release and process_of(extract_release(tmp_path_factory, release) / "src", RUN)
+    api = partial(call, site)
+    async with serving(site, start):
+        ada, bob, cy = [await add_user(site, name) for name in ("ada", "bob", "cy")]
+        revoked, rotated, narrowed = [
+            await api("POST", "api-keys", {"name": name, "role": "admin"}) for name in ("one", "two", "three")
+        ]
+        extended = {"email": "extended@example.com", "reason": "manual"}
+        await api("POST", "suppressions", extended | {"expires_at": tomorrow()})
+        chat = {"provider": "webhook", "address": "https://hooks.example.com/of-cy"}
+        destination = await api("POST", f"users/{cy}/destinations", chat)
+        device = await api("POST", f"users/{cy}/tokens", {"provider": "fcm", "token": "device:" + "x" * 120})
+        hook = {"url": "https://hooks.example.com/events", "events": ["notification.bounced"]}
+        endpoint = await api("POST", "callback-endpoints", hook)
+        cancelled, reminder = [await send(site, cy, send_at=tomorrow()) for _ in range(2)]
+        sale = {"audience": "everyone", "notification": EMAIL, "send_at": tomorrow()}
+        stopped, paused = [await api("POST", "broadcasts", sale | {"request_id": name}) for name in "ab"]
+        rule = {"rrule": "FREQ=DAILY", "start_at_local": tomorrow()[:19], "time_zone": "UTC"}
+        schedule = await api("POST", "schedules", rule | {"notification": EMAIL | {"user_id": cy}})
+    snapshot = await take_snapshot(site)
+    async with serving(site, start):
+        await api("PATCH", f"users/{ada}/preferences?by=recipient", {"email": False})
+        await api("DELETE", f"users/{bob}")
+        await api("PATCH", f"users/{cy}", {"email": "cy@example.org"})
+        await api("POST", f"users/{cy}/mutes", {"add": [{"topic": "acme/"}]})
+        await api("DELETE", f"users/{cy}/destinations/{destination['id']}")
+        await api("DELETE", f"users/{cy}/tokens/{device['id']}")
+        await api("POST", "suppressions", extended)
+        await api("POST", "suppressions", {"phone": "+447900900123", "reason": "stopped"})
+        await api("DELETE", f"api-keys/{revoked['id']}")
+        new_secret = await api("POST", f"api-keys/{rotated['id']}/rotate", {"overlap_seconds": 0})
+        role = "admin" if release else "viewer"  # 1.0 cannot change keys.
+        if not release:
+            await api("PATCH", f"api-keys/{narrowed['id']}", {"role": role})
+        created = await api("POST", "api-keys", {"name": "ada@example.com", "role": "admin"})
+        await api("DELETE", f"callback-endpoints/{endpoint['id']}")
+        await api("POST", f"notifications/{cancelled}/cancel")
+        await api("DELETE", f"broadcasts/{stopped['id']}")
+        await api("POST", f"schedules/{schedule['id']}/pause")
+        await send(site, cy, send_at=tomorrow())
+        suppressions = await api("GET", "suppressions")
+    old_url = await go_back_to(site, snapshot)
+
+    code, shown = await after_restore(site, old_url)
+    assert code == 0, shown
+    assert "1 broadcast paused" in shown
+    assert "Lost: 1 notification accepted after the backup, 1 not yet sent" in shown
+    assert ("user.changed" in shown, "api_key.revoked" in shown) == (True, False)
+    code, listed = await after_restore(site, old_url, "--list-changes")
+    changes = [json.loads(line) for line in listed.splitlines()]
+    assert [one["subject"] for one in changes if one["action"] == "user.changed"] == [cy]
+    assert ("a…@example.com" in listed, "ada@" in listed) == (True, False)
+
+    async with serving(site):
+        assert (await api("GET", f"users/{ada}"))["opt_outs"]
+        assert await api("GET", "suppressions") == suppressions
+        assert "acme/" in str(await api("GET", f"users/{cy}/mutes"))
+        assert (await api("GET", f"users/{cy}/destinations"))["destinations"] == []
+        assert device["id"] not in str(await api("GET", f"users/{cy}"))
+        keys = (revoked, rotated, new_secret, created)
+        assert [await is_valid(site, one["secret"]) for one in keys] == [False, False, True, True]
+        assert (await api("GET", f"api-keys/{narrowed['id']}"))["role"] == role
+        states = {
+            f"callback-endpoints/{endpoint['id']}": "disabled",
+            f"notifications/{cancelled}": "cancelled",
+            f"notifications/{reminder}": "scheduled",
+            f"broadcasts/{stopped['id']}": "stopped",
+            f"broadcasts/{paused['id']}": "paused",
+            f"schedules/{schedule['id']}": "paused",
+        }
+        assert {path: (await api("GET", path))["status"] for path in states} == states
+
+        async def is_erased() -> bool:
+            return bool(
+                (await api("GET", f"audit-log?service=all&action=user.erased&subject={bob}"))["entries"]
+            )
+
+        await eventually(is_erased)
+
+        # Decisions after the restore outlast a repetition.
+        await api("POST", f"broadcasts/{paused['id']}/resume")
+        await api("POST", f"schedules/{schedule['id']}/resume")
+        await api("PATCH", f"api-keys/{narrowed['id']}", {"role": "operator"})
+        newest = await api("POST", f"api-keys/{rotated['id']}/rotate", {"overlap_seconds": 0})
+        code, shown = await after_restore(site, old_url)
+        assert code == 0, shown
+        copies = (await api("GET", "audit-log?action=old_database.copied"))["entries"]
+        assert [bool(one["detail"]["copied"]) for one in copies] == [False, True]
+        assert len((await api("GET", "audit-log?action=backup.restored"))["entries"]) == 1
+        assert (await api("GET", f"broadcasts/{paused['id']}"))["status"] == "scheduled"
+        assert await is_valid(site, newest["secret"])
+
+
+async def test_only_unsent_notifications_are_sent(site: Installation) -> None:
+    """The start sends what still waited, but nothing that was sent, and nothing to erased or opted-out users."""
+    await site.start("users", "templates", "gateway")
+    ada, bob, cy = [await add_user(site, name) for name in ("ada", "bob", "cy")]
+    sent, unsent, of_erased, unwanted = [await send(site, one) for one in (ada, ada, bob, cy)]
+    inbox = await send(site, ada, channel="inbox", content={"inbox": {"title": "Sale"}})
+    await site.kill()
+    snapshot = await take_snapshot(site)
+    await execute(
+        site.admin_url,
+        f"""
+        update gateway.notifications set status = 'queued', dispatch_at = null;
+        truncate broker.message;
+        update gateway.notifications set dispatch_at = now() where id in ('{sent}', '{inbox}')
+        """,
+    )
+    async with serving(site):
+        for one in (sent, inbox):
+            await eventually(partial(has_status, site, one, "sent", "delivered"))
+        await call(site, "DELETE", f"users/{bob}")
+        await call(site, "PATCH", f"users/{cy}/preferences?by=recipient", {"email": False})
+    old_url = await go_back_to(site, snapshot)
+
+    code, shown = await after_restore(site, old_url)
+    assert code == 0, shown
+    async with serving(site):
+        for one in (sent, unsent, inbox):
+            await eventually(partial(has_status, site, one, "sent", "delivered"))
+        for one in (of_erased, unwanted):
+            await eventually(partial(has_status, site, one, "suppressed", "cancelled", "failed"))
+        assert inbox in str(await call(site, "GET", f"users/{ada}/inbox"))
+    assert await arrived(site) == {sent: 1, unsent: 1}
+
+
+async def test_damaged_old_database(site: Installation) -> None:
+    """Tables that can be read are copied. The command names the others, and leaves the requeue to the operator."""
+    await site.start("users", "templates", "gateway")
+    ada = await add_user(site, "ada")
+    await send(site, ada)
+    await site.kill()
+    snapshot = await take_snapshot(site)
+    await site.start("users", "templates", "gateway")
+    await call(site, "POST", "suppressions", {"email": "ada@example.com", "reason": "manual"})
+    await site.kill()
+    old_url = await go_back_to(site, snapshot)
+    for table in ("opt_outs", "address_salt", "audit_log"):
+        await execute(old_url, f"alter table users.{table} rename to lost_{table}")
+
+    code, shown = await after_restore(site, old_url)
+    assert (code, "cannot show all opt-outs." in shown, "requeued." in shown) == (1, True, False), shown
+    assert "suppressed email addresses and devices: 1" in shown
+    assert "audit log of users cannot be read" in shown
+
+    await execute(old_url, "alter table users.lost_opt_outs rename to opt_outs")
+    code, shown = await after_restore(site, old_url)
+    assert (code, "1 waiting notification requeued" in shown) == (0, True), shown
+
+
+async def test_wrong_old_database_is_refused(site: Installation) -> None:
+    """Each wrong address gets a message with its cause and without its password, and nothing is changed."""
+    other = await take_snapshot(site)
+    for url in (site.admin_url, other):
+        names = [f"TIDINGS_{service}_DATABASE_URL" for service in ("GATEWAY", "USERS", "TEMPLATES")]
+        assert (await run_command("migrate", env=dict.fromkeys(names, url)))[0] == 0
+    causes = {
+        site.admin_url.replace("postgresql://", "postgres://"): "is the restored database itself",
+        other: "belongs to another installation",
+        server_of(site): "has no tables of Tidings",
+        site.admin_url.replace("/test_", "/gone_"): "does not exist",
+        "postgresql://postgres:hid/den@127.0.0.1/tidings": "is not an address of PostgreSQL",
+    }
+    for url, cause in causes.items():
+        code, shown = await after_restore(site, url)
+        assert (code, cause in shown, "hid" in shown) == (1, True, False), shown
+    assert await site.run('psql "$ADMIN" -Atc "select count(*) from gateway.audit_log"') == "0\n"
