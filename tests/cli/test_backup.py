@@ -152,7 +152,8 @@ def wrap_program(folder: Path, name: str, script: str) -> str:
     """A PATH with a program that runs `script` before the real one, except for `--version`."""
     program = folder / name
     program.write_text(
-        f'#!/bin/sh\nPATH={os.defpath}\n[ "$1" = --version ] || {{ {script}; }}\nexec {PROGRAMS / name} "$@"\n'
+        f'#!/bin/sh\nPATH={os.defpath}\n[ "$1" = --version ] || {{ {script}; }}\n'
+        f'exec {PROGRAMS / name} "$@"\n'
     )
     program.chmod(0o755)
     return f"{folder}{os.pathsep}{PROGRAMS}"
@@ -244,7 +245,7 @@ async def test_failed_restore_can_be_repeated(backup: Path, new: Site, tmp_path:
 
 async def test_bad_files_are_refused(backup: Path, new: Site, tmp_path: Path) -> None:
     """A file that is cut, changed, foreign or too new gets its cause named, and nothing changes."""
-    content = backup.read_bytes()
+    content = await asyncio.to_thread(backup.read_bytes)
     path = tmp_path / "bad"
     assert "cannot be read" in await new.refuses("restore", path)
     for bad, cause in (
@@ -332,7 +333,8 @@ async def test_backup_replaces_only_its_predecessor(production: Site, new: Site,
 async def test_backup_is_repeated_after_a_collision(production: Site, tmp_path: Path) -> None:
     """If a week is dropped while `pg_dump` starts, it runs again. Its command line has no password."""
     once = tmp_path / "once"
-    script = f"""echo "$@" > {tmp_path}/line; [ -e {once} ] || {{ touch {once}; echo 'relation "week" does not exist' >&2; exit 1; }}"""
+    fail = f"""touch {once}; echo 'relation "week" does not exist' >&2; exit 1"""
+    script = f'echo "$@" > {tmp_path}/line; [ -e {once} ] || {{ {fail}; }}'
     url = production.admin.replace("postgres:@", "postgres@").replace("postgres@", "postgres:hush@")
     path = wrap_program(tmp_path, "pg_dump", script)
     assert "Starting again" in await production.do("backup", tmp_path / "file", "--database", url, PATH=path)

@@ -8,12 +8,14 @@ from pathlib import Path
 
 import asyncpg
 import click
+from click.core import ParameterSource
 
 from tidings.cli.backup.archive import open_backup
 from tidings.cli.backup.restoring import restore_backup
 from tidings.cli.backup.saving import save_backup
 from tidings.cli.backup.trial import try_backup
 from tidings.cli.errors import CannotContinue
+from tidings.cli.init.folder import folder_option
 from tidings.cli.options import SecretOption, run_async
 from tidings.cli.setup.roles import check_database_url
 from tidings.kit.telemetry.logs import configure_logging
@@ -28,20 +30,12 @@ _database_option = click.option(
     help="Address of the database, postgresql://…, with an administrator's login. Set "
     "TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE instead to keep it out of process lists.",
 )
-_folder_option = click.option(
-    "--folder",
-    type=click.Path(path_type=Path, file_okay=False, readable=False),
-    envvar="TIDINGS_SECRETS_FOLDER",
-    default="secrets",
-    show_default=True,
-    help="Folder with the secrets. You can also set TIDINGS_SECRETS_FOLDER.",
-)
 
 
 @click.command()
 @click.argument("file", type=_FILE)
 @_database_option
-@_folder_option
+@folder_option
 @click.option(
     "--secrets",
     "secrets_file",
@@ -51,7 +45,7 @@ _folder_option = click.option(
 @click.option("--without-secrets", is_flag=True, help="Save only the data. You keep the secrets elsewhere.")
 @run_async
 async def backup(
-    *, file: Path, database: str, folder: Path, secrets_file: Path | None, without_secrets: bool
+    *, file: Path, database: str, root: Path, secrets_file: Path | None, without_secrets: bool
 ) -> None:
     """Save the database and the secrets in one file.
 
@@ -61,13 +55,13 @@ async def backup(
     """
     _check_options(database, secrets_file, without_secrets=without_secrets)
     with _ending_cleanly("No backup was made."):
-        await save_backup(file, database, folder, secrets_file=secrets_file, without_secrets=without_secrets)
+        await save_backup(file, database, root, secrets_file=secrets_file, without_secrets=without_secrets)
 
 
 @click.command()
 @click.argument("file", type=_FILE)
 @_database_option
-@_folder_option
+@folder_option
 @click.option(
     "--test",
     is_flag=True,
@@ -97,7 +91,7 @@ async def restore(
     *,
     file: Path,
     database: str,
-    folder: Path,
+    root: Path,
     test: bool,
     old_database: str | None,
     secrets_file: Path | None,
@@ -110,7 +104,10 @@ async def restore(
     needs PostgreSQL's pg_restore.
     """
     _check_options(database, secrets_file, without_secrets=without_secrets)
-    if old_database and test:
+    if (
+        test
+        and click.get_current_context().get_parameter_source("old_database") is ParameterSource.COMMANDLINE
+    ):
         raise click.UsageError("--test copies nothing, so it cannot be used with --old-database.")
     if old_database:
         check_database_url(old_database, "--old-database")
@@ -120,9 +117,9 @@ async def restore(
         open_backup(file, secrets_file, without_secrets=without_secrets) as saved,
     ):
         if test:
-            await try_backup(saved, database, folder)
+            await try_backup(saved, database, root)
         else:
-            await restore_backup(saved, database, folder, old_url=old_database)
+            await restore_backup(saved, database, root, old_url=old_database)
 
 
 def _check_options(database: str, secrets_file: Path | None, *, without_secrets: bool) -> None:

@@ -115,7 +115,13 @@ class FilePlacer:
         _write_file(path_of(name, self._folder), content)
 
     def _warn_about_variables(self, placed: InstallationFiles, logins: Mapping[str, RestoredLogin]) -> None:
-        """Name the variables that would hide a restored file from the services."""
+        """Name the variables that would hide a restored file from the services, or that were not restored."""
+        saved_secret = self._saved.setting("service_secret")
+        if saved_secret and saved_secret not in placed.service_secrets():
+            warn(
+                f"The services would not get the backup's service secret. Correct TIDINGS_SERVICE_SECRET in "
+                f"{path_of(SETTINGS, self._folder)} before you start."
+            )
         names = [
             name
             for schema, login in logins.items()

@@ -14,9 +14,11 @@ folder_option = click.option(
     "--folder",
     "root",
     type=click.Path(path_type=Path, file_okay=False),
+    envvar="TIDINGS_SECRETS_FOLDER",
     default="secrets",
     show_default=True,
-    help="Folder for the secrets. Each has its own file that only the owner can read.",
+    help="Folder for the secrets. Each has its own file that only the owner can read. You can also set "
+    "TIDINGS_SECRETS_FOLDER.",
 )
 
 
