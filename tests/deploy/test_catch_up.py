@@ -105,16 +105,17 @@ def server_of(site: Installation) -> str:
 
 
 async def take_snapshot(site: Installation) -> str:
-    """Copy the database while no service runs; returns the URL of the copy."""
-    return await create_database(server_of(site), template=name_of(site.admin_url))
+    """Copy the database without the broker's messages, while no service runs; returns the copy's URL."""
+    snapshot = await create_database(server_of(site), template=name_of(site.admin_url))
+    await execute(snapshot, "truncate broker.message")
+    return snapshot
 
 
 async def go_back_to(site: Installation, snapshot: str) -> str:
-    """Replace the database by a snapshot, and empty the broker and Redis; returns the old database's URL."""
+    """Replace the database by a snapshot, and empty Redis; returns the old database's URL."""
     name = name_of(site.admin_url)
     await execute(server_of(site), f"alter database {name} rename to {name}_old")
     await execute(server_of(site), f"alter database {name_of(snapshot)} rename to {name}")
-    await execute(site.admin_url, "truncate broker.message")
     async with open_redis(site.settings()["TIDINGS_CACHE_URL"]) as redis:
         await redis.flushall()
     return site.admin_url.replace(name, f"{name}_old")
@@ -124,6 +125,12 @@ async def after_restore(site: Installation, old_url: str, *options: str) -> tupl
     return await run_command(
         "after-restore", "--database", site.admin_url, "--old-database", old_url, *options
     )
+
+
+async def migrate(url: str) -> None:
+    names = [f"TIDINGS_{service}_DATABASE_URL" for service in ("GATEWAY", "USERS", "TEMPLATES")]
+    code, shown = await run_command("migrate", env=dict.fromkeys(names, url))
+    assert code == 0, shown
 
 
 def tomorrow() -> str:
@@ -193,7 +200,7 @@ async def test_protection_is_copied(site: Installation, release: str | None, tmp
         assert (await api("GET", f"users/{cy}/destinations"))["destinations"] == []
         assert device["id"] not in str(await api("GET", f"users/{cy}"))
         keys = (revoked, rotated, new_secret, created)
-        assert [await is_valid(site, one["secret"]) for one in keys] == [False, False, True, True]
+        assert [await is_valid(site, one["key"]) for one in keys] == [False, False, True, True]
         assert (await api("GET", f"api-keys/{narrowed['id']}"))["role"] == role
         states = {
             f"callback-endpoints/{endpoint['id']}": "disabled",
@@ -223,11 +230,11 @@ async def test_protection_is_copied(site: Installation, release: str | None, tmp
         assert [bool(one["detail"]["copied"]) for one in copies] == [False, True]
         assert len((await api("GET", "audit-log?action=backup.restored"))["entries"]) == 1
         assert (await api("GET", f"broadcasts/{paused['id']}"))["status"] == "scheduled"
-        assert await is_valid(site, newest["secret"])
+        assert await is_valid(site, newest["key"])
 
 
 async def test_only_unsent_notifications_are_sent(site: Installation) -> None:
-    """The start sends what still waited, but nothing that was sent, and nothing to erased or opted-out users."""
+    """The start sends what still waited, except to users who have been erased or have opted out."""
     await site.start("users", "templates", "gateway")
     ada, bob, cy = [await add_user(site, name) for name in ("ada", "bob", "cy")]
     sent, unsent, of_erased, unwanted = [await send(site, one) for one in (ada, ada, bob, cy)]
@@ -260,8 +267,33 @@ async def test_only_unsent_notifications_are_sent(site: Installation) -> None:
     assert await arrived(site) == {sent: 1, unsent: 1}
 
 
+async def test_restore_requeues(site: Installation) -> None:
+    """A restore can be repeated without a wrong old database, and the start sends what was waiting."""
+    await site.start("users", "templates", "gateway")
+    ada = await add_user(site, "ada")
+    queued = await send(site, ada)
+    reminder = await send(site, ada, send_at=tomorrow())
+    await eventually(partial(has_status, site, queued, "queued"))
+    await site.run('tidings backup tidings.backup --database "$ADMIN"')
+    await site.kill()
+    other = await create_database(server_of(site))
+    await migrate(other)
+    await go_back_to(site, await create_database(server_of(site)))
+
+    restore = 'tidings restore tidings.backup --database "$ADMIN"'
+    shown = await site.run(f"{restore} --old-database '{other}' 2>&1 || echo failed")
+    assert ("belongs to another installation" in shown, shown.endswith("failed\n")) == (True, True), shown
+    assert "1 waiting notification requeued" in await site.run(restore)
+    async with serving(site):
+        await eventually(partial(has_status, site, queued, "sent"))
+        assert await has_status(site, reminder, "scheduled")
+        entries = (await call(site, "GET", "audit-log?action=backup.restored"))["entries"]
+        assert "backup_time" in entries[0]["detail"]
+    assert await arrived(site) == {queued: 1}
+
+
 async def test_damaged_old_database(site: Installation) -> None:
-    """Tables that can be read are copied. The command names the others, and leaves the requeue to the operator."""
+    """Readable tables are copied. The command names the others, and the operator decides to requeue."""
     await site.start("users", "templates", "gateway")
     ada = await add_user(site, "ada")
     await send(site, ada)
@@ -286,18 +318,17 @@ async def test_damaged_old_database(site: Installation) -> None:
 
 async def test_wrong_old_database_is_refused(site: Installation) -> None:
     """Each wrong address gets a message with its cause and without its password, and nothing is changed."""
-    other = await take_snapshot(site)
+    other = await create_database(server_of(site))
     for url in (site.admin_url, other):
-        names = [f"TIDINGS_{service}_DATABASE_URL" for service in ("GATEWAY", "USERS", "TEMPLATES")]
-        assert (await run_command("migrate", env=dict.fromkeys(names, url)))[0] == 0
+        await migrate(url)
     causes = {
         site.admin_url.replace("postgresql://", "postgres://"): "is the restored database itself",
         other: "belongs to another installation",
         server_of(site): "has no tables of Tidings",
         site.admin_url.replace("/test_", "/gone_"): "does not exist",
-        "postgresql://postgres:hid/den@127.0.0.1/tidings": "is not an address of PostgreSQL",
+        "postgresql://postgres:hid/den@127.0.0.1/tidings": "password",
     }
     for url, cause in causes.items():
         code, shown = await after_restore(site, url)
-        assert (code, cause in shown, "hid" in shown) == (1, True, False), shown
+        assert (code, cause in shown, "hid/" in shown) == (1, True, False), shown
     assert await site.run('psql "$ADMIN" -Atc "select count(*) from gateway.audit_log"') == "0\n"

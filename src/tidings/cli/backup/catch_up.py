@@ -32,6 +32,7 @@ from tidings.users.restore import store as users_store
 
 STEP_TIMEOUT: Final = 600.0
 """Seconds for each step. A restored database has no statistics and an empty cache."""
+NEXT_STEP: Final = "Next, start the services, and repeat the lost changes (docs/reference/restore.md)."
 
 _Steps = Mapping[str, Callable[[DatabaseReader, Database], Awaitable[int]]]
 USERS_STEPS: Final[_Steps] = {
@@ -87,12 +88,13 @@ async def catch_up(admin_url: str, *, old_admin_url: str | None, backup_time: da
         except CannotContinue as error:
             await _hold(gateway, backup_time)
             raise CannotContinue(
-                f"{error}\nThe backup is restored, and its waiting notifications are on hold. Run `tidings "
-                "after-restore --old-database URL`, or `tidings requeue` to do without the old database."
+                f"{error}\nThe data is restored. Do not start the services yet. Run this command again with "
+                "the right --old-database, or without it."
             ) from error
         await _hold(gateway, backup_time)
-        await _finish(gateway, unreadable)
-    out("Next, start the services.")
+        _check_complete(unreadable, "run it without --old-database")
+        await _requeue(gateway)
+    out(NEXT_STEP)
 
 
 async def catch_up_later(admin_url: str, old_admin_url: str) -> None:
@@ -112,8 +114,9 @@ async def catch_up_later(admin_url: str, old_admin_url: str) -> None:
             is_held = await was_held(old, gateway)
         if not is_held:
             await _hold(gateway, None)
-        await _finish(gateway, unreadable)
-    out("Next, start the services. If they run already, they apply these changes within a minute.")
+        _check_complete(unreadable, "run `tidings requeue`")
+        await _requeue(gateway)
+    out(f"{NEXT_STEP} Services that run already apply the copied changes within a minute.")
 
 
 @asynccontextmanager
@@ -131,7 +134,7 @@ async def _open_schema(admin_url: str, schema: str) -> AsyncIterator[Database]:
             yield database
     except Unavailable as error:
         raise CannotContinue(
-            "PostgreSQL stopped responding. Run `tidings after-restore` before you start the services."
+            "PostgreSQL stopped responding. Run this command again before you start the services."
         ) from error
 
 
@@ -173,15 +176,14 @@ async def _hold(gateway: Database, backup_time: datetime | None) -> None:
     show_held_work(held)
 
 
-async def _finish(gateway: Database, unreadable: list[str]) -> None:
-    """Requeue, unless a part of the old database is missing. Then the operator decides."""
+def _check_complete(unreadable: list[str], alternative: str) -> None:
+    """Let the operator decide about the requeue if a part of the old database is missing."""
     if unreadable:
         raise CannotContinue(
-            f"The backup is restored, but the old database cannot show all {', '.join(unreadable)}. The rest "
-            "was copied. If you can repair it, run `tidings after-restore --old-database URL`. Otherwise "
-            "start the services, repeat these changes (docs/reference/restore.md), and run `tidings requeue`."
+            f"The old database cannot show all {', '.join(unreadable)}. The rest was copied. If you can "
+            f"repair it, run this command again. Otherwise {alternative}, and repeat these changes yourself. "
+            "docs/reference/restore.md says how."
         )
-    await _requeue(gateway)
 
 
 async def _requeue(gateway: Database) -> None:
@@ -194,4 +196,4 @@ def _show_losses(backup_time: datetime) -> None:
         "Requeued notifications that were sent after that time arrive twice."
     )
     out("If you can still read the old database, run `tidings after-restore --old-database URL` first.")
-    out("Next, start the services, and repeat the lost changes: docs/reference/restore.md lists them.")
+    out(NEXT_STEP)

@@ -40,7 +40,6 @@ async def summarise_changes(old: DatabaseReader, new: DatabaseReader) -> None:
     out("These changes since the backup were not copied, except for the opt-outs and mutes among them:")
     table([(f"  {action}", f"{count:,}") for action, count in sorted(counts.items())])
     out("`tidings after-restore --old-database URL --list-changes` lists them.")
-    out("docs/reference/restore.md says how to repeat them.")
 
 
 async def print_changes(admin_url: str, old_admin_url: str) -> None:

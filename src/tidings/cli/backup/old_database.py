@@ -2,10 +2,9 @@
 
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from urllib.parse import urlsplit
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.setup.roles import without_login
+from tidings.cli.setup.roles import check_database_url, without_login
 from tidings.gateway.upkeep.restore.access_store import read_key_ids
 from tidings.kit.postgres.reader import DatabaseReader, UnreadableDatabase, open_reader
 from tidings.users.restore.store import read_installation_mark
@@ -18,11 +17,7 @@ async def open_installation(url: str, option: str) -> AsyncIterator[DatabaseRead
     Raises:
         CannotContinue: it cannot be read, or has no tables of Tidings.
     """
-    if not _is_postgres_url(url):
-        raise CannotContinue(
-            f"{option} is not an address of PostgreSQL. It looks like postgresql://postgres@db/tidings. "
-            "Write special characters in the password with % and their code, such as %2F for /."
-        )
+    check_database_url(url, option)
     async with AsyncExitStack() as stack:
         try:
             reader = await stack.enter_async_context(open_reader(url))
@@ -72,13 +67,3 @@ async def _check_same_installation(old: DatabaseReader, new: DatabaseReader, nam
         f"Cannot tell whether {named} belongs to this installation, so nothing was copied. Check that both "
         "URLs have an administrator's login."
     )
-
-
-def _is_postgres_url(url: str) -> bool:
-    """Whether the login can be told from the rest, so that no message shows a part of the password."""
-    try:
-        parts = urlsplit(url)
-    except ValueError:
-        return False
-    names_database = bool(parts.path.strip("/")) and "@" not in parts.path + parts.fragment
-    return parts.scheme in {"postgres", "postgresql"} and names_database

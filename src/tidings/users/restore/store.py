@@ -18,8 +18,8 @@ async def read_installation_mark(reader: DatabaseReader) -> set[str]:
 async def copy_opt_outs(old: DatabaseReader, database: Database) -> int:
     """Copy opt-outs. Users who were merged after the backup get those of their remaining users."""
     count = await old.copy("table users.opt_outs", database, _ADD_OPT_OUTS)
-    await old.copy("select * from users.opt_outs where narrowed_from is not null", database, _NARROW)
-    if await old.has_table("users.merges"):
+    if await old.has_table("users.merges"):  # Release 1.0 has neither merges nor narrowed opt-outs.
+        await old.copy("select * from users.opt_outs where narrowed_from is not null", database, _NARROW)
         count += await old.copy(_OPT_OUTS_OF_MERGED, database, _ADD_OPT_OUTS)
     return count
 
