@@ -171,7 +171,7 @@ def open_backup(path: Path, secrets_file: Path | None, *, without_secrets: bool)
             open_dump = partial(archive.open, DUMP)
         elif _read_start(path).startswith(_DUMP_MARK):
             size = path.stat().st_size
-            open_dump = partial(path.open, "rb")
+            open_dump = partial(io.FileIO, path)
             if not secrets_file and path.with_name("secrets.tar").exists():
                 secrets_file = path.with_name("secrets.tar")
         else:

@@ -3,7 +3,7 @@
 import hmac
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 
 import asyncpg
 import msgspec
@@ -32,7 +32,8 @@ where nspname = any($1::text[]) and exists (
 _NEWEST_CHANGE = """
 select greatest(
     (select max(at) from gateway.audit_log), (select max(at) from users.audit_log),
-    (select max(accepted_at) from gateway.notifications)
+    (select max(accepted_at) from gateway.notifications), (select max(created_at) from users.users),
+    (select min(run_at) from gateway.migrations)
 )
 """
 
@@ -82,8 +83,8 @@ async def read_newest_migrations(connection: asyncpg.Connection, schemas: Sequen
 
 async def find_newest_change(connection: asyncpg.Connection) -> datetime:
     """The last time at which the data is known to be complete. A file of `pg_dump` has no time zone."""
-    found: datetime | None = await connection.fetchval(_NEWEST_CHANGE)
-    return found or datetime.fromtimestamp(0, UTC)
+    found: datetime = await connection.fetchval(_NEWEST_CHANGE)
+    return found
 
 
 async def can_decrypt(connection: asyncpg.Connection, service_secrets: Sequence[str]) -> bool:
