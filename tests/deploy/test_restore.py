@@ -171,7 +171,8 @@ async def test_restore_on_an_empty_server(folder: Path, simulator: Simulator) ->
         waiting = (await before("POST", "notifications", json=reminder))["id"]
         await old.run(f"{BACKUP}\ncp tidings.backup {new.folder}")
         shown = " ".join((await old.run(TEST)).split())
-        assert "users 2 opt-outs 1 API keys 2 waiting notifications 1 secrets fit the data" in shown
+        # Bob and his address each have an opt-out.
+        assert "users 2 opt-outs 2 API keys 2 waiting notifications 1 secrets fit the data" in shown
         await old.kill()
 
         await new.run(f"{prepare}\n{RESTORE}")
