@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import asyncpg
@@ -25,6 +26,7 @@ from upgrades.conftest import FIFTH_FORMAT, extract_release, process_of
 pytestmark = pytest.mark.long
 
 EMAIL = {"channel": "email", "content": {"email": {"subject": "Sale", "text": "On Monday"}}}
+EXTENDED = {"email": "extended@example.com", "reason": "manual"}
 RUN = "import runpy, sys; sys.argv[1:] = ['run', '{}']; runpy.run_module('tidings.cli', run_name='__main__')"
 
 
@@ -137,49 +139,82 @@ def tomorrow() -> str:
     return (datetime.now(UTC) + timedelta(days=1)).isoformat()
 
 
+async def populate(site: Installation) -> SimpleNamespace:
+    """Store what the backup contains."""
+    api = partial(call, site)
+    shop = SimpleNamespace()
+    shop.ada, shop.bob, shop.cy = [await add_user(site, name) for name in ("ada", "bob", "cy")]
+    shop.revoked, shop.rotated, shop.narrowed = [
+        await api("POST", "api-keys", {"name": name, "role": "admin"}) for name in ("one", "two", "three")
+    ]
+    await api("POST", "suppressions", EXTENDED | {"expires_at": tomorrow()})
+    chat = {"provider": "webhook", "address": "https://hooks.example.com/of-cy"}
+    shop.destination = await api("POST", f"users/{shop.cy}/destinations", chat)
+    shop.device = await api(
+        "POST", f"users/{shop.cy}/tokens", {"provider": "fcm", "token": "device:" + "x" * 120}
+    )
+    hook = {"url": "https://hooks.example.com/events", "events": ["notification.bounced"]}
+    shop.endpoint = await api("POST", "callback-endpoints", hook)
+    shop.cancelled, shop.reminder = [await send(site, shop.cy, send_at=tomorrow()) for _ in range(2)]
+    sale = {"audience": "everyone", "notification": EMAIL, "send_at": tomorrow()}
+    shop.stopped, shop.paused = [
+        await api("POST", "broadcasts", sale | {"request_id": name}) for name in "ab"
+    ]
+    rule = {"rrule": "FREQ=DAILY", "start_at_local": tomorrow()[:19], "time_zone": "UTC"}
+    shop.schedule = await api("POST", "schedules", rule | {"notification": EMAIL | {"user_id": shop.cy}})
+    return shop
+
+
+async def change(site: Installation, shop: SimpleNamespace, release: str | None) -> None:
+    """Make the changes that come after the backup."""
+    api = partial(call, site)
+    await api("PATCH", f"users/{shop.ada}/preferences?by=recipient", {"email": False})
+    await api("DELETE", f"users/{shop.bob}")
+    await api("PATCH", f"users/{shop.cy}", {"email": "cy@example.org"})
+    await api("POST", f"users/{shop.cy}/mutes", {"add": [{"topic": "acme/"}]})
+    await api("DELETE", f"users/{shop.cy}/destinations/{shop.destination['id']}")
+    await api("DELETE", f"users/{shop.cy}/tokens/{shop.device['id']}")
+    await api("POST", "suppressions", EXTENDED)
+    await api("POST", "suppressions", {"phone": "+447900900123", "reason": "stopped"})
+    await api("DELETE", f"api-keys/{shop.revoked['id']}")
+    shop.new_secret = await api("POST", f"api-keys/{shop.rotated['id']}/rotate", {"overlap_seconds": 0})
+    shop.role = "admin" if release else "viewer"  # 1.0 cannot change keys.
+    if not release:
+        await api("PATCH", f"api-keys/{shop.narrowed['id']}", {"role": shop.role})
+    shop.created = await api("POST", "api-keys", {"name": "ada@example.com", "role": "admin"})
+    await api("DELETE", f"callback-endpoints/{shop.endpoint['id']}")
+    await api("POST", f"notifications/{shop.cancelled}/cancel")
+    await api("DELETE", f"broadcasts/{shop.stopped['id']}")
+    await api("POST", f"schedules/{shop.schedule['id']}/pause")
+    await send(site, shop.cy, send_at=tomorrow())
+
+
+async def check_repetition(site: Installation, shop: SimpleNamespace, old_url: str) -> None:
+    """Check that decisions after the restore outlast a second copy, while the services run."""
+    api = partial(call, site)
+    await api("POST", f"broadcasts/{shop.paused['id']}/resume")
+    await api("POST", f"schedules/{shop.schedule['id']}/resume")
+    await api("PATCH", f"api-keys/{shop.narrowed['id']}", {"role": "operator"})
+    newest = await api("POST", f"api-keys/{shop.rotated['id']}/rotate", {"overlap_seconds": 0})
+    code, shown = await after_restore(site, old_url)
+    assert code == 0, shown
+    copies = (await api("GET", "audit-log?action=old_database.copied"))["entries"]
+    assert [bool(one["detail"]["copied"]) for one in copies] == [False, True]
+    assert len((await api("GET", "audit-log?action=backup.restored"))["entries"]) == 1
+    assert (await api("GET", f"broadcasts/{shop.paused['id']}"))["status"] == "scheduled"
+    assert await is_valid(site, newest["key"])
+
+
 @pytest.mark.parametrize("release", [None, FIFTH_FORMAT], ids=["current", "1.0"])
 async def test_protection_is_copied(site: Installation, release: str | None, tmp_path_factory) -> None:
     """Later opt-outs, suppressions, erasures, revocations and stops apply when the services start."""
     start = release and process_of(extract_release(tmp_path_factory, release) / "src", RUN)
     api = partial(call, site)
     async with serving(site, start):
-        ada, bob, cy = [await add_user(site, name) for name in ("ada", "bob", "cy")]
-        revoked, rotated, narrowed = [
-            await api("POST", "api-keys", {"name": name, "role": "admin"}) for name in ("one", "two", "three")
-        ]
-        extended = {"email": "extended@example.com", "reason": "manual"}
-        await api("POST", "suppressions", extended | {"expires_at": tomorrow()})
-        chat = {"provider": "webhook", "address": "https://hooks.example.com/of-cy"}
-        destination = await api("POST", f"users/{cy}/destinations", chat)
-        device = await api("POST", f"users/{cy}/tokens", {"provider": "fcm", "token": "device:" + "x" * 120})
-        hook = {"url": "https://hooks.example.com/events", "events": ["notification.bounced"]}
-        endpoint = await api("POST", "callback-endpoints", hook)
-        cancelled, reminder = [await send(site, cy, send_at=tomorrow()) for _ in range(2)]
-        sale = {"audience": "everyone", "notification": EMAIL, "send_at": tomorrow()}
-        stopped, paused = [await api("POST", "broadcasts", sale | {"request_id": name}) for name in "ab"]
-        rule = {"rrule": "FREQ=DAILY", "start_at_local": tomorrow()[:19], "time_zone": "UTC"}
-        schedule = await api("POST", "schedules", rule | {"notification": EMAIL | {"user_id": cy}})
+        shop = await populate(site)
     snapshot = await take_snapshot(site)
     async with serving(site, start):
-        await api("PATCH", f"users/{ada}/preferences?by=recipient", {"email": False})
-        await api("DELETE", f"users/{bob}")
-        await api("PATCH", f"users/{cy}", {"email": "cy@example.org"})
-        await api("POST", f"users/{cy}/mutes", {"add": [{"topic": "acme/"}]})
-        await api("DELETE", f"users/{cy}/destinations/{destination['id']}")
-        await api("DELETE", f"users/{cy}/tokens/{device['id']}")
-        await api("POST", "suppressions", extended)
-        await api("POST", "suppressions", {"phone": "+447900900123", "reason": "stopped"})
-        await api("DELETE", f"api-keys/{revoked['id']}")
-        new_secret = await api("POST", f"api-keys/{rotated['id']}/rotate", {"overlap_seconds": 0})
-        role = "admin" if release else "viewer"  # 1.0 cannot change keys.
-        if not release:
-            await api("PATCH", f"api-keys/{narrowed['id']}", {"role": role})
-        created = await api("POST", "api-keys", {"name": "ada@example.com", "role": "admin"})
-        await api("DELETE", f"callback-endpoints/{endpoint['id']}")
-        await api("POST", f"notifications/{cancelled}/cancel")
-        await api("DELETE", f"broadcasts/{stopped['id']}")
-        await api("POST", f"schedules/{schedule['id']}/pause")
-        await send(site, cy, send_at=tomorrow())
+        await change(site, shop, release)
         suppressions = await api("GET", "suppressions")
     old_url = await go_back_to(site, snapshot)
 
@@ -190,47 +225,35 @@ async def test_protection_is_copied(site: Installation, release: str | None, tmp
     assert ("user.changed" in shown, "api_key.revoked" in shown) == (True, False)
     code, listed = await after_restore(site, old_url, "--list-changes")
     changes = [json.loads(line) for line in listed.splitlines()]
-    assert [one["subject"] for one in changes if one["action"] == "user.changed"] == [cy]
+    assert [one["subject"] for one in changes if one["action"] == "user.changed"] == [shop.cy]
     assert ("a…@example.com" in listed, "ada@" in listed) == (True, False)
 
     async with serving(site):
-        assert (await api("GET", f"users/{ada}"))["opt_outs"]
+        assert (await api("GET", f"users/{shop.ada}"))["opt_outs"]
         assert await api("GET", "suppressions") == suppressions
-        assert "acme/" in str(await api("GET", f"users/{cy}/mutes"))
-        assert (await api("GET", f"users/{cy}/destinations"))["destinations"] == []
-        assert device["id"] not in str(await api("GET", f"users/{cy}"))
-        keys = (revoked, rotated, new_secret, created)
+        assert "acme/" in str(await api("GET", f"users/{shop.cy}/mutes"))
+        assert (await api("GET", f"users/{shop.cy}/destinations"))["destinations"] == []
+        assert shop.device["id"] not in str(await api("GET", f"users/{shop.cy}"))
+        keys = (shop.revoked, shop.rotated, shop.new_secret, shop.created)
         assert [await is_valid(site, one["key"]) for one in keys] == [False, False, True, True]
-        assert (await api("GET", f"api-keys/{narrowed['id']}"))["role"] == role
+        assert (await api("GET", f"api-keys/{shop.narrowed['id']}"))["role"] == shop.role
         states = {
-            f"callback-endpoints/{endpoint['id']}": "disabled",
-            f"notifications/{cancelled}": "cancelled",
-            f"notifications/{reminder}": "scheduled",
-            f"broadcasts/{stopped['id']}": "stopped",
-            f"broadcasts/{paused['id']}": "paused",
-            f"schedules/{schedule['id']}": "paused",
+            f"callback-endpoints/{shop.endpoint['id']}": "disabled",
+            f"notifications/{shop.cancelled}": "cancelled",
+            f"notifications/{shop.reminder}": "scheduled",
+            f"broadcasts/{shop.stopped['id']}": "stopped",
+            f"broadcasts/{shop.paused['id']}": "paused",
+            f"schedules/{shop.schedule['id']}": "paused",
         }
         assert {path: (await api("GET", path))["status"] for path in states} == states
 
         async def is_erased() -> bool:
             return bool(
-                (await api("GET", f"audit-log?service=all&action=user.erased&subject={bob}"))["entries"]
+                (await api("GET", f"audit-log?service=all&action=user.erased&subject={shop.bob}"))["entries"]
             )
 
         await eventually(is_erased)
-
-        # Decisions after the restore outlast a repetition.
-        await api("POST", f"broadcasts/{paused['id']}/resume")
-        await api("POST", f"schedules/{schedule['id']}/resume")
-        await api("PATCH", f"api-keys/{narrowed['id']}", {"role": "operator"})
-        newest = await api("POST", f"api-keys/{rotated['id']}/rotate", {"overlap_seconds": 0})
-        code, shown = await after_restore(site, old_url)
-        assert code == 0, shown
-        copies = (await api("GET", "audit-log?action=old_database.copied"))["entries"]
-        assert [bool(one["detail"]["copied"]) for one in copies] == [False, True]
-        assert len((await api("GET", "audit-log?action=backup.restored"))["entries"]) == 1
-        assert (await api("GET", f"broadcasts/{paused['id']}"))["status"] == "scheduled"
-        assert await is_valid(site, newest["key"])
+        await check_repetition(site, shop, old_url)
 
 
 async def test_only_unsent_notifications_are_sent(site: Installation) -> None:
@@ -241,13 +264,14 @@ async def test_only_unsent_notifications_are_sent(site: Installation) -> None:
     inbox = await send(site, ada, channel="inbox", content={"inbox": {"title": "Sale"}})
     await site.kill()
     snapshot = await take_snapshot(site)
+    # In the old database, the workers only get to two of them.
     await execute(
         site.admin_url,
         f"""
         update gateway.notifications set status = 'queued', dispatch_at = null;
         truncate broker.message;
         update gateway.notifications set dispatch_at = now() where id in ('{sent}', '{inbox}')
-        """,
+        """,  # noqa: S608 - ids of this test
     )
     async with serving(site):
         for one in (sent, inbox):

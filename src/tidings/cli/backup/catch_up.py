@@ -18,6 +18,7 @@ from tidings.cli.output import counted, moment, out, warn
 from tidings.cli.setup.database import connected
 from tidings.gateway.upkeep.restore import access_store, finished_store
 from tidings.gateway.upkeep.restore.store import (
+    HeldWork,
     has_gateway,
     hold_work,
     record_copy,
@@ -26,6 +27,7 @@ from tidings.gateway.upkeep.restore.store import (
     was_held,
 )
 from tidings.kit.errors import Unavailable
+from tidings.kit.installation.store import renew_installation_ids
 from tidings.kit.postgres.database import Database, open_database
 from tidings.kit.postgres.reader import DatabaseReader, UnreadableDatabase
 from tidings.users.restore import store as users_store
@@ -113,7 +115,10 @@ async def catch_up_later(admin_url: str, old_admin_url: str) -> None:
         with suppress(UnreadableDatabase):  # Pausing twice does less harm than not pausing.
             is_held = await was_held(old, gateway)
         if not is_held:
-            await _hold(gateway, None)
+            held = await _hold(gateway, None)
+            if not held.gateway_runs:  # Running services would lose their Redis and their broker.
+                async with connected(admin_url) as connection:
+                    await renew_installation_ids(connection)
         _check_complete(unreadable, "run `tidings requeue`")
         await _requeue(gateway)
     out(f"{NEXT_STEP} Services that run already apply the copied changes within a minute.")
@@ -170,10 +175,11 @@ async def _show_rest(old: DatabaseReader, new: DatabaseReader, gateway: Database
         out(f"Lost: {counted(lost, 'notification')} accepted after the backup, {unfinished:,} not yet sent.")
 
 
-async def _hold(gateway: Database, backup_time: datetime | None) -> None:
+async def _hold(gateway: Database, backup_time: datetime | None) -> HeldWork:
     held = await hold_work(gateway)
     await record_restore(gateway, backup_time)
     show_held_work(held)
+    return held
 
 
 def _check_complete(unreadable: list[str], alternative: str) -> None:
