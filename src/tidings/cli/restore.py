@@ -14,7 +14,7 @@ from tidings.cli.migrate import MigrationSettings
 from tidings.cli.options import SecretOption, run_async
 from tidings.cli.output import out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.gateway.upkeep.restore.store import hold_work, record_restore
+from tidings.gateway.upkeep.restore.store import hold_work
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import open_database
 from tidings.kit.postgres.migrations import (
@@ -93,7 +93,6 @@ async def _hold_until_requeue() -> None:
             url, schema="gateway", package="tidings.gateway", pool_size=1, min_timeout=STEP_TIMEOUT
         ) as database:
             held = await hold_work(database)
-            await record_restore(database, None)
     except Unavailable as error:
         raise CannotContinue(
             "PostgreSQL stopped responding. Run this command again before you start the services."

@@ -42,8 +42,8 @@ USERS_STEPS: Final[_Steps] = {
     "muted topics": users_store.copy_mutes,
     "suppressed email addresses and devices": users_store.copy_suppressed_emails,
     "suppressed phone numbers": users_store.copy_suppressed_phones,
-    "suppressed chat destinations": users_store.copy_suppressed_destinations,
-    "removed chat destinations": users_store.remove_destinations,
+    "suppressed destinations": users_store.copy_suppressed_destinations,
+    "removed destinations": users_store.remove_destinations,
     "removed devices": users_store.remove_devices,
     "erasures": users_store.request_erasures,
 }
