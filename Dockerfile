@@ -1,7 +1,7 @@
 # One image for every service: `docker run … tidings run gateway`. `--target simulator` has the simulated outside world
 # too. It runs with a read-only root, without capabilities, and with a tmpfs on /tmp.
 
-FROM docker.io/library/python:3.13-slim-bookworm AS build
+FROM docker.io/library/python:3.13-slim-trixie AS build
 ENV UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy UV_NO_CACHE=1 UV_PROJECT_ENVIRONMENT=/opt/tidings UV_PYTHON_DOWNLOADS=never
 RUN python -m venv /opt/uv && /opt/uv/bin/pip install --no-cache-dir --disable-pip-version-check uv==0.13.15
 WORKDIR /source
@@ -30,11 +30,20 @@ COPY src src
 ARG BUILD_VERSION
 RUN /opt/uv/bin/uv pip install --python /opt/tidings/bin/python --no-deps .
 
-FROM docker.io/library/python:3.13-slim-bookworm AS base
+FROM docker.io/library/python:3.13-slim-trixie AS base
 LABEL org.opencontainers.image.title="Tidings" \
       org.opencontainers.image.description="Self-hosted notifications by email and push" \
       org.opencontainers.image.licenses="Apache-2.0"
 ENV PATH=/opt/tidings/bin:$PATH TIDINGS_HOST=0.0.0.0
+# For `tidings backup` and `tidings restore`. Their package is only unpacked, because installing it would add Perl.
+# Debian keeps only the newest version of a package, so none is pinned.
+# hadolint ignore=DL3008
+RUN apt-get update \
+    && apt-get install --yes --no-install-recommends libpq5 liblz4-1 libzstd1 \
+    && env --chdir=/tmp apt-get download postgresql-client-17 \
+    && dpkg-deb --extract /tmp/postgresql-client-17_*.deb /tmp/client \
+    && cp /tmp/client/usr/lib/postgresql/17/bin/pg_dump /tmp/client/usr/lib/postgresql/17/bin/pg_restore /usr/local/bin \
+    && apt-get clean && rm -r /var/lib/apt/lists/* /tmp/client /tmp/*.deb
 # A new volume that is mounted here belongs to the same user.
 RUN install -d -o 10001 -g 10001 /run/secrets
 USER 10001:10001

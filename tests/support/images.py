@@ -1,7 +1,6 @@
 """Builds and runs container images with Debian's buildah, without a container engine or a registry."""
 
 import json
-import platform
 import subprocess
 import tempfile
 from collections.abc import Sequence
@@ -27,15 +26,15 @@ class ImageStore:
         self._buildah = [buildah, "--root", str(folder / "images"), "--runroot", str(folder / "run")]
 
     def make_python_image(self, name: str) -> None:
-        """Create an image that replaces the official Python image `name`, from this system's packages."""
+        """Create an image that replaces the official Python image `name`, from the same Debian release."""
         container = self._run("from", "scratch")
-        suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
-        packages = "base-files,coreutils,dash,findutils,python3,python3-venv"
+        suite = name.rpartition("-")[2]
         root = self._run("mount", container)
-        # The packages are only unpacked, which is enough for Python and much faster than an installation.
+        # The Dockerfile installs packages, so the image needs a working apt.
         mmdebstrap = require_program("mmdebstrap")
-        command = [mmdebstrap, "--mode=root", "--variant=extract", "--format=directory", "--quiet"]
-        _run([*command, f"--include={packages}", "--dpkgopt=path-exclude=/usr/share/man/*", suite, root])
+        command = [mmdebstrap, "--mode=root", "--variant=apt", "--format=directory", "--quiet"]
+        faster = ["--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/man/*"]
+        _run([*command, "--include=python3,python3-venv", *faster, suite, root])
         Path(root, "usr/bin/python").symlink_to("python3")
         variables = [word for pair in _BASE_ENVIRONMENT.items() for word in ("--env", "=".join(pair))]
         self._run("config", *variables, container)
