@@ -1,11 +1,12 @@
 # The simplest way to production: all services of Tidings in one process, with PostgreSQL and Valkey beside it.
 # docs/operating.md#one-process lists the commands, and links to the steps for splitting the process later.
 #
-# .env         sets STORAGE_PASSWORD, the password of PostgreSQL and Valkey.
-# tidings.env  contains your settings. Start with a copy of deploy/systemd/tidings.env.
-# secrets/     gets a file for each generated secret. It belongs to user 10001.
+# .env         names the installation, its image and its ports (docs/reference/containers.md#the-file-env).
+# tidings.env  contains your settings.
+# secrets/     contains a file for each secret. It belongs to user 10001.
 
-name: tidings
+# Not COMPOSE_PROJECT_NAME, which would give the trial in compose.yaml the same name.
+name: ${PROJECT_NAME:-tidings}
 
 x-container: &container
   image: ${TIDINGS_IMAGE:-tidings}
@@ -23,34 +24,48 @@ x-health: &health
   start_period: 2m
   start_interval: 1s
 
+x-cache-url: &cache-url redis://:${STORAGE_PASSWORD:?Run deploy/compose/prepare small}@valkey:6379/0
+x-admin-url: &admin-url postgresql://postgres:${STORAGE_PASSWORD}@postgres:5432/tidings
+
+x-tool: &tool
+  <<: *container
+  profiles: [tools]
+  # It reads and writes your files, and those of user 10001.
+  user: root
+  cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
+  working_dir: /installation
+  volumes: [".:/installation"]
+  environment:
+    TIDINGS_ADMIN_DATABASE_URL: *admin-url
+    TIDINGS_CACHE_URL: *cache-url
+  healthcheck: { disable: true }
+  depends_on:
+    postgres: { condition: service_healthy }
+    valkey: { condition: service_healthy }
+
+x-storage: &storage
+  restart: unless-stopped
+  # Enough for deploy/compose/stop-last and the server. systemd gives Docker 90 s for all containers.
+  stop_grace_period: 70s
+
 services:
   tidings:
     <<: *container
     command: [run, all]
     restart: unless-stopped
     stop_grace_period: 30s # more than 1.35 times TIDINGS_SHUTDOWN_SECONDS
-    env_file: [tidings.env]
+    env_file: [tidings.env, deploy/compose/small.env]
     environment:
-      TIDINGS_CACHE_URL: redis://:${STORAGE_PASSWORD:?Set it in the file .env}@valkey:6379/0
-      TIDINGS_BROKER_URL_FILE: /run/secrets/broker_url
-      TIDINGS_SERVICE_SECRET_FILE: /run/secrets/service_secret
-      TIDINGS_METRICS_TOKEN_FILE: /run/secrets/metrics_token
-      TIDINGS_GATEWAY_DATABASE_URL_FILE: /run/secrets/gateway_database_url
-      TIDINGS_GATEWAY_BOOTSTRAP_API_KEY_FILE: /run/secrets/gateway_bootstrap_api_key
-      TIDINGS_USERS_DATABASE_URL_FILE: /run/secrets/users_database_url
-      TIDINGS_TEMPLATES_DATABASE_URL_FILE: /run/secrets/templates_database_url
-      TIDINGS_INBOX_DATABASE_URL_FILE: /run/secrets/inbox_database_url
-      TIDINGS_INBOX_URL: http://127.0.0.1:8007
-      TIDINGS_INTAKE_URL: http://127.0.0.1:8006
-      # Only with OUTBOX=yes in the file .env, and these two secrets (docs/reference/optional-services.md#the-outbox-relay)
-      TIDINGS_OUTBOX_DATABASE_URL_FILE: ${OUTBOX:+/run/secrets/outbox_database_url}
-      TIDINGS_OUTBOX_API_KEY_FILE: ${OUTBOX:+/run/secrets/outbox_api_key}
-      TIDINGS_OUTBOX_URL: ${OUTBOX_URLS:-${OUTBOX:+http://127.0.0.1:8009}}
-      TIDINGS_GATEWAY_CONSOLE_SERVICE_URL: http://127.0.0.1:8005
-      TIDINGS_EMAIL_DKIM_KEY_FILE: /run/secrets/email_dkim_key
-      TIDINGS_PUSH_VAPID_PRIVATE_KEY_FILE: /run/secrets/push_vapid_private_key
-    ports: ["127.0.0.1:8000:8000", "127.0.0.1:8004:8004", "127.0.0.1:8005:8005", "587:2587", "465:2465"]
-    # gateway, push, console, and SMTP for programs
+      TIDINGS_SECRETS_FOLDER: /run/secrets
+      TIDINGS_CACHE_URL: *cache-url
+    ports:
+      - 127.0.0.1:${HOST_PORT_GATEWAY:-8000}:8000
+      - 127.0.0.1:${HOST_PORT_PUSH:-8004}:8004
+      - 127.0.0.1:${HOST_PORT_CONSOLE:-8005}:8005
+      - ${HOST_PORT_SMTP:-587}:2587
+      - ${HOST_PORT_SMTP_TLS:-465}:2465
+      # Compose cannot leave out a port. Without the variable, this is any free local port, and nothing listens.
+      - ${HOST_PORT_BOUNCES:-127.0.0.1:}:2525
     healthcheck:
       <<: *health
       test: [CMD, tidings, health, all, --ready]
@@ -58,49 +73,75 @@ services:
       database: { condition: service_completed_successfully }
       valkey: { condition: service_healthy }
 
-  # Each of these three does its step and ends. They keep what exists.
+  # Each of these three does one step, and keeps what exists.
   secrets:
     <<: *container
-    command: [init, secrets, --folder, /run/secrets]
+    # Valkey's address is saved for a later split, unless the file names another server.
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        tidings init secrets --folder /run/secrets
+        umask 077
+        grep -qsv @valkey:6379 /run/secrets/cache_url || echo "$$CACHE_URL" >/run/secrets/cache_url
+    environment:
+      CACHE_URL: *cache-url
 
   database:
     <<: *container
     command: [init, database, --broker, --folder, /run/secrets]
     environment:
-      TIDINGS_ADMIN_DATABASE_URL: postgresql://postgres:${STORAGE_PASSWORD}@postgres:5432/tidings
+      TIDINGS_ADMIN_DATABASE_URL: *admin-url
     depends_on:
       secrets: { condition: service_completed_successfully }
       postgres: { condition: service_healthy }
 
   ready-made-templates:
     <<: *container
-    command: [init, templates]
+    # It stays, because `up --wait` fails if the last container ends.
+    entrypoint: [sh, -ec]
+    command: ["tidings init templates; touch /tmp/done; exec sleep infinity"]
     environment:
       TIDINGS_TEMPLATES_URL: http://tidings:8002
       TIDINGS_SERVICE_SECRET_FILE: /run/secrets/service_secret
+    healthcheck:
+      <<: *health
+      test: [CMD, test, -e, /tmp/done]
     depends_on:
       tidings: { condition: service_healthy }
 
+  # These two run only on request: docker compose -f compose.small.yaml run --rm backup tidings.backup
+  backup:
+    <<: *tool
+    entrypoint: [tidings, backup]
+
+  restore:
+    <<: *tool
+    entrypoint: [tidings, restore]
+
   postgres:
+    <<: *storage
     image: docker.io/library/postgres:17
-    restart: unless-stopped
     command: [postgres, -c, max_connections=200] # enough for two processes of each service after a split
     environment:
       POSTGRES_DB: tidings
       POSTGRES_PASSWORD: ${STORAGE_PASSWORD}
-    volumes: ["production-postgres:/var/lib/postgresql/data"]
+    volumes:
+      - production-postgres:/var/lib/postgresql/data
+      - ./deploy/compose/stop-last:/usr/local/sbin/postgres:ro
     healthcheck:
       <<: *health
       # By TCP: the server that prepares a new database listens on its socket alone.
       test: [CMD, pg_isready, --host, 127.0.0.1, --username, postgres]
 
   valkey:
+    <<: *storage
     image: docker.io/valkey/valkey:8
-    restart: unless-stopped
     command: [valkey-server, --appendonly, "yes", --maxmemory-policy, noeviction, --hash-max-listpack-value, "512", --requirepass, "${STORAGE_PASSWORD}"]
     environment:
       REDISCLI_AUTH: ${STORAGE_PASSWORD}
-    volumes: ["production-valkey:/data"]
+    volumes:
+      - production-valkey:/data
+      - ./deploy/compose/stop-last:/usr/local/sbin/valkey-server:ro
     healthcheck:
       <<: *health
       test: [CMD, valkey-cli, ping]

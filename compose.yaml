@@ -7,11 +7,12 @@
 # The first API key: docker compose exec gateway cat /run/secrets/gateway_bootstrap_api_key
 # compose.small.yaml is the simplest way to production.
 
-name: tidings
+# The names of the project and its image differ from those of production, which may run beside it.
+name: tidings-trial
 
 x-container: &container
-  image: tidings
-  build: { context: ., args: [BUILD_VERSION] }
+  image: tidings-simulator
+  build: { context: ., target: simulator, args: [BUILD_VERSION] }
   init: true
   read_only: true
   cap_drop: [ALL]
@@ -169,7 +170,8 @@ services:
       <<: *health
       test: [CMD, tidings, health, console]
     depends_on:
-      secrets: { condition: service_completed_successfully }
+      # `up --wait` fails if a container ends that no other waits for.
+      ready-made-templates: { condition: service_completed_successfully }
 
   intake:
     <<: *container
@@ -210,8 +212,6 @@ services:
 
   simulator:
     <<: *container
-    image: tidings-simulator
-    build: { context: ., target: simulator, args: [BUILD_VERSION] }
     restart: unless-stopped
     command: [run, simulator]
     environment:
@@ -336,8 +336,9 @@ services:
       - ./deploy/chart/files/dashboard.json:/var/lib/grafana/dashboards/tidings.json:ro
     ports: ["127.0.0.1:3000:3000"]
 
+# These names keep the data of earlier trials. Production's volumes have other names.
 volumes:
-  secrets:
-  postgres:
-  rabbitmq:
-  valkey:
+  secrets: { name: tidings_secrets }
+  postgres: { name: tidings_postgres }
+  rabbitmq: { name: tidings_rabbitmq }
+  valkey: { name: tidings_valkey }

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import shutil
+import subprocess
 import tempfile
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
@@ -63,11 +64,19 @@ def test_the_image_has_what_services_need_and_no_more(store: ImageStore) -> None
     assert (root / "run" / "secrets").stat().st_uid == OWNER
 
 
+@pytest.mark.parametrize("program", ["pg_dump", "pg_restore"])
+def test_the_image_has_the_programs_for_backups(store: ImageStore, program: str) -> None:
+    """They start, and have the version of PostgreSQL in the Compose files."""
+    command = store.command(store.container("tidings", hosts=[]), [], [program, "--version"])
+    assert f"{program} (PostgreSQL) 17." in subprocess.check_output(command, text=True)
+
+
 def test_a_notification_passes_through_all_services(store: ImageStore, folder: Path) -> None:
     """Each is started, asked for its health and stopped as `compose.yaml` says, and writes to no file."""
     (folder / "secrets").mkdir(mode=0o700)
     os.chown(folder / "secrets", OWNER, OWNER)
-    composed = Composed(ROOT / "compose.yaml", store, folder)
+    images = {"simulator": "tidings-simulator", "*": "tidings"}
+    composed = Composed(ROOT / "compose.yaml", store, folder, images=images)
     in_own_network(lambda: asyncio.run(_send_through(composed, folder)))
     for container in composed.containers.values():
         root = store.files(container)

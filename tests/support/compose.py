@@ -19,18 +19,21 @@ class Composed:
     """Containers with the command, environment, health check and dependencies from the file.
 
     Servers from other images must respond on this machine, at the port that the file expects. `folder`
-    contains the volumes, and the output of each container.
+    contains the volumes, and the output of each container. `images` has the image for each service, and that
+    for all others as `*`.
     """
 
-    def __init__(self, file: Path, store: ImageStore, folder: Path) -> None:
+    def __init__(self, file: Path, store: ImageStore, folder: Path, *, images: Mapping[str, str]) -> None:
         services: dict[str, dict[str, Any]] = yaml.safe_load(file.read_text())["services"]
         self.services = {name: one for name, one in services.items() if "build" in one and not _is_off(one)}
+        for name, one in self.services.items():
+            one["image"] = images.get(name, images["*"])
         self._store = store
         self._folder = folder
         self._file = file
-        images = {one["image"] for one in self.services.values()}
-        self.containers = {image: store.container(image, hosts=[*services]) for image in images}
-        self._entrypoints = {image: store.config(image)["Entrypoint"] for image in images}
+        used = set(images.values())
+        self.containers = {image: store.container(image, hosts=[*services]) for image in used}
+        self._entrypoints = {image: store.config(image)["Entrypoint"] for image in used}
         self.running: dict[str, asyncio.subprocess.Process] = {}
 
     async def up(self) -> None:
