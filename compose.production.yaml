@@ -45,7 +45,8 @@ x-tool: &tool
   working_dir: /installation
   volumes: [".:/installation"]
   environment:
-    TIDINGS_ADMIN_DATABASE_URL: # from the shell
+    TIDINGS_ADMIN_DATABASE_URL: # both from the shell
+    TIDINGS_OLD_DATABASE_URL:
   healthcheck: { disable: true }
 
 x-health: &health

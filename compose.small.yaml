@@ -38,6 +38,7 @@ x-tool: &tool
   environment:
     TIDINGS_ADMIN_DATABASE_URL: *admin-url
     TIDINGS_CACHE_URL: *cache-url
+    TIDINGS_OLD_DATABASE_URL: # from the shell
   healthcheck: { disable: true }
   depends_on:
     postgres: { condition: service_healthy }

@@ -1,7 +1,7 @@
-"""Replaces the program `docker`, and stores containers in a file. The image `broken` is never healthy.
+"""Replaces the program `docker`, and stores containers in a file.
 
-It only supports the commands of Docker and Compose that `deploy/compose/upgrade` uses, with the effects in
-their manuals.
+It only supports the commands of Docker and Compose that the scripts in `deploy/compose` use, with the effects
+in their manuals. The image `broken` is never healthy, `missing` does not exist, and `1.0` is that release.
 """
 
 import json
@@ -9,41 +9,73 @@ import os
 import sys
 from pathlib import Path
 
-REPLICAS = {"gateway": 2, "email": 2, "console": 1}
+REPLICAS = {"gateway": 2, "email": 2, "console": 1, "sms": 2, "secrets": 1}
+REPLICAS_OF_1_0 = {"gateway": 2, "email": 2, "console": 1, "sms": 0}
 
 file = Path(os.environ["STAND_IN"])
 state = json.loads(file.read_text()) if file.exists() else {"made": 0, "containers": {}, "least": {}}
 containers = state["containers"]
+image = os.environ.get("TIDINGS_IMAGE", "tidings")
+
+
+def of(*services):
+    """The ids of the services' containers."""
+    return [name for name, one in containers.items() if one["service"] in services]
 
 
 def running(service):
     """The service's healthy containers."""
-    return [one for one in containers.values() if one["service"] == service and one["healthy"]]
+    return [name for name in of(service) if containers[name]["healthy"]]
 
 
-def up(service):
-    """The effect of `up --no-recreate --wait`: it starts missing containers."""
-    while sum(one["service"] == service for one in containers.values()) < REPLICAS[service]:
+def up(service, replicas, files):
+    """The effect of `up --no-recreate --wait`: it starts missing containers, and removes surplus ones."""
+    for name in of(service)[replicas[service] :]:
+        del containers[name]
+    while len(of(service)) < replicas[service]:
         state["made"] += 1
-        image = os.environ["TIDINGS_IMAGE"]
+        labels = {"project": "tidings", "project.working_dir": str(Path.cwd())}
         containers[f"{state['made']:064x}"] = {
             "service": service,
             "image": image,
-            "healthy": image != "broken",
+            "healthy": service == "secrets" or image != "broken",
+            "labels": labels | {"project.config_files": ",".join(files)},
         }
-    return int(len(running(service)) < REPLICAS[service])
+    return len(running(service)) == replicas[service]
 
 
-code = 0
+def compose(words):
+    """Run a command of Compose, and return whether it succeeded."""
+    files = []
+    while words[0].startswith("--"):
+        option, value, *words = words
+        files += [value] if option == "--file" else []
+    replicas = REPLICAS_OF_1_0 if "1.0" in files[0] else REPLICAS
+    match words:
+        case ["config", "--services"]:
+            sys.stdout.write("\n".join(replicas))
+        case ["config", "--images", _]:
+            sys.stdout.write(image)
+        case ["ps", "--all", "--quiet", *services]:
+            sys.stdout.write("\n".join(of(*services)))
+        case ["up", "--detach", "--no-deps", "--no-recreate", "--wait", *services]:
+            return {up(service, replicas, files) for service in services} == {True}
+        case _:
+            sys.exit(f"docker compose: {words}")
+    return True
+
+
+succeeded = True
 match sys.argv[1:]:
-    case ["compose", "--file", "compose.production.yaml", "config", "--services"]:
-        sys.stdout.write("\n".join(REPLICAS))
-    case ["compose", "--file", _, "ps", "--all", "--quiet", service]:
-        sys.stdout.write("\n".join(name for name, one in containers.items() if one["service"] == service))
-    case ["compose", "--file", _, "up", "--detach", "--no-deps", "--no-recreate", "--wait", service]:
-        code = up(service)
-    case ["inspect", "--format", "{{.State.Status}} {{.State.Health.Status}}", name]:
+    case ["compose", *words]:
+        succeeded = compose(words)
+    case ["run", "--rm", "--network", "none", name, "secrets", "copy", "--help"]:
+        sys.exit({"missing": "Unable to find image", "1.0": "Error: No such command 'secrets'."}.get(name))
+    case ["inspect", "--format", "{{.State.Status}} {{.State.Health.Status}}", name] if name in containers:
         sys.stdout.write(f"running {'healthy' if containers[name]['healthy'] else 'unhealthy'}")
+    case ["inspect", "--format", template, name] if name in containers:
+        label = template.split('"')[1].removeprefix("com.docker.compose.")
+        sys.stdout.write(containers[name]["labels"][label])
     case ["stop", *names]:
         for name in names:
             containers[name]["healthy"] = False
@@ -52,7 +84,13 @@ match sys.argv[1:]:
     case ["rm", *names] if not any(containers[name]["healthy"] for name in names):
         for name in names:
             del containers[name]
+    case ["volume", "inspect", *_]:
+        pass
+    case ["create", "--name", name, *options]:
+        containers[name] = {"service": None, "options": options}
+    case ["container", "inspect", name]:
+        succeeded = name in containers
     case words:
         sys.exit(f"docker: {words}")
 file.write_text(json.dumps(state))
-sys.exit(code)
+sys.exit(not succeeded)

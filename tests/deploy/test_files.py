@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
+from deploy.variables import SERVICES
 from support.programs import require_program
 
 ROOT = Path(__file__).parents[2]
@@ -24,6 +25,8 @@ INSTALLED_LINTERS = {
     "deploy/prometheus/alertmanager.yaml": ["amtool", "check-config"],
 }
 COMPOSE_FILES = [name for name in LINTERS if name.startswith("compose")]
+COMMAND_VARIABLES = {"TIDINGS_SECRETS_FOLDER", "TIDINGS_SERVICES_HOST", "TIDINGS_OLD_DATABASE_URL"}
+"""Variables that are not the setting of a service."""
 
 
 @pytest.mark.parametrize("name", LINTERS)
@@ -46,10 +49,10 @@ def lint(name: str, *command: str | Path) -> None:
 
 @pytest.mark.parametrize("name", COMPOSE_FILES)
 def test_settings_of_containers_exist(name: str) -> None:
-    """Each variable is in the manual, and the container has each file with a secret."""
+    """Each variable is in the manual."""
     manual = (ROOT / "docs" / "reference/settings.md").read_text()
     # All services can have the setting of one: TIDINGS_USERS_CACHE_URL as TIDINGS_CACHE_URL.
-    known = {
+    known = COMMAND_VARIABLES | {
         name
         for service, setting in re.findall(r"^\| `TIDINGS_([A-Z]+_)?(\w+)`", manual, re.MULTILINE)
         for name in (f"TIDINGS_{service}{setting}", f"TIDINGS_{setting}")
@@ -57,9 +60,6 @@ def test_settings_of_containers_exist(name: str) -> None:
     for service, one in _services(name).items():
         settings = {key: value for key, value in one.get("environment", {}).items() if "TIDINGS_" in key}
         assert {key for key in settings if not {key, key.removesuffix("_FILE")} & known} == set(), service
-        if "secrets" in one:
-            named = set(re.findall(r"/run/secrets/\w+", str(settings)))
-            assert named == {f"/run/secrets/{secret}" for secret in one["secrets"]}, service
 
 
 @pytest.mark.parametrize("name", COMPOSE_FILES)
@@ -75,8 +75,44 @@ def test_each_replica_has_a_port() -> None:
     services = _services("compose.production.yaml")
     for name in ("gateway", "push", "console"):
         (published,) = services[name]["ports"]
-        first, _, last = published.split(":")[1].partition("-")
+        first, _, last = published.partition(":-")[2].partition("}")[0].partition("-")
         assert int(last or first) - int(first) + 1 == services[name]["deploy"].get("replicas", 1), name
+
+
+def test_each_service_has_its_own_secrets() -> None:
+    """A service mounts only the copies that were made for it, and their copier has no network."""
+    services = _services("compose.production.yaml")
+    running = {name: one for name, one in services.items() if one.get("command", [""])[0] == "run"}
+    assert {one["command"][1] for one in running.values()} == set(SERVICES)
+    for one in running.values():
+        service = one["command"][1]
+        assert one["volumes"] == [f"secrets-{service}:/run/secrets"]
+        assert f"secrets-{service}:/copies/{service}" in services["secrets"]["volumes"]
+    assert services["secrets"]["network_mode"] == "none"
+
+
+def test_trial_shares_nothing_with_production() -> None:
+    """Its project, image and volumes have other names, and those of stored data are the names of 1.0."""
+    trial, small, production = (yaml.safe_load((ROOT / name).read_text()) for name in COMPOSE_FILES)
+    assert small["name"] == production["name"] == "${PROJECT_NAME:-tidings}"
+    assert trial["name"] == "tidings-trial"
+    assert {one["image"] for one in trial["services"].values() if "build" in one} == {"tidings-simulator"}
+    assert small["volumes"] == {"production-postgres": None, "production-valkey": None}
+    assert trial["volumes"] == {name: {"name": f"tidings_{name}"} for name in trial["volumes"]}
+
+
+@pytest.mark.parametrize("name", COMPOSE_FILES)
+def test_up_can_wait_for_every_container(name: str) -> None:
+    """`up --wait` fails if a container ends, unless another one waits for its end."""
+    started = {service: one for service, one in _services(name).items() if "profiles" not in one}
+    ending = {service for service, one in started.items() if not {"restart", "healthcheck"} & one.keys()}
+    awaited = {
+        service
+        for one in started.values()
+        for service, needed in one.get("depends_on", {}).items()
+        if needed["condition"] == "service_completed_successfully"
+    }
+    assert ending == awaited
 
 
 def test_containers_are_locked_down() -> None:

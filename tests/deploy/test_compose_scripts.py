@@ -1,0 +1,158 @@
+"""Preparing and upgrading an installation with Compose, with a program that replaces `docker`."""
+
+import json
+import os
+import shlex
+import shutil
+import stat
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from support.programs import require_program
+
+ROOT = Path(__file__).parents[2]
+STAND_IN = Path(__file__).with_name("docker_stand_in.py")
+SERVICES = ("gateway", "email", "console", "sms", "secrets")
+UPGRADE, PREPARE = "deploy/compose/upgrade", "deploy/compose/prepare"
+
+
+class Server:
+    """A machine with clones, in which commands run."""
+
+    def __init__(self, folder):
+        require_program("grep")
+        self._folder = folder
+        self._add_program("docker", f'exec {shlex.join([sys.executable, "-S", str(STAND_IN)])} "$@"')
+        self._add_program("git", "echo 'services: {}'")
+
+    def clone(self, name="production"):
+        clone = self._folder / name
+        if not clone.exists():
+            for part in ("deploy/compose", "deploy/systemd"):
+                shutil.copytree(ROOT / part, clone / part)
+        return clone
+
+    def run(self, *command, image="old", clone="production"):
+        path, state = f"{self._folder}:{os.environ['PATH']}", str(self._folder / "state.json")
+        environ = {"PATH": path, "STAND_IN": state, "TIDINGS_IMAGE": image}
+        return subprocess.run(
+            command, cwd=self.clone(clone), env=environ, capture_output=True, text=True, check=False
+        )
+
+    def start(self, *overrides):
+        (self.clone() / "secrets").mkdir()
+        files = [word for file in ("compose.production.yaml", *overrides) for word in ("--file", file)]
+        up = ["up", "--detach", "--no-deps", "--no-recreate", "--wait", *SERVICES]
+        assert self.run("docker", "compose", *files, *up).returncode == 0
+
+    @property
+    def state(self):
+        return json.loads((self._folder / "state.json").read_text())
+
+    def images(self, service):
+        return sorted(one["image"] for one in self.state["containers"].values() if one["service"] == service)
+
+    def _add_program(self, name, command):
+        (self._folder / name).write_text(f"#!/bin/sh\n{command}\n")
+        (self._folder / name).chmod(0o755)
+
+
+@pytest.fixture
+def server(tmp_path):
+    return Server(tmp_path)
+
+
+def dot_env(clone):
+    return dict(line.split("=") for line in (clone / ".env").read_text().splitlines())
+
+
+def test_containers_are_replaced_one_by_one(server):
+    """All containers get the new image and the override files, and one of two is always healthy."""
+    server.start("site.yaml")
+    assert server.run(UPGRADE, image="new").returncode == 0
+    containers = server.state["containers"].values()
+    assert {(one["image"], one["labels"]["project.config_files"]) for one in containers} == {
+        ("new", "compose.production.yaml,site.yaml")
+    }
+    assert server.state["least"] == {"gateway": 1, "email": 1, "sms": 1, "console": 0, "secrets": 0}
+
+
+def test_unhealthy_release_stops_the_upgrade(server):
+    """The other container keeps the previous release, and the same command returns to it."""
+    server.start()
+    assert server.run(UPGRADE, image="broken").returncode == 1
+    assert (server.images("gateway"), server.images("email")) == (["broken", "old"], ["old", "old"])
+    assert server.run(UPGRADE).returncode == 0
+    assert server.images("gateway") == ["old", "old"]
+    assert server.state["least"]["gateway"] == 1
+
+
+def test_going_back_to_1_0_and_forward(server):
+    """Containers that release 1.0 lacks are removed, and the next upgrade starts them again."""
+    server.start()
+    assert server.run(UPGRADE, image="1.0").returncode == 0
+    assert [server.images(one) for one in SERVICES] == [["1.0", "1.0"], ["1.0", "1.0"], ["1.0"], [], []]
+    assert server.run(UPGRADE, image="new").returncode == 0
+    assert [set(server.images(one)) for one in SERVICES] == [{"new"}] * len(SERVICES)
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [({"image": "missing"}, "Unable to find image"), ({"clone": "staging"}, "belong to the installation in")],
+)
+def test_upgrade_that_cannot_work(server, options, reason):
+    """Without the image, or in another installation's folder, no container is stopped."""
+    server.start()
+    done = server.run(UPGRADE, **options)
+    assert (done.returncode, server.state["least"]) == (1, {})
+    assert reason in done.stderr
+
+
+def test_upgrade_without_containers(server):
+    """It fails, because no new release answers."""
+    done = server.run(UPGRADE, image="new")
+    assert done.returncode == 1
+    assert "has no containers" in done.stderr
+
+
+def test_new_installations_differ(server):
+    """Each has its own name, image and password, in files that only their owner can read."""
+    for clone in ("production", "staging"):
+        assert server.run(PREPARE, "small", clone=clone).returncode == 0
+    first, second = dot_env(server.clone()), dot_env(server.clone("staging"))
+    assert first.keys() == {"PROJECT_NAME", "TIDINGS_IMAGE", "STORAGE_PASSWORD"}
+    assert not first.items() & second.items()
+    assert {stat.S_IMODE((server.clone() / name).stat().st_mode) for name in (".env", "tidings.env")} == {
+        0o600
+    }
+
+
+def test_preparing_twice(server):
+    """Existing lines and edited settings stay."""
+    clone = server.clone()
+    (clone / ".env").write_text("HOST_PORT_GATEWAY=9000")
+    server.run(PREPARE, "production")
+    (clone / "tidings.env").write_text("edited")
+    before = dot_env(clone)
+    assert server.run(PREPARE, "production").returncode == 0
+    assert before.keys() == {"HOST_PORT_GATEWAY", "PROJECT_NAME", "TIDINGS_IMAGE"}
+    assert (dot_env(clone), (clone / "tidings.env").read_text()) == (before, "edited")
+
+
+def test_preparing_an_installation_of_1_0(server):
+    """It gets no name, because its volumes have none, and a container that protects the volumes."""
+    (server.clone() / ".env").write_text("STORAGE_PASSWORD=secret\n")
+    assert server.run(PREPARE, "small").returncode == 0
+    assert dot_env(server.clone()) == {"STORAGE_PASSWORD": "secret"}
+    assert "tidings_production-postgres:" in str(server.state["containers"]["tidings-keeps-volumes"])
+
+
+def test_preparing_after_losing_the_password(server):
+    """No new password is made up for existing data."""
+    (server.clone() / "secrets").mkdir()
+    done = server.run(PREPARE, "small")
+    assert done.returncode == 1
+    assert "lacks its STORAGE_PASSWORD" in done.stderr
