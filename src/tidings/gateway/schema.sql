@@ -459,6 +459,12 @@ CREATE TABLE idempotency_keys (
 CREATE INDEX idempotency_keys_expired ON idempotency_keys (expires_at);
 
 
+CREATE TABLE installation (
+    id uuid DEFAULT gen_random_uuid() NOT NULL,
+    CONSTRAINT installation_pkey PRIMARY KEY (id)
+);
+
+
 CREATE TABLE kept_answers (
     owner text NOT NULL,
     key text NOT NULL,

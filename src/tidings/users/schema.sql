@@ -160,6 +160,12 @@ CREATE TABLE guest_takeovers (
 );
 
 
+CREATE TABLE installation (
+    id uuid DEFAULT gen_random_uuid() NOT NULL,
+    CONSTRAINT installation_pkey PRIMARY KEY (id)
+);
+
+
 CREATE TABLE left_addresses (
     address text NOT NULL,
     user_id uuid NOT NULL,

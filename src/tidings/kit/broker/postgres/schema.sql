@@ -2,6 +2,13 @@
 -- Partitions are left out. This file is only for reading. `make reference` writes it from schema.py.
 
 
+CREATE TABLE installation (
+    owner text NOT NULL,
+    id text NOT NULL,
+    CONSTRAINT installation_pkey PRIMARY KEY (owner)
+);
+
+
 CREATE TABLE message (
     seq bigint NOT NULL,
     queue text NOT NULL,
