@@ -63,10 +63,15 @@ def _fill(folder: Path, files: Mapping[str, bytes]) -> list[str]:
             _replace(folder / name, content, owner)
             changes.append(f"copied {name}")
     for path in sorted(folder.iterdir()):
-        if path.name not in files and (path.is_symlink() or not path.is_dir()):
+        if path.name not in files and (path.is_symlink() or not _may_be_mount_point(path)):
             path.unlink(missing_ok=True)
             changes.append(f"removed {path.name}")
     return changes
+
+
+def _may_be_mount_point(path: Path) -> bool:
+    """Docker mounts a container's further files on empty ones. Removing such a file ends its mount."""
+    return path.is_dir() or (path.is_file() and path.stat().st_size == 0)
 
 
 def _is_current(path: Path, content: bytes, owner: tuple[int, int] | None) -> bool:
