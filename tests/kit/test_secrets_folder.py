@@ -60,7 +60,7 @@ def test_secret_of_kubernetes(load, tmp_path):
     [
         (
             {"shop_database_url": ""},
-            "TIDINGS_SHOP_DATABASE_URL is not set, and .*/shop_database_url is empty",
+            "TIDINGS_SHOP_DATABASE_URL is not set, and shop_database_url in the secrets folder is empty",
         ),
         ({"shop_database_url": "mysql://hidden"}, "/shop_database_url is malformed"),
         ({"shop_providers": "a", "shop-providers.toml": "b"}, "both shop-providers.toml and shop_providers"),
@@ -76,7 +76,7 @@ def test_wrong_files(load, files, message):
 def test_missing_file(tmp_path):
     """The error names the file, and one with a similar name."""
     (tmp_path / "shop_databse_url").write_text("postgresql://own")
-    with pytest.raises(SettingsError, match=r"no file .*/shop_database_url \(only shop_databse_url\)"):
+    with pytest.raises(SettingsError, match=r"no file shop_database_url \(only shop_databse_url\)"):
         load_settings(ShopSettings, "shop", {"TIDINGS_SECRETS_FOLDER": str(tmp_path)})
 
 
@@ -98,7 +98,7 @@ def test_providers_file(tmp_path):
     )
     (tmp_path / "relay_user").write_text("file")
     environ = {"TIDINGS_SECRETS_FOLDER": str(tmp_path), "RELAY_USER": "variable"}
-    with pytest.raises(SettingsError, match=r"Save its value as .*/relay_password"):
+    with pytest.raises(SettingsError, match=r"Save its value as relay_password in the secrets folder"):
         read_providers(file, EMAIL_KINDS.config_type, environ)
     (tmp_path / "relay_password").write_text("'a$b\n")
     relay = read_providers(file, EMAIL_KINDS.config_type, environ).configs["relay"]

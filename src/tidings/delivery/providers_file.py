@@ -355,5 +355,5 @@ def _read_variable(name: str, environ: Mapping[str, str], folder: SecretFiles | 
     alike = [known for known in environ if known.lower() == name.strip().lower()]
     hint = f". It has {alike[0]}: write ${{{alike[0]}}}" if alike else ""
     if folder is not None:
-        hint = hint or f". Save its value as {folder.root / name.lower()}"
+        hint = hint or f". Save its value as {name.lower()} in the secrets folder"
     raise ValueError(f"${{{name}}} is used, and the environment has no {name}{hint}")

@@ -161,7 +161,8 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         if not one_server:
             raise SettingsError(
                 "The email service cannot start.\n  TIDINGS_EMAIL_SMTP_HOST is not set: the SMTP server, "
-                "for example smtp.example.com; or name several providers in TIDINGS_EMAIL_PROVIDERS_FILE"
+                "for example smtp.example.com. Or list providers in email_providers.toml in the secrets "
+                "folder (TIDINGS_EMAIL_PROVIDERS_FILE)"
             )
         return providers_in_order(one_server)
 

@@ -319,10 +319,11 @@ def _describe_missing(names: list[str], hint: Any, folder: SecretFiles | None) -
     present = {plain_name(path.name): path.name for path in folder.paths}
     file = name.replace("_providers_file", "_providers.toml").removesuffix("_file")
     alike = get_close_matches(plain_name(file), present, cutoff=0.9)
+    # Without its path: most services read a copy of the folder, in which a new file would be lost.
     if plain_name(file) in present:
-        lack = f"{folder.root / present[plain_name(file)]} is empty"
+        lack = f"{present[plain_name(file)]} in the secrets folder is empty"
     else:
-        lack = f"there is no file {folder.root / file}" + (f" (only {present[alike[0]]})" if alike else "")
+        lack = f"the secrets folder has no file {file}" + (f" (only {present[alike[0]]})" if alike else "")
     return f"TIDINGS_{name.upper()} is not set, and {lack}: {_describe_setting(hint)}"
 
 

@@ -93,12 +93,12 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
     def remedy(self, kind: str) -> str:
         """The settings that an operator needs for a provider of this kind, for people."""
         if self.providers_file is not None:
-            return f'add a table with kind = "{kind}" to the file in TIDINGS_PUSH_PROVIDERS_FILE'
+            return f'add a table with kind = "{kind}" to push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE)'
         if kind in _VARIABLES:
             return f"set {_VARIABLES[kind]}"
         return (
-            f'name one with kind = "{kind}" in a file for TIDINGS_PUSH_PROVIDERS_FILE, beside those that are '
-            "set up now"
+            f'name one with kind = "{kind}" in push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE), beside '
+            "those that are set up now"
         )
 
     def providers(self) -> Providers:
@@ -124,9 +124,9 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
         if not configs:
             raise SettingsError(
                 "The push service cannot start.\n  TIDINGS_PUSH_FCM_CREDENTIALS_FILE is not set: a Firebase "
-                "service account's key, for example /run/secrets/fcm-service-account.json; or give "
-                "TIDINGS_PUSH_VAPID_PRIVATE_KEY for Web Push, or name several providers in "
-                "TIDINGS_PUSH_PROVIDERS_FILE"
+                "service account's key, or push_fcm_credentials.json in the secrets folder. For Web Push, "
+                "save push_vapid_private_key there (TIDINGS_PUSH_VAPID_PRIVATE_KEY). For other providers, "
+                "save push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE)"
             )
         return providers_in_order(configs)
 
