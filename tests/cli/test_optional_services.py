@@ -80,11 +80,20 @@ def test_addresses_of_one_process(host, reached):
     assert addresses_together(environ)["TIDINGS_USERS_URL"] == f"http://{reached}:9001"
 
 
-@pytest.mark.parametrize(("host", "is_kept"), [("localhost", False), ("sms.internal", True)])
-def test_address_of_a_service_that_is_not_started(host, is_kept):
-    """It only counts if it leads to another machine."""
-    environ = {"TIDINGS_SMS_URL": f"http://{host}:8008"}
+@pytest.mark.parametrize(
+    ("host", "listed", "is_kept"),
+    [("localhost", {LIST: ""}, False), ("sms.internal", {LIST: ""}, True), ("localhost", {}, True)],
+)
+def test_address_of_a_service_that_is_not_started(host, listed, is_kept):
+    """With the list, it only counts if it leads to another machine."""
+    environ = listed | {"TIDINGS_SMS_URL": f"http://{host}:8008"}
     assert bool((environ | addresses_together(environ))["TIDINGS_SMS_URL"]) == is_kept
+
+
+@pytest.mark.parametrize(("listed", "is_offered"), [({}, False), ({LIST: "inbox"}, True)])
+def test_inbox_without_its_address(folder, listed, is_offered):
+    """Without the list, the inbox runs but is not offered, as in release 1.0."""
+    assert ("TIDINGS_INBOX_URL" in addresses_together(folder | listed)) == is_offered
 
 
 async def test_service_that_is_turned_off(home, tmp_path):

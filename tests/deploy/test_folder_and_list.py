@@ -106,9 +106,22 @@ async def test_channel_without_its_service(installation: Installation) -> None:
     assert [one["channel"] for one in logged(installation, "channel_without_service")] == ["sms"]
 
 
+async def test_separate_service_beside_one_process(installation: Installation) -> None:
+    """Without the list, another process on the machine may send a channel. The start names its setting."""
+    env = variables(installation, "") | {"TIDINGS_SMS_URL": installation.url("sms")}
+    del env["TIDINGS_OPTIONAL_SERVICES"]
+    await installation.spawn("all", **env)
+    await installation.spawn("sms", **variables(installation, "sms"))
+    await installation.until_ready(*CORE, "sms")
+    await send_text(installation, "beside")
+    for process in ("sms", "all"):
+        assert await installation.stop(process) == 0
+    assert "TIDINGS_SMS_PROVIDERS_FILE" in logged(installation, "channel_without_service")[-1]["remedy"]
+
+
 async def test_listed_service_without_its_file(installation: Installation) -> None:
     """The process does not start, and names the file."""
     process = await installation.spawn("all", **variables(installation, "outbox"))
     await eventually(process.ended)
     assert await installation.stop("all") == 2
-    assert "secrets/outbox_api_key" in (installation.folder / "all.log").read_text()
+    assert "has no file outbox_api_key" in (installation.folder / "all.log").read_text()

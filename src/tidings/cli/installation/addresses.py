@@ -15,7 +15,6 @@ from tidings.cli.installation.services import (
 )
 from tidings.cli.ports import DEFAULT_PORTS, LOOPBACK
 from tidings.contracts.channels import CHANNELS, ENABLED_BY
-from tidings.kit.secrets_folder import FOLDER_VARIABLE
 from tidings.kit.settings import Port, Settings, SettingsError, load_settings, read_setting
 
 HOST_VARIABLE = "TIDINGS_SERVICES_HOST"
@@ -46,11 +45,11 @@ def addresses_apart(environ: Mapping[str, str]) -> dict[str, str]:
 
 def addresses_together(environ: Mapping[str, str]) -> dict[str, str]:
     """The variables to add for `tidings run all`. An empty value takes an address away."""
-    services = services_together(environ)
-    if listed(environ) is None and not environ.get(FOLDER_VARIABLE):
-        # With variables alone, an optional service is only offered if its address is among them.
-        services = tuple(one for one in services if one not in ENABLED_BY)
-    variables = _as_variables({one: _url(*local_address(one, environ)) for one in services}, environ)
+    urls = {one: _url(*local_address(one, environ)) for one in services_together(environ)}
+    if listed(environ) is None:
+        # An optional service is then offered exactly if its address is set. Another process may run it.
+        return _as_variables({one: url for one, url in urls.items() if one not in ENABLED_BY}, environ)
+    variables = _as_variables(urls, environ)
     for channel in channels_without_service(environ):
         variables |= _without_address(channel)
         if _given_url(channel, {**environ, **variables}):
@@ -62,7 +61,7 @@ def addresses_together(environ: Mapping[str, str]) -> dict[str, str]:
 
 
 def channels_without_service(environ: Mapping[str, str]) -> list[str]:
-    """The channels whose address leads to the process of `tidings run all`, which does not start them."""
+    """The channels whose address leads to this machine, although `tidings run all` does not start them."""
     running = services_together(environ)
     return [str(one) for one in CHANNELS if one not in running and _leads_here(one, environ)]
 

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from tidings.cli.installation.services import LIST_VARIABLE
+from tidings.cli.installation.services import LIST_VARIABLE, listed
 from tidings.cli.installation.unused_files import unused_files
+from tidings.contracts.channels import ENABLED_BY
 from tidings.kit.secrets_folder import FOLDER_VARIABLE
 from tidings.kit.settings import LogSettings, SettingsError, load_settings
 from tidings.kit.telemetry.logs import configure_logging
@@ -20,7 +21,7 @@ log = structlog.get_logger(__name__)
 
 
 def warn_of_settings(process: str, services: "Sequence[Service[Any]]", unserved: Sequence[str] = ()) -> None:
-    """Name the files that none of the `services` reads, and the `unserved` channels, which are rejected."""
+    """Name the files that none of the `services` reads, and the `unserved` channels, which none sends."""
     unused: dict[str, str | None] = {}
     for service in services if os.environ.get(FOLDER_VARIABLE) else ():
         with suppress(SettingsError):  # the start reports it, with those of the other services
@@ -31,8 +32,17 @@ def warn_of_settings(process: str, services: "Sequence[Service[Any]]", unserved:
         remedy = f"Rename it to {meant}" if meant else "Give it the name of a setting, or remove it"
         log.warning("file_not_used", file=file, remedy=remedy)
     for channel in unserved:
-        remedy = f"Add {channel} to {LIST_VARIABLE}, or remove TIDINGS_{channel.upper()}_URL"
-        log.warning("channel_without_service", channel=channel, remedy=remedy)
+        log.warning("channel_without_service", channel=channel, remedy=_remedy_for_channel(channel))
+
+
+def _remedy_for_channel(channel: str) -> str:
+    address = f"TIDINGS_{channel.upper()}_URL"
+    if listed(os.environ) is not None:
+        return f"Add {channel} to {LIST_VARIABLE}, or remove {address}"
+    return (
+        f"Its notifications wait unless another process runs {channel}. To run it here, set "
+        f"{ENABLED_BY[channel]}. To reject them, remove {address}"
+    )
 
 
 def log_turned_off(service: str) -> None:
