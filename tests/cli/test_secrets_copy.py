@@ -27,7 +27,9 @@ def source(tmp_path):
     """A secrets folder, also with things that no service gets."""
     folder = tmp_path / "secrets"
     (folder / "..data").mkdir(parents=True)
-    for name, text in {**FILES, "cache_url": "\n", "service_secret.bak": "0"}.items():
+    (folder / ".replaced-1").mkdir()
+    withheld = dict.fromkeys(["service_secret.bak", ".replaced-1/service_secret", "admin_database_url"], "0")
+    for name, text in {**FILES, **withheld, "cache_url": "\n"}.items():
         (folder / name).write_text(text)
     return folder
 

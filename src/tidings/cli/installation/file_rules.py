@@ -10,6 +10,8 @@ _OUTSIDERS = frozenset({"console", "intake", "outbox"})
 """The services that only use the public API, and so need none of the shared secrets."""
 _FOR_EVERYONE = frozenset({"metrics_token", "email_sender", *(f"{service}_url" for service in TOGETHER)})
 """Settings that any service may read, although most begin with the name of one."""
+_FOR_NO_SERVICE = frozenset({"admin_database_url", "old_database_url"})
+"""An administrator's logins, with which a service could read the data of all others."""
 _REFERENCE = re.compile(r"""\$\{([\w.-]+)\}|_file *= *["']([\w./-]+)""")
 """A file in a providers file: `${NAME}`, or a path."""
 
@@ -31,6 +33,8 @@ def files_for(service: str, folder: SecretFiles) -> dict[str, bytes]:
     files = {}
     for path in folder.paths:
         name, owner = plain_name(path.name), owner_of(path.name)
+        if name in _FOR_NO_SERVICE:
+            continue
         is_own = service in {ALL, owner} or name in named
         content = read_content(path) if is_own or owner is None else None
         if content and (
