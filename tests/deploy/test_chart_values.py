@@ -4,24 +4,17 @@ import base64
 import json
 import re
 import threading
-import typing
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-import msgspec
 import pytest
 from helm_python import Chart, Config, HelmError
 
 from deploy.chart import CHART, manual_values, of_kind, pods_of, render, values_of
-from deploy.variables import SERVICES
+from deploy.variables import known_variables, secret_variables
 
 FOLDER = "/run/secrets/tidings"
 SECRET = values_of("minimal")["secrets"]["values"]
-UNMARKED_SECRETS = {
-    *("service_secret", "broker_url", "cache_url", "database_url", "database_direct_url"),
-    *("api_key", "bootstrap_api_key", "bootstrap_test_api_key", "vapid_private_key"),
-}
-"""Settings that are secret without the mark `SECRET`, because quotes around their values are removed."""
 
 
 def minimal(*, settings=None, secrets=None, **others):
@@ -163,17 +156,8 @@ def test_values_without_push_get_a_warning(key):
 
 def test_exactly_the_secret_settings_are_rejected():
     """The chart's rule for `settings` agrees with the services about which settings are secret."""
-    everything = {}
-    for service, kind in SERVICES.items():
-        hints = typing.get_type_hints(kind, include_extras=True)
-        for field in msgspec.structs.fields(kind):
-            is_secret = "'secret': True" in repr(hints[field.name]) or field.name in UNMARKED_SECRETS
-            for prefix in ("", f"{service}_"):
-                everything[f"TIDINGS_{prefix}{field.name}".upper()] = is_secret
-                everything.setdefault(f"TIDINGS_{prefix}{field.name}_FILE".upper(), False)
-    faults = faults_of(minimal(settings=dict.fromkeys(everything, "scheme://user:password@host")))
-    rejected = set(re.findall(r"settings\.(\w+) is a secret", faults))
-    assert rejected == {name for name, is_secret in everything.items() if is_secret}
+    faults = faults_of(minimal(settings=dict.fromkeys(known_variables(), "scheme://user:password@host")))
+    assert set(re.findall(r"settings\.(\w+) is a secret", faults)) == secret_variables()
     assert "user:password" not in faults
 
 

@@ -1,6 +1,7 @@
 """Which `TIDINGS_…` variables exist, for files that set some."""
 
 import re
+import typing
 
 import msgspec
 
@@ -33,7 +34,11 @@ WITHOUT_SECRET = {"console", "intake", "outbox"}
 """The services that only use the public API."""
 OF_THE_INSTALLATION = {"TIDINGS_SECRETS_FOLDER", "TIDINGS_OPTIONAL_SERVICES", "TIDINGS_SERVICES_HOST"}
 """The variables that belong to no single service."""
-_SECRET_NAME = re.compile(r"(secrets?|password|token|_key|(database|direct|broker|cache|api)_url)$")
+_UNMARKED_SECRETS = {
+    *("broker_url", "cache_url", "database_url", "database_direct_url"),
+    *("service_secret", "api_key", "bootstrap_api_key", "bootstrap_test_api_key", "vapid_private_key"),
+}
+"""Settings that are secret without the mark `SECRET`, because quotes around their values are removed."""
 
 
 def variables_in(text):
@@ -54,4 +59,10 @@ def known_variables():
 
 def secret_variables():
     """Every variable whose value is a secret, or a URL that may contain a password."""
-    return {name for name in known_variables() if _SECRET_NAME.search(name.lower())}
+    return {
+        f"TIDINGS_{prefix}{field}".upper()
+        for service, kind in SERVICES.items()
+        for field, hint in typing.get_type_hints(kind, include_extras=True).items()
+        if "'secret': True" in repr(hint) or field in _UNMARKED_SECRETS
+        for prefix in ("", f"{service}_")
+    }
