@@ -14,7 +14,7 @@ from tidings.cli.init.database import url_file
 from tidings.cli.output import warn
 from tidings.cli.ports import STORING
 from tidings.cli.setup.roles import address_of, check_database_url, without_login
-from tidings.kit.settings import UnreadableFile, read_value
+from tidings.kit.secrets_folder import UnreadableFile, read_value
 
 _SECRET_ENDINGS = ("_PASSWORD", "_SECRET", "_SECRETS", "_KEY", "_TOKEN", "_CREDENTIALS")
 _OF_COMMANDS = ("TIDINGS_ADMIN_DATABASE_URL", "TIDINGS_OLD_DATABASE_URL", "TIDINGS_API_KEY")
