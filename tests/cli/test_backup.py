@@ -399,6 +399,18 @@ async def test_old_programs_are_refused(production: Site, tmp_path: Path) -> Non
     assert ("is too old" in shown, f"postgresql-client-{version}" in shown) == (True, True)
 
 
+async def test_unusual_urls_work(server: PostgresNode, tmp_path: Path) -> None:
+    """A database's name can contain an @, and a service's URL can name its database in a parameter."""
+    await query(server.admin_dsn, 'create database "shop@live"')
+    site = Site(tmp_path, urlsplit(server.admin_dsn)._replace(path="/shop@live").geturl())
+    await site.prepare("shop")
+    (site.secrets / "users_database_url").write_text(
+        site.read("users_database_url").replace("/shop@live?", "?dbname=shop@live&")
+    )
+    await site.migrate()
+    await site.do("backup", tmp_path / "file")
+
+
 @pytest.mark.parametrize(
     "password", ["top/hush", "12/hush", "top@hush", "top#hush", "top?hush", "t@p/hush", "[hush]"]
 )

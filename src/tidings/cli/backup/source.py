@@ -13,7 +13,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.init.database import url_file
 from tidings.cli.output import warn
 from tidings.cli.ports import STORING
-from tidings.cli.setup.roles import address_of, check_database_url, without_login
+from tidings.cli.setup.roles import address_of, check_login, without_login
 from tidings.kit.secrets_folder import UnreadableFile, read_value
 
 _SECRET_ENDINGS = ("_PASSWORD", "_SECRET", "_SECRETS", "_KEY", "_TOKEN", "_CREDENTIALS")
@@ -91,7 +91,7 @@ async def _check_schema(
     url = _from_environment(name) or files.setting(name)
     if url is None:
         return False
-    check_database_url(url, name)
+    check_login(url, name)
     if address_of(url) == address_of(admin_url):
         return True
     there = None if here.is_standby else await probe(url)

@@ -11,7 +11,7 @@ from tidings.cli.backup.servers import DatabaseState, probe
 from tidings.cli.errors import CannotContinue
 from tidings.cli.init.database import url_file
 from tidings.cli.ports import STORING
-from tidings.cli.setup.roles import OWNERS, address_of, check_database_url, without_login
+from tidings.cli.setup.roles import OWNERS, address_of, check_login, without_login
 
 _FILLED_SCHEMAS = """
 select nspname from pg_namespace
@@ -64,7 +64,7 @@ async def check_folder(
         url = present.setting(url_file(schema))
         if url is None:
             continue
-        check_database_url(url, str(folder / url_file(schema)))
+        check_login(url, str(folder / url_file(schema)))
         direct = present.setting(f"{schema}_database_direct_url") or url
         if address_of(admin_url) in {address_of(url), address_of(direct)}:
             continue

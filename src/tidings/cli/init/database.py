@@ -22,12 +22,12 @@ from tidings.cli.setup.database import connected
 from tidings.cli.setup.roles import (
     address_of,
     check_database_url,
+    check_login,
     database_name,
     is_postgres,
     with_login,
     without_login,
 )
-from tidings.kit.formats.logins import find_login_fault
 from tidings.kit.postgres.urls import connect as open_connection
 from tidings.kit.postgres.urls import is_verified
 
@@ -224,8 +224,7 @@ class DatabaseInit:
                 f"{self._folder.root / file} is not an address of PostgreSQL. Delete the file, or leave out "
                 "--broker if you use RabbitMQ."
             )
-        if fault := find_login_fault(url):
-            raise CannotContinue(f"{self._folder.root / file} cannot be used: {fault}.")
+        check_login(url, str(self._folder.root / file))
         role = unquote(urlsplit(url).username or "")
         if not role:
             raise CannotContinue(f"{self._folder.root / file} is not a URL with a role. Restore the file.")

@@ -44,10 +44,15 @@ def is_postgres(url: str) -> bool:
     return url.startswith(("postgres://", "postgresql://"))
 
 
-def check_database_url(url: str, source: str) -> None:
-    """Reject a URL that names no database. `source` is the option or the file that it came from."""
+def check_login(url: str, source: str) -> None:
+    """Reject a URL that its password breaks. `source` is the option or the file that it came from."""
     if fault := find_login_fault(url):
         raise CannotContinue(f"{source} cannot be used: {fault}.")
+
+
+def check_database_url(url: str, source: str) -> None:
+    """Reject an administrator's URL that its password breaks, or that names no database."""
+    check_login(url, source)
     try:
         parts = urlsplit(url)
     except ValueError:

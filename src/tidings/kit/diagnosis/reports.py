@@ -14,7 +14,7 @@ from redis.asyncio import Redis
 from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.findings import Finding, Severity
 from tidings.kit.diagnosis.redis import compare_redis_clock
-from tidings.kit.formats.logins import address_without_login, find_login_fault
+from tidings.kit.formats.logins import address_without_login, may_have_broken_login
 from tidings.kit.ids import now
 from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis.cache import open_redis
@@ -190,7 +190,7 @@ def urls_in_use(settings: Settings) -> dict[str, str]:
 
 def url_without_login(url: str) -> str:
     """A URL without its login and parameters; a host that is a parameter stays."""
-    if find_login_fault(url):
+    if may_have_broken_login(url):
         return f"{url.partition('://')[0]}://{address_without_login(url)}"
     parts = urlsplit(url)
     hosts = parse_qs(parts.query).get("host", [])

@@ -1,6 +1,7 @@
 """The login in a server's URL: finds a password that breaks the URL, and keeps it out of messages."""
 
 import re
+from urllib.parse import urlsplit
 
 _PARAMETERS = re.compile(r"[?#]")
 _HOST = re.compile(r"(\[[^\]]*\]|[^:\[\]]*)(:\d*)?")
@@ -8,8 +9,7 @@ _HOST = re.compile(r"(\[[^\]]*\]|[^:\[\]]*)(:\d*)?")
 
 def find_login_fault(url: str) -> str | None:
     """Why the login of a URL cannot be told from its host, and what to do. It quotes nothing of the URL."""
-    login, at, _ = _after_scheme(url).rpartition("@")
-    if not at or _has_last_at_in_parameter(url) or not any(sign in login for sign in "/?#@[]"):
+    if not may_have_broken_login(url) or _is_usable(url):
         return None
     return (
         "the password or user name in the URL contains one of the characters / @ # ? [ ]. Write them as "
@@ -17,10 +17,16 @@ def find_login_fault(url: str) -> str | None:
     )
 
 
+def may_have_broken_login(url: str) -> bool:
+    """Whether the text before the last @ may be a login with special characters, and so has to be hidden."""
+    login, at, _ = _after_scheme(url).rpartition("@")
+    return bool(at) and any(sign in login for sign in "/?#@[]") and not _has_last_at_in_parameter(url)
+
+
 def address_without_login(url: str) -> str:
     """The hosts and the path of a URL. It has no part of the password, even if that breaks the URL."""
     rest = _after_scheme(url)
-    if find_login_fault(url):
+    if may_have_broken_login(url):
         # The last @ ends the login, unless it is part of a password among the parameters.
         rest = "" if "password=" in rest else rest.rpartition("@")[2]
     return _PARAMETERS.split(rest)[0].rpartition("@")[2]
@@ -28,6 +34,22 @@ def address_without_login(url: str) -> str:
 
 def _after_scheme(url: str) -> str:
     return url.partition("://")[2]
+
+
+def _is_usable(url: str) -> bool:
+    """Whether a URL makes sense as it is, for example because its last @ is in the database's name."""
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        return False
+    login, _, hosts = parts.netloc.rpartition("@")
+    return (
+        "@" not in login
+        and all(_HOST.fullmatch(host) for host in hosts.split(","))
+        and all("=" in parameter for parameter in parts.query.split("&") if parameter)
+        # A path after an @ shows that this @ ends the login.
+        and not any("/" in part.partition("@")[2] for part in (parts.path, parts.fragment))
+    )
 
 
 def _has_last_at_in_parameter(url: str) -> bool:
