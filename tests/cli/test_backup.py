@@ -3,12 +3,15 @@
 import asyncio
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
+import sys
 import tarfile
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
+from hashlib import sha256
 from pathlib import Path
 from urllib.parse import urlsplit
 from zipfile import ZipFile
@@ -30,6 +33,11 @@ SERVICES = ("gateway", "users", "templates", "inbox")
 SETTINGS = "TIDINGS_PUBLIC_URL=https://notify.shop.test\n"
 NAME = "Zoë \\.\n\\.\nCOPY users.users (id) FROM stdin;\n" + "long " * 200_000
 """A value that looks like the commands around it in a dump, and is longer than any buffer."""
+OWN_TABLE = """
+create table inbox."Kopie für ""Zoë"" (alt)" (id bigint generated always as identity, "a, (b)" text);
+insert into inbox."Kopie für ""Zoë"" (alt)" ("a, (b)") values ('\\restrict me'), ('\\.'), (null)
+"""
+"""A table that an operator has left behind."""
 
 
 async def query(url: str, statement: str, *arguments: object) -> list[tuple]:
@@ -122,8 +130,10 @@ async def production(server: PostgresNode, tmp_path_factory: pytest.TempPathFact
     (site.secrets / "users_database_direct_url").write_text(site.read("users_database_url"))
     inbox = f"TIDINGS_INBOX_DATABASE_URL={site.read('inbox_database_url')}\n"
     (site.root / "tidings.env").write_text(SETTINGS + inbox)
-    (site.root / ".env").write_text("STORAGE_PASSWORD=old\nOUTBOX=yes\n")
+    (site.root / ".env").write_text("PROJECT_NAME=old\nTIDINGS_IMAGE=old\nSTORAGE_PASSWORD=old\nOUTBOX=yes\n")
     await query(site.admin, "insert into users.users (id, name) values (gen_random_uuid(), $1)", NAME)
+    async with connected(site.read("inbox_database_url")) as connection:
+        await connection.execute(OWN_TABLE)
     sealed = seal(site.read("service_secret"), "key", bytes(32))
     await query(site.admin, "insert into gateway.signing_keys values ('key', '', $1, now())", sealed)
     return site
@@ -159,6 +169,12 @@ def wrap_program(folder: Path, name: str, script: str) -> str:
     return f"{folder}{os.pathsep}{PROGRAMS}"
 
 
+async def dump_of(site: Site, *options: str | Path) -> bytes:
+    """The output of `pg_dump` for the services' schemas."""
+    command = [PROGRAMS / "pg_dump", *options, *(f"--schema={one}" for one in SERVICES), site.admin]
+    return await asyncio.to_thread(subprocess.check_output, command)
+
+
 def rewrite_manifest(backup: Path, path: Path, **changes: object) -> None:
     with ZipFile(backup) as source, ZipFile(path, "w") as copy:
         for name in source.namelist():
@@ -187,6 +203,16 @@ async def test_restore_beside_production(production: Site, backup: Path, new: Si
     assert "is not empty" in await new.refuses("restore", backup)
 
 
+async def test_restore_is_exact(production: Site, backup: Path, new: Site) -> None:
+    """All definitions, rows and sequences are restored, also those of tables with unusual names."""
+    await new.do("restore", backup)
+    changed = ("--exclude-table-data=*.installation", "--exclude-table-data=gateway.audit_log*")
+    dumps = [await dump_of(one, "--no-owner", "--no-privileges", *changed) for one in (production, new)]
+    # PostgreSQL prints fewer brackets once it has read its own output. `\\restrict` has a random key.
+    before, after = (re.sub(rb"[()]|\\(un)?restrict \w{20,}", b"", one).splitlines() for one in dumps)
+    assert after == before
+
+
 async def test_restore_after_preparing(
     production: Site, backup: Path, spare_server: PostgresNode, tmp_path: Path
 ) -> None:
@@ -209,6 +235,26 @@ async def test_restore_after_preparing(
     assert (tmp_path / ".env").read_text() == "STORAGE_PASSWORD=new\n"
     assert "Compare these before you start: OUTBOX." in shown
     await site.do("backup", tmp_path / "next.backup")
+
+
+async def test_old_database_without_a_superuser(spare_server: PostgresNode, tmp_path: Path) -> None:
+    """An administrator of a managed server replaces a database with a second one, and keeps later changes."""
+    await query(spare_server.admin_dsn, "create role administrator login createrole createdb")
+    server = urlsplit(spare_server.admin_dsn)._replace(netloc="administrator@")
+    old, site = (Site(tmp_path, server._replace(path=f"/{name}").geturl()) for name in ("first", "second"))
+    for name in ("first", "second"):
+        await query(server.geturl(), f"create database {name}")
+    await old.prepare()
+    await old.migrate()
+    await old.do("backup", tmp_path / "file")
+    await query(
+        old.admin,
+        "insert into users.suppressions (id, email, reason, source, created_at) "
+        "values (gen_random_uuid(), 'a@shop.test', 'manual', 'api', now())",
+    )
+    await site.do("restore", tmp_path / "file", "--old-database", old.admin)
+    statement = "select current_database()::text, email from users.suppressions"
+    assert await query(site.read("users_database_url"), statement) == [("second", "a@shop.test")]
 
 
 async def test_restore_of_a_lost_database(backup: Path, new: Site, server: PostgresNode) -> None:
@@ -281,6 +327,41 @@ async def test_folders_in_use_are_refused(production: Site, backup: Path, new: S
     assert "another installation" in await same.refuses("restore", backup)
 
 
+async def test_unreachable_database_is_not_taken_for_lost(
+    production: Site, backup: Path, new: Site, tmp_path: Path
+) -> None:
+    """A folder whose database does not respond here only leads to the copy if the operator asks for that."""
+    site = copy_of(production, new.root, new.admin)
+    (site.root / "tidings.env").write_text(SETTINGS)
+    for service in SERVICES:
+        url = f"postgresql://tidings_{service}:hush@/tidings?host={tmp_path}"
+        (site.secrets / f"{service}_database_url").write_text(url)
+    assert "--old-database-lost" in await site.refuses("restore", backup)
+    await site.do("restore", backup, "--old-database-lost")
+    assert await site.has_the_data()
+
+
+async def test_other_installation_is_refused_first(
+    backup: Path, new: Site, server: PostgresNode, tmp_path: Path
+) -> None:
+    """The --old-database of another installation is refused before anything changes."""
+    other = Site(tmp_path / "other", await create_database(server.admin_dsn))
+    await other.prepare()
+    await other.migrate()
+    assert "another installation" in await new.refuses("restore", backup, "--old-database", other.admin)
+
+
+@pytest.mark.parametrize("name", ["../outside", "secrets/../../outside", "secrets//outside", "compose.yaml"])
+async def test_names_stay_in_the_folder(backup: Path, new: Site, tmp_path: Path, name: str) -> None:
+    """A backup with a file that belongs elsewhere is refused, even if its checksums are right."""
+    with ZipFile(backup) as source:
+        checksums = json.loads(source.read("manifest.json"))["sha256"]
+    rewrite_manifest(backup, tmp_path / "bad", sha256=checksums | {name: sha256(b"text").hexdigest()})
+    with ZipFile(tmp_path / "bad", "a") as archive:
+        archive.writestr(name, "text")
+    assert "damaged" in await new.refuses("restore", tmp_path / "bad")
+
+
 async def test_missing_rights_are_refused(backup: Path, spare_server: PostgresNode, tmp_path: Path) -> None:
     """An administrator learns which right is missing, before anything changes."""
     await query(spare_server.admin_dsn, "create role administrator login")
@@ -330,6 +411,18 @@ async def test_backup_replaces_only_its_predecessor(production: Site, new: Site,
     assert "not a file of" in await production.refuses("backup", production.root / "tidings.env")
 
 
+async def test_backup_without_space(production: Site, backup: Path, new: Site) -> None:
+    """If the file cannot be written to its end, the earlier backup stays, and no draft is left."""
+    path = shutil.copy(backup, new.root)
+    files = new.files()
+    limited = ["sh", "-c", 'ulimit -f 64; exec "$@"', "sh", sys.executable, "-m", "tidings.cli"]
+    command = [*limited, "backup", path, "--folder", production.secrets, "--database", production.admin]
+    env = {"PATH": f"{PROGRAMS}{os.pathsep}{os.defpath}", "PYTHONDONTWRITEBYTECODE": "1"}
+    done = await asyncio.to_thread(subprocess.run, command, env=env, capture_output=True, text=True)
+    assert (done.returncode, "No backup was made" in done.stderr) == (1, True), done.stderr
+    assert new.files() == files
+
+
 async def test_backup_is_repeated_after_a_collision(production: Site, tmp_path: Path) -> None:
     """If a week is dropped while `pg_dump` starts, it runs again. Its command line has no password."""
     once = tmp_path / "once"
@@ -371,20 +464,14 @@ async def test_secrets_apart(production: Site, new: Site, tmp_path: Path) -> Non
 async def test_plain_dump(production: Site, new: Site, tmp_path: Path) -> None:
     """A file of `pg_dump` is restored with the `secrets.tar` beside it, unless those secrets do not fit."""
     dump = tmp_path / "tidings.dump"
-    command = [
-        PROGRAMS / "pg_dump",
-        "-Fc",
-        *(f"--schema={one}" for one in SERVICES),
-        "-f",
-        dump,
-        production.admin,
-    ]
-    await asyncio.to_thread(subprocess.run, command, check=True)
+    await dump_of(production, "--format=custom", "--file", dump)
     await new.do("init", "secrets")
     assert "does not decrypt" in await new.refuses("restore", dump, "--test")
+    assert "does not decrypt" in await new.refuses("restore", dump)
     with tarfile.open(tmp_path / "secrets.tar", "w") as archive:
         archive.add(production.secrets, "secrets")
-    await new.do("restore", dump)
+    await new.do("init", "database", "--broker", "--prefix", urlsplit(new.admin).path[1:])
+    await new.do("restore", dump, "--old-database", production.admin)
     assert (await new.has_the_data(), new.read("service_secret")) == (True, production.read("service_secret"))
 
 

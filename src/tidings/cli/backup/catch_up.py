@@ -12,7 +12,7 @@ from urllib.parse import urlencode, urlsplit
 
 from tidings.cli.backup.changes import summarise_changes
 from tidings.cli.backup.held_work import show_held_work
-from tidings.cli.backup.old_database import open_both, open_installation
+from tidings.cli.backup.old_database import open_both
 from tidings.cli.errors import CannotContinue
 from tidings.cli.output import counted, moment, out, warn
 from tidings.cli.setup.database import connected
@@ -59,16 +59,6 @@ GATEWAY_STEPS: Final[_Steps] = {
     "paused or ended schedules": finished_store.halt_schedules,
 }
 _OWNER: Final = "select pg_get_userbyid(nspowner) from pg_namespace where nspname = $1"
-
-
-async def check_old_database(url: str) -> None:
-    """Check that the old database can be read, before a restore changes anything.
-
-    Raises:
-        CannotContinue: it cannot be read, or has no tables of Tidings, like the empty target of the restore.
-    """
-    async with open_installation(url, "--old-database"):
-        pass
 
 
 async def catch_up(admin_url: str, *, old_admin_url: str | None, backup_time: datetime) -> None:

@@ -34,6 +34,24 @@ class CheckedBackup:
     schemas: Sequence[str]
     service_secrets: Sequence[str]
 
+    async def preview(self, connection: asyncpg.Connection) -> str:
+        """Return the name of the data, and reject wrong secrets, without changing the empty database.
+
+        A plain dump has no manifest to tell these, so a few of its tables are loaded and rolled back.
+        """
+        if self.backup.manifest:
+            return self.backup.manifest.origin
+        transaction = connection.transaction()
+        await transaction.start()
+        try:
+            for schema, tables in contents.IDENTIFYING_TABLES.items():
+                await connection.execute(f"create schema if not exists {schema}")
+                await self.dump.load_tables(connection, schema, tables)
+            await self._check_secrets(connection)
+            return await contents.read_origin(connection)
+        finally:
+            await transaction.rollback()
+
     async def load(self, connection: asyncpg.Connection, roles: Mapping[str, str]) -> bool:
         """Load and check the data, in the caller's transaction. Returns whether the secrets decrypt it."""
         await self.dump.load(connection, {schema: roles.get(schema) for schema in self.schemas})
@@ -42,6 +60,10 @@ class CheckedBackup:
             raise CannotContinue(
                 f"The data in {self.backup.path} does not match its manifest. Use another backup."
             )
+        return await self._check_secrets(connection)
+
+    async def _check_secrets(self, connection: asyncpg.Connection) -> bool:
+        manifest = self.backup.manifest
         if not self.service_secrets or await contents.can_decrypt(connection, self.service_secrets):
             return True
         if not (manifest and manifest.secret):

@@ -77,6 +77,11 @@ async def backup(
     "it. You can also set TIDINGS_OLD_DATABASE_URL or TIDINGS_OLD_DATABASE_URL_FILE.",
 )
 @click.option(
+    "--old-database-lost",
+    is_flag=True,
+    help="Let the folder lead to the new database, although its present one cannot be reached.",
+)
+@click.option(
     "--secrets",
     "secrets_file",
     type=_FILE,
@@ -94,6 +99,7 @@ async def restore(
     root: Path,
     test: bool,
     old_database: str | None,
+    old_database_lost: bool,
     secrets_file: Path | None,
     without_secrets: bool,
 ) -> None:
@@ -119,7 +125,7 @@ async def restore(
         if test:
             await try_backup(saved, database, root)
         else:
-            await restore_backup(saved, database, root, old_url=old_database)
+            await restore_backup(saved, database, root, old_url=old_database, is_old_lost=old_database_lost)
 
 
 def _check_options(database: str, secrets_file: Path | None, *, without_secrets: bool) -> None:

@@ -15,6 +15,8 @@ from tidings.kit.security.encryption import Unsealable, unseal
 
 REQUIRED_SCHEMAS = ("gateway", "users", "templates")
 """The schemas that have tables in every installation. The inbox is optional."""
+IDENTIFYING_TABLES = {"gateway": ["signing_keys"], "users": ["address_salt", "destinations"]}
+"""The tables that `read_origin` and `can_decrypt` read, by schema."""
 
 _COUNTS = """
 select (select count(*) from users.users where erased_at is null) as users,

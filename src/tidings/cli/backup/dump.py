@@ -6,7 +6,7 @@ one transaction, each as its own role, and a `pg_restore` that is newer than the
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,7 +24,8 @@ _MIN_VERSIONS = {b"\x01\x0f": 16, b"\x01\x10": 17}
 _OLDEST_VERSION = 15
 _FORMAT_VERSION = slice(5, 7)
 
-_COPY = re.compile(rb'COPY (\w+)\."?(\w+)"? \(([^)]*)\) FROM stdin;\n')
+_NAME = re.compile(rb'\w++|(?:"[^"]*+")++')
+_COPY = re.compile(rb"COPY (\w+)\.(%s) (.*) FROM stdin;\n" % _NAME.pattern)
 _END_OF_ROWS = b"\\.\n"
 _LEFT_OUT = (b"\\restrict ", b"\\unrestrict ", b"SET transaction_timeout = ")
 """Commands for `psql`, and a setting that servers before version 17 reject."""
@@ -81,10 +82,17 @@ class Dump:
                 await connection.execute(last_statements + await connection.fetchval(_ANALYZE, schema))
         await connection.execute("reset role")
 
+    async def load_tables(self, connection: asyncpg.Connection, schema: str, tables: Sequence[str]) -> None:
+        """Create and fill only some tables, without their indexes and constraints."""
+        selection = [f"--schema={schema}", *(f"--table={table}" for table in tables)]
+        with step(f"Checking the schema {schema}", self.backup.dump_bytes) as advance:
+            async with self._script(*selection, advance=advance) as script:
+                await _run_up_to_last_rows(connection, script)
+
     @asynccontextmanager
-    async def _script(self, selection: str, *, advance: Advance) -> AsyncIterator[asyncio.StreamReader]:
+    async def _script(self, *selection: str, advance: Advance) -> AsyncIterator[asyncio.StreamReader]:
         arguments = [
-            selection,
+            *selection,
             "--no-owner",
             "--no-privileges",
             "--no-tablespaces",
@@ -105,14 +113,18 @@ async def _run_up_to_last_rows(connection: asyncpg.Connection, script: asyncio.S
             await connection.execute(b"".join(statements).decode() + "select")
             statements.clear()
             await connection.copy_to_table(
-                copy[2].decode(),
+                _unquote(copy[2]),
                 schema_name=copy[1].decode(),
-                columns=[column.strip('"') for column in copy[3].decode().split(", ")],
+                columns=[_unquote(column) for column in _NAME.findall(copy[3])],
                 source=_read_rows(script),
             )
         elif not line.startswith(_LEFT_OUT):
             statements.append(line)
     return b"".join(statements).decode()
+
+
+def _unquote(name: bytes) -> str:
+    return name.decode().removeprefix('"').removesuffix('"').replace('""', '"')
 
 
 async def _read_rows(script: asyncio.StreamReader) -> AsyncIterator[bytes]:

@@ -29,6 +29,21 @@ async def open_installation(url: str, option: str) -> AsyncIterator[DatabaseRead
         yield reader
 
 
+async def check_old_database(url: str, origin: str) -> None:
+    """Check the old database before a restore changes anything. `origin` names the data in the backup.
+
+    Raises:
+        CannotContinue: it cannot be read, has no tables of Tidings, or has other data.
+    """
+    async with open_installation(url, "--old-database") as old:
+        with suppress(UnreadableDatabase):  # `open_both` compares the API keys then.
+            if await read_installation_mark(old) - {origin}:
+                raise CannotContinue(
+                    f"--old-database {without_login(url)} belongs to another installation. Nothing was "
+                    "changed. Name the database that the backup was made of."
+                )
+
+
 @asynccontextmanager
 async def open_both(
     admin_url: str, old_admin_url: str

@@ -25,8 +25,8 @@ _DATABASE_URLS = frozenset(name(schema) for schema in STORING for name in (url_f
 _GENERATED = frozenset({"old_service_secrets", *(one.name for one in GENERATED)})
 _SHARED_SERVERS = ("cache_url", BROKER_FILE, "outbox_database_url")
 _EXAMPLE_SETTINGS = ("TIDINGS_PUBLIC_URL", "TIDINGS_EMAIL_SENDER", "TIDINGS_EMAIL_SMTP_HOST")
-_OF_THIS_SERVER = frozenset({"STORAGE_PASSWORD", "COMPOSE_PROJECT_NAME"})
-"""Variables in `.env` that are expected to differ on a new server."""
+_OF_THIS_SERVER = frozenset({"STORAGE_PASSWORD", "PROJECT_NAME", "TIDINGS_IMAGE"})
+"""Variables in `.env` that are expected to differ: `deploy/compose/prepare` generates them."""
 
 
 class FilePlacer:

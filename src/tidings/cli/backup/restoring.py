@@ -14,9 +14,9 @@ import asyncpg
 
 from tidings.cli.backup import target
 from tidings.cli.backup.archive import Backup
-from tidings.cli.backup.catch_up import catch_up, check_old_database
+from tidings.cli.backup.catch_up import catch_up
 from tidings.cli.backup.checks import CheckedBackup, check_backup
-from tidings.cli.backup.contents import count_contents
+from tidings.cli.backup.contents import count_contents, read_origin
 from tidings.cli.backup.dump import NO_TIME_LIMITS
 from tidings.cli.backup.files import (
     SETTINGS,
@@ -27,6 +27,7 @@ from tidings.cli.backup.files import (
     path_of,
 )
 from tidings.cli.backup.logins import LoginChooser, RestoredLogin
+from tidings.cli.backup.old_database import check_old_database
 from tidings.cli.backup.placing import FilePlacer
 from tidings.cli.backup.servers import read_state
 from tidings.cli.errors import CannotContinue
@@ -43,7 +44,9 @@ _UNFINISHED = "Unfinished restore"
 _READ_MARK = "select obj_description(to_regnamespace('gateway'), 'pg_namespace')"
 
 
-async def restore_backup(backup: Backup, admin_url: str, folder: Path, *, old_url: str | None) -> None:
+async def restore_backup(
+    backup: Backup, admin_url: str, folder: Path, *, old_url: str | None, is_old_lost: bool
+) -> None:
     """Restore the data into the database of `admin_url`, and the secrets into `folder`."""
     checked = await check_backup(backup, folder)
     present = InstallationFiles.read(folder)
@@ -61,15 +64,22 @@ async def restore_backup(backup: Backup, admin_url: str, folder: Path, *, old_ur
             await target.check_empty(connection, admin_url)
         here = await read_state(connection)
         await target.check_folder(
-            folder, present, admin_url, here, is_same=is_same, has_old=is_loaded or bool(old_url)
+            folder,
+            present,
+            admin_url,
+            here,
+            is_same=is_same,
+            has_old=is_loaded or bool(old_url),
+            is_lost=is_old_lost,
         )
-        if old_url:
-            await check_old_database(old_url)
         chooser = LoginChooser(
             admin_url, here.identity, present, [InstallationFiles.read(folder / DRAFTS), backup.files]
         )
         logins = await chooser.choose(connection, _list_schemas(present, backup.files))
         await target.check_rights(connection, logins)
+        origin = await read_origin(connection) if is_loaded else await checked.preview(connection)
+        if old_url:
+            await check_old_database(old_url, origin)
 
         await _create_roles(connection, admin_url, folder, logins)
         if is_loaded:

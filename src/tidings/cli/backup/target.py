@@ -51,10 +51,12 @@ async def check_folder(
     *,
     is_same: bool,
     has_old: bool,
+    is_lost: bool,
 ) -> None:
     """Reject a folder that an installation still needs for another database.
 
     `is_same`: the folder has the backup's service secret. `has_old`: the operator named the old database.
+    `is_lost`: the operator said that it is lost. A failed connection does not show that.
     """
     if here.is_in_use:
         raise CannotContinue(
@@ -87,6 +89,12 @@ async def check_folder(
                 f"The folder {folder} leads to {place}, which still has its data. Nothing was changed. "
                 f"{_OTHER_WAYS} To replace that database, name it with --old-database, which also keeps its "
                 "later opt-outs."
+            )
+        if not (has_old or is_lost):
+            raise CannotContinue(
+                f"The folder {folder} leads to {place}, which cannot be read from here and may still be in "
+                f"use. Nothing was changed. {_OTHER_WAYS} To replace that database, stop its services, and "
+                "add --old-database URL, or --old-database-lost if it is gone."
             )
 
 
