@@ -291,6 +291,77 @@ async def test_only_unsent_notifications_are_sent(site: Installation) -> None:
     assert await arrived(site) == {sent: 1, unsent: 1}
 
 
+async def make_due(site: Installation, *ids: str) -> None:
+    """Let the time come for those of the notifications that are still scheduled."""
+    await execute(
+        site.admin_url,
+        "update gateway.notifications set send_at = now(), dispatch_at = now() "  # noqa: S608 - ids of this test
+        f"where status = 'scheduled' and id = any('{{{','.join(ids)}}}')",
+    )
+
+
+async def hold_for_digest(site: Installation, user_id: str) -> list[str]:
+    """Send two notifications that wait for one digest; returns their ids."""
+    category = {"name": "Reviews", "digest": {"template_id": "reviews", "every": "1h"}}
+    await call(site, "PUT", "categories/reviews", category)
+    template = {"id": "reviews", "category": "reviews", "content": {"en": EMAIL["content"]}}
+    await site.http.post("/v1/templates", json=template, headers={"Idempotency-Key": "reviews"})
+    await site.stop("gateway")  # A new gateway reads the category immediately.
+    await site.start("gateway")
+    request = {"user_id": user_id, "template_id": "reviews"}
+    items = [await call(site, "POST", "notifications", request | {"request_id": name}) for name in "ab"]
+    assert [one["status"] for one in items] == ["scheduled", "scheduled"]
+    return [one["id"] for one in items]
+
+
+async def test_waiting_work_follows_the_old_database(site: Installation) -> None:
+    """Reminders that were moved or sent, sent digests and unsure text messages are not sent again."""
+    api = partial(call, site)
+    await site.start("users", "templates", "gateway")
+    ada, guest, account = [await add_user(site, name) for name in ("ada", "guest", "account")]
+    moved = await send(site, ada, send_at=tomorrow(), replace_key="visit")
+    sent, waiting, of_guest = [await send(site, one, send_at=tomorrow()) for one in (ada, ada, guest)]
+    items = await hold_for_digest(site, account)
+    sms = {"request_id": "sms", "channel": "sms", "to": "+447900900123", "content": {"sms": {"text": "Sale"}}}
+    text = (await api("POST", "notifications", sms))["id"]
+    await eventually(partial(has_status, site, text, "queued"))
+    await site.kill()
+    snapshot = await take_snapshot(site)
+    await make_due(site, sent, *items)
+    await site.start("users", "templates", "gateway", "email")
+    move = {"send_at": tomorrow(), "replace_key": "visit", "request_id": "moved"}
+    await send(site, ada, **move)
+    await api("POST", f"users/{account}/merge", {"from": guest})
+    await eventually(partial(has_status, site, sent, "sent"))
+
+    async def is_digest_sent() -> bool:
+        found = (await api("GET", f"notifications/{items[0]}")).get("digest_id")
+        return bool(found) and await has_status(site, found, "sent")
+
+    await eventually(is_digest_sent)
+    await api("PATCH", f"users/{account}/preferences?by=recipient", {"email": False})
+    await site.kill()
+    before = await arrived(site)
+    old_url = await go_back_to(site, snapshot)
+
+    code, shown = await after_restore(site, old_url)
+    assert code == 0, shown
+    await make_due(site, moved, sent, waiting, of_guest, *items)
+    async with serving(site):
+        again = await send(site, ada, **move)
+        states = {
+            moved: "cancelled",
+            sent: "sent",
+            waiting: "sent",
+            of_guest: "suppressed",
+            again: "scheduled",
+        }
+        for one, status in (states | dict.fromkeys(items, "suppressed") | {text: "failed"}).items():
+            await eventually(partial(has_status, site, one, status))
+        assert (await api("GET", f"notifications/{text}"))["reason"] == "outcome_unknown"
+    assert await arrived(site) - before == {waiting: 1}
+
+
 async def test_restore_requeues(site: Installation) -> None:
     """A restore can be repeated without a wrong old database, and the start sends what was waiting."""
     await site.start("users", "templates", "gateway")
