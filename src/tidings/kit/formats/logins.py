@@ -28,7 +28,8 @@ def address_without_login(url: str) -> str:
     rest = _after_scheme(url)
     if may_have_broken_login(url):
         # The last @ ends the login, unless it is part of a password among the parameters.
-        rest = "" if "password=" in rest else rest.rpartition("@")[2]
+        login, _, address = rest.rpartition("@")
+        rest = "" if "password=" in login else address
     return _PARAMETERS.split(rest)[0].rpartition("@")[2]
 
 
