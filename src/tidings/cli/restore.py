@@ -9,7 +9,6 @@ from tidings.cli.backup.catch_up import STEP_TIMEOUT, catch_up_later
 from tidings.cli.backup.changes import print_changes
 from tidings.cli.backup.held_work import show_held_work
 from tidings.cli.errors import CannotContinue
-from tidings.cli.installation_ids import renew_ids_of_snapshot
 from tidings.cli.migrate import MigrationSettings
 from tidings.cli.options import SecretOption, run_async
 from tidings.cli.output import out
@@ -97,8 +96,6 @@ async def _hold_until_requeue() -> None:
         raise CannotContinue(
             "PostgreSQL stopped responding. Run this command again before you start the services."
         ) from error
-    if not held.gateway_runs:
-        await renew_ids_of_snapshot()
     show_held_work(held)
     out("If you can still read the old database, run this command with --old-database. Otherwise start the")
     out("services, and repeat the changes since the backup, such as opt-outs, erasures and key revocations.")

@@ -4,19 +4,19 @@ import asyncpg
 
 from tidings.kit.installation.guard import OWNERS
 
-_MAY_CHANGE = """
+_SCHEMAS = """
 select nspname from pg_class join pg_namespace on pg_namespace.oid = relnamespace
-where relname = 'installation' and nspname = any($1::text[]) and has_table_privilege(pg_class.oid, 'update')
+where relname = 'installation' and nspname = any($1::text[])
 """
 
 
 async def renew_installation_ids(connection: "asyncpg.Connection[asyncpg.Record]") -> None:
     """Make a restored database a new installation, which the original's Redis and broker do not serve.
 
-    It changes the schemas that the role may change: an administrator's connection changes all. A backup of
-    release 1.0 lacks some ids, and gets new ones with its migrations.
+    It needs an administrator's connection. A backup of release 1.0 lacks some ids, and gets new ones with its
+    migrations.
     """
-    for row in await connection.fetch(_MAY_CHANGE, [*OWNERS, "broker"]):
+    for row in await connection.fetch(_SCHEMAS, [*OWNERS, "broker"]):
         if row["nspname"] == "broker":  # it was copied with the database, so it belongs to the copy
             await connection.execute("delete from broker.installation")
         else:
