@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from functools import partial
+from urllib.parse import urlsplit
 
 import httpx
 import pytest
@@ -11,6 +12,7 @@ from deploy.emailing import prepared, send, until_sent
 from simulator.running import running, settings_in
 from support.commands import folder_for_homes
 from support.polling import eventually
+from support.servers import create_database
 from tidings.kit.redis.cache import open_redis
 
 pytestmark = pytest.mark.long
@@ -77,8 +79,26 @@ async def holds_all_ids(redis):
     return len(await redis.keys("installation:*")) == 3
 
 
-async def test_restored_database_is_another_installation():
-    """A new service secret changes nothing. After a restore, the same secrets do not open the old Redis."""
+@pytest.mark.parametrize("rabbitmq", [False, pytest.param(True, marks=pytest.mark.rabbitmq)])
+async def test_snapshot_keeps_its_servers(*, rabbitmq):
+    """The steps of release 1.0 after a snapshot need no `take-over`. Nor does a new service secret."""
+    with folder_for_homes() as folder:
+        async with (
+            running(settings_in(folder)) as simulator,
+            prepared(folder / "only", simulator, rabbitmq=rabbitmq) as installation,
+        ):
+            await installation.start("all")
+            await installation.stop("all")
+            (installation.folder / "secrets/service_secret").write_text("another secret " * 4)
+            await installation.run(
+                "TIDINGS_GATEWAY_DATABASE_URL_FILE=secrets/gateway_database_url tidings after-restore"
+            )
+            await installation.start("all")
+            await until_sent(installation, await send(installation, "ada@example.com"))
+
+
+async def test_restored_backup_takes_over_its_redis():
+    """If only PostgreSQL was lost, the restored services refuse the old Redis until `take-over` has run."""
     with folder_for_homes() as folder:
         async with (
             running(settings_in(folder)) as simulator,
@@ -86,20 +106,30 @@ async def test_restored_database_is_another_installation():
         ):
             await installation.start("all")
             await installation.stop("all")
-            (installation.folder / "secrets/service_secret").write_text("another secret " * 4)
-            await installation.start("all")
-            await installation.stop("all")
-            await installation.run(
-                'for file in secrets/*_url; do name=${file#*/}; export "TIDINGS_${name^^}_FILE=$file"; done; '
-                "tidings after-restore"
-            )
+            cache_url = installation.folder / "secrets/cache_url"
+            cache_url.write_text(installation.settings()["TIDINGS_CACHE_URL"])
+            await installation.run('tidings backup tidings.backup --database "$ADMIN"')
+            lost = urlsplit(installation.admin_url).path[1:]
+            installation.admin_url = await create_database(installation.admin_url)
+            await installation.run(f'psql "$ADMIN" -c "drop database {lost} with (force)"')
+            shown = await installation.run('tidings restore tidings.backup --database "$ADMIN"')
+            assert "tidings take-over" in " ".join(shown.split())
+
+            saved = cache_url.rename(folder / "cache_url")  # the services get it as a variable
             await installation.spawn("all")
-
-            async def only_redis_is_foreign(service):
-                with suppress(httpx.TransportError):
-                    health = (await installation.http.get(f"{installation.url(service)}/health")).text
-                    return "TIDINGS_CACHE_URL leads" in health and "TIDINGS_BROKER_URL" not in health
-                return False
-
             for service in SERVERS:
-                await eventually(partial(only_redis_is_foreign, service))
+                await eventually(partial(only_redis_is_foreign, installation, service))
+            await installation.stop("all")
+
+            saved.rename(cache_url)
+            await installation.run("tidings take-over")
+            cache_url.unlink()
+            await installation.start("all")
+            await until_sent(installation, await send(installation, "ada@example.com"))
+
+
+async def only_redis_is_foreign(installation, service):
+    with suppress(httpx.TransportError):
+        health = (await installation.http.get(f"{installation.url(service)}/health")).text
+        return "TIDINGS_CACHE_URL leads" in health and "TIDINGS_BROKER_URL" not in health
+    return False

@@ -1,16 +1,19 @@
 """`tidings take-over`: frees the Redis and the broker of an installation that is gone."""
 
 import os
+from pathlib import Path
 
 import click
 
 from tidings.cli.errors import CannotContinue
+from tidings.cli.init.folder import folder_option
 from tidings.cli.options import run_async
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.contracts.queues import topology
 from tidings.kit.broker import open_broker, open_broker_marks
 from tidings.kit.broker.port import BrokerUnavailable
 from tidings.kit.diagnosis.reports import process_reports
+from tidings.kit.installation.guard import SharedService
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.marks import RedisMarks
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
@@ -25,20 +28,25 @@ class _Servers(Settings, frozen=True, kw_only=True):
 
 
 @click.command()
+@folder_option
 @exit_on_wrong_settings()
 @run_async
-async def take_over() -> None:
+async def take_over(root: Path) -> None:
     """Use the Redis and the broker of an installation that is gone.
 
     Redis and the broker serve only the installation that used them first, and a restored database is another
     installation. Stop the services of both, run this command, and start those of the new one. Messages that
-    are still in the queues are then sent. Reads TIDINGS_CACHE_URL and TIDINGS_BROKER_URL.
+    are still in the queues are then sent. Reads TIDINGS_CACHE_URL and TIDINGS_BROKER_URL, or else their
+    files in the secrets folder.
     """
-    servers = load_settings(_Servers, "gateway", os.environ)
+    servers = _read_servers(root)
     broker_url = servers.broker_url
     cache_url = servers.cache_url
     if not broker_url and not cache_url:
-        raise CannotContinue("Name the servers in TIDINGS_CACHE_URL and TIDINGS_BROKER_URL.")
+        raise CannotContinue(
+            f"{root} has no cache_url and no broker_url. Name your secrets with --folder, or set "
+            "TIDINGS_CACHE_URL and TIDINGS_BROKER_URL."
+        )
     try:
         if cache_url:
             _require_unused(await _reporting_processes(cache_url))
@@ -55,7 +63,15 @@ async def take_over() -> None:
         raise CannotContinue(f"The broker in TIDINGS_BROKER_URL cannot be used: {error}") from error
     except UNREACHABLE as error:
         raise CannotContinue(f"Redis in TIDINGS_CACHE_URL cannot be used: {redis_reason(error)}") from error
+    if not broker_url or not cache_url:
+        missing = SharedService.CACHE if broker_url else SharedService.BROKER
+        click.echo(f"{missing} is not set. If you keep that server too, set it and run this again.")
     click.echo("Now start the services of the new installation, or restart them.")
+
+
+def _read_servers(root: Path) -> _Servers:
+    folder = {"TIDINGS_SECRETS_FOLDER": str(root)} if root.is_dir() else {}
+    return load_settings(_Servers, "gateway", {**os.environ, **folder})
 
 
 def _require_unused(users: list[str]) -> None:
