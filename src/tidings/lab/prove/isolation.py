@@ -28,6 +28,7 @@ _OUR_KEYS = (
     "delivery",
     "email:",
     "gateway:",
+    "installation:",
     "pace:",
     "processes",
     "providers:",
