@@ -240,6 +240,14 @@ def valkey_url() -> Iterator[str]:
     node.stop()
 
 
+@pytest.fixture
+def own_valkey_url() -> Iterator[str]:
+    """The URL of a Valkey for one test, whose installation would otherwise keep the shared one for itself."""
+    node = ValkeyNode()
+    yield node.url
+    node.stop()
+
+
 @pytest.fixture(scope="session")
 async def cluster() -> AsyncIterator[Valkeys]:
     """A Valkey cluster. A test that kills its nodes runs its own, with `running_valkeys`."""

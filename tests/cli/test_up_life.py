@@ -39,7 +39,7 @@ async def test_unreachable_database(home: Path) -> None:
     assert "hidden" not in shown
 
 
-async def test_own_servers(home: Path, postgres_admin_url: str, valkey_url: str) -> None:
+async def test_own_servers(home: Path, postgres_admin_url: str, own_valkey_url: str) -> None:
     """Two homes, one after the other, use the database and cache that are named; each has its own user."""
     # The first was made by the first release, whose roles may serve other installations on the same server.
     database = await create_database(postgres_admin_url)
@@ -48,9 +48,9 @@ async def test_own_servers(home: Path, postgres_admin_url: str, valkey_url: str)
     before = await logins(database)
     users = set()
     for name in ("one", "two"):
-        stack = await Stack.start(home / name, options={"database": database, "cache": valkey_url})
+        stack = await Stack.start(home / name, options={"database": database, "cache": own_valkey_url})
         try:
-            assert (stack.ready["database"], stack.ready["cache"]) == (database, valkey_url)
+            assert (stack.ready["database"], stack.ready["cache"]) == (database, own_valkey_url)
             assert (await stack.wait_settled(await stack.accept()))["status"] == "sent"
             assert not (home / name / "postgres").exists()
             users.add(stack.ready["user_id"])

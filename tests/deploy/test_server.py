@@ -90,14 +90,14 @@ def broken(release):
 
 
 @pytest.fixture
-async def server(service_database, valkey_url, tmp_path):
+async def server(service_database, own_valkey_url, tmp_path):
     """The folders of a server that is to run the user or the template service, and its port."""
     home, config, port = tmp_path / "home", tmp_path / "config", free_port()
     secrets = {
         "service_secret": SERVICE_SECRET,
         "users_database_url": await service_database("users"),
         "templates_database_url": await service_database("templates"),
-        "cache_url": valkey_url,
+        "cache_url": own_valkey_url,
     }
     write_config(config, port, secrets)
     yield home, config, port
