@@ -133,3 +133,28 @@ async def only_redis_is_foreign(installation, service):
         health = (await installation.http.get(f"{installation.url(service)}/health")).text
         return "TIDINGS_CACHE_URL leads" in health and "TIDINGS_BROKER_URL" not in health
     return False
+
+
+async def test_worker_waits_for_its_user_service():
+    """A worker that starts while the user service is down says why it waits, and sends afterwards."""
+    with folder_for_homes() as folder:
+        async with (
+            running(settings_in(folder)) as simulator,
+            prepared(folder / "only", simulator, rabbitmq=False) as installation,
+        ):
+            await installation.start(*SERVERS)
+            await installation.stop("email")
+            waiting = await send(installation, "ada@example.com")
+            await installation.stop("users")
+            await installation.spawn("email")
+
+            async def says_why():
+                with suppress(httpx.TransportError):
+                    health = await installation.http.get(f"{installation.url('email')}/health/ready")
+                    return "until the user service responds" in health.text
+                return False
+
+            await eventually(says_why)
+            await installation.start("users")
+            await until_sent(installation, waiting)
+            await installation.until_ready("email")
