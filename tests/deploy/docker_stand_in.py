@@ -11,6 +11,7 @@ from pathlib import Path
 
 REPLICAS = {"gateway": 2, "email": 2, "console": 1, "sms": 2, "secrets": 1}
 REPLICAS_OF_1_0 = {"gateway": 2, "email": 2, "console": 1, "sms": 0}
+REPLICAS_OF_SMALL = {"tidings": 1, "secrets": 1}
 
 file = Path(os.environ["STAND_IN"])
 state = json.loads(file.read_text()) if file.exists() else {"made": 0, "containers": {}, "least": {}}
@@ -21,6 +22,13 @@ image = os.environ.get("TIDINGS_IMAGE", "tidings")
 def of(*services):
     """The ids of the services' containers."""
     return [name for name, one in containers.items() if one["service"] in services]
+
+
+def stop(name):
+    """Stop a container, and note the lowest number of healthy ones that its service has had."""
+    containers[name] |= {"healthy": False, "stopped": True}
+    service = containers[name]["service"]
+    state["least"][service] = min(state["least"].get(service, 9), len(running(service)))
 
 
 def running(service):
@@ -50,14 +58,26 @@ def compose(words):
     while words[0].startswith("--"):
         option, value, *words = words
         files += [value] if option == "--file" else []
-    replicas = REPLICAS_OF_1_0 if "1.0" in files[0] else REPLICAS
+    replicas = (
+        REPLICAS_OF_1_0 if "1.0" in files[0] else REPLICAS_OF_SMALL if "small" in files[0] else REPLICAS
+    )
     match words:
         case ["config", "--services"]:
             sys.stdout.write("\n".join(replicas))
         case ["config", "--images", _]:
             sys.stdout.write(image)
-        case ["ps", "--all", "--quiet", *services]:
-            sys.stdout.write("\n".join(of(*services)))
+        case ["ps", *options]:
+            names = of(*[one for one in options if not one.startswith("--")] or replicas)
+            shown = [name for name in names if "--all" in options or "stopped" not in containers[name]]
+            sys.stdout.write("\n".join(shown))
+        case ["stop", service]:
+            for name in of(service):
+                stop(name)
+        case ["up", "--detach", "--wait"]:
+            state["replaced_while_running"] = bool(running("tidings"))
+            for name in of(*replicas):
+                del containers[name]
+            return {up(service, replicas, files) for service in replicas} == {True}
         case ["up", "--detach", "--no-deps", "--no-recreate", "--wait", *services]:
             return {up(service, replicas, files) for service in services} == {True}
         case _:
@@ -78,9 +98,7 @@ match sys.argv[1:]:
         sys.stdout.write(containers[name]["labels"][label])
     case ["stop", *names]:
         for name in names:
-            containers[name]["healthy"] = False
-            service = containers[name]["service"]
-            state["least"][service] = min(state["least"].get(service, 9), len(running(service)))
+            stop(name)
     case ["rm", *names] if not any(containers[name]["healthy"] for name in names):
         for name in names:
             del containers[name]

@@ -42,10 +42,14 @@ class Server:
             command, cwd=self.clone(clone), env=environ, capture_output=True, text=True, check=False
         )
 
-    def start(self, *overrides):
-        (self.clone() / "secrets").mkdir()
-        files = [word for file in ("compose.production.yaml", *overrides) for word in ("--file", file)]
-        up = ["up", "--detach", "--no-deps", "--no-recreate", "--wait", *SERVICES]
+    def start_small(self, *overrides):
+        (self.clone() / ".env").write_text("TIDINGS_IMAGE=old\nSTORAGE_PASSWORD=secret")
+        self.start(*overrides, base="compose.small.yaml", services=("tidings", "secrets"))
+
+    def start(self, *overrides, base="compose.production.yaml", services=SERVICES):
+        (self.clone() / "secrets").mkdir(exist_ok=True)
+        files = [word for file in (base, *overrides) for word in ("--file", file)]
+        up = ["up", "--detach", "--no-deps", "--no-recreate", "--wait", *services]
         assert self.run("docker", "compose", *files, *up).returncode == 0
 
     @property
@@ -66,7 +70,7 @@ def server(tmp_path):
 
 
 def dot_env(clone):
-    return dict(line.split("=") for line in (clone / ".env").read_text().splitlines())
+    return dict(line.split("=") for line in (clone / ".env").read_text().split())
 
 
 def test_containers_are_replaced_one_by_one(server):
@@ -78,6 +82,49 @@ def test_containers_are_replaced_one_by_one(server):
         ("new", "compose.production.yaml,site.yaml")
     }
     assert server.state["least"] == {"gateway": 1, "email": 1, "sms": 1, "console": 0, "secrets": 0}
+    assert dot_env(server.clone()) == {"TIDINGS_IMAGE": "new"}
+
+
+@pytest.mark.parametrize("image", ["new", "1.0"])
+def test_one_process_stops_before_its_servers_are_replaced(server, image):
+    """It keeps its override files, and only the image changes in .env."""
+    server.start_small("site.yaml")
+    assert server.run(UPGRADE, image=image).returncode == 0
+    assert (server.images("tidings"), server.state["replaced_while_running"]) == ([image], False)
+    files = {one["labels"]["project.config_files"] for one in server.state["containers"].values()}
+    assert files == {"compose.small.yaml,site.yaml"}
+    assert dot_env(server.clone()) == {"TIDINGS_IMAGE": image, "STORAGE_PASSWORD": "secret"}
+
+
+@pytest.mark.parametrize(("image", "stopped"), [("broken", {"tidings": 0}), ("missing", {})])
+def test_failed_upgrade_of_one_process(server, image, stopped):
+    """The file .env keeps the previous image, to which the same command returns."""
+    server.start_small()
+    assert (server.run(UPGRADE, image=image).returncode, server.state["least"]) == (1, stopped)
+    assert dot_env(server.clone())["TIDINGS_IMAGE"] == "old"
+    assert (server.run(UPGRADE).returncode, server.images("tidings")) == (0, ["old"])
+
+
+def test_upgrade_after_a_split_of_1_0(server):
+    """The ended containers `tidings` and `secrets` of compose.small.yaml are not started again."""
+    server.start_small()
+    for service in ("tidings", "secrets"):
+        server.run("docker", "compose", "--file", "compose.small.yaml", "stop", service)
+    server.start(services=("gateway", "email"))
+    assert server.run(UPGRADE, image="new").returncode == 0
+    assert [server.images(one) for one in ("tidings", "secrets", "gateway")] == [
+        ["old"],
+        ["new"],
+        ["new"] * 2,
+    ]
+
+
+def test_trial_of_1_0_is_not_upgraded(server):
+    """Its project has the name of production, but its containers stay."""
+    server.start(base="compose.yaml")
+    done = server.run(UPGRADE, image="new")
+    assert (done.returncode, server.state["least"]) == (1, {})
+    assert "a trial" in done.stderr
 
 
 def test_unhealthy_release_stops_the_upgrade(server):
@@ -156,3 +203,21 @@ def test_preparing_after_losing_the_password(server):
     done = server.run(PREPARE, "small")
     assert done.returncode == 1
     assert "lacks its STORAGE_PASSWORD" in done.stderr
+
+
+def test_preparing_with_a_copy_of_dot_env(server):
+    """The folder of the original is named, and no image. The original can still be prepared."""
+    server.start_small()
+    shutil.copy(server.clone() / ".env", server.clone("staging"))
+    done = server.run(PREPARE, "small", clone="staging")
+    assert (done.returncode, done.stdout) == (1, "")
+    assert f"belong to the installation in {server.clone()}," in done.stderr
+    assert server.run(PREPARE, "small").returncode == 0
+
+
+def test_preparing_a_private_clone(server):
+    """The users in the containers of PostgreSQL and Valkey can run the script that delays their stop."""
+    script = server.clone() / "deploy/compose/stop-last"
+    script.chmod(0o700)
+    assert server.run(PREPARE, "small").returncode == 0
+    assert stat.S_IMODE(script.stat().st_mode) == 0o755
