@@ -40,9 +40,6 @@ x-tool: &tool
     TIDINGS_CACHE_URL: *cache-url
     TIDINGS_OLD_DATABASE_URL: # from the shell
   healthcheck: { disable: true }
-  depends_on:
-    postgres: { condition: service_healthy }
-    valkey: { condition: service_healthy }
 
 x-storage: &storage
   restart: unless-stopped
@@ -113,11 +110,15 @@ services:
   # These two run only on request: docker compose -f compose.small.yaml run --rm backup tidings.backup
   backup:
     <<: *tool
+    # It has no dependencies, because `run` replaces those that have changed, such as before an upgrade.
     entrypoint: [tidings, backup]
 
   restore:
     <<: *tool
     entrypoint: [tidings, restore]
+    depends_on:
+      postgres: { condition: service_healthy }
+      valkey: { condition: service_healthy }
 
   postgres:
     <<: *storage

@@ -115,6 +115,11 @@ def test_up_can_wait_for_every_container(name: str) -> None:
     assert ending == awaited
 
 
+def test_backup_replaces_no_container() -> None:
+    """`run` would replace a dependency whose settings have changed, as they have before an upgrade."""
+    assert [name for name in COMPOSE_FILES[1:] if "depends_on" in _services(name)["backup"]] == []
+
+
 def test_containers_are_locked_down() -> None:
     """Containers with our images have a read-only root and no capabilities."""
     ours = [one for name in COMPOSE_FILES for one in _services(name).values() if "tidings" in one["image"]]
