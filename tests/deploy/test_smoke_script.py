@@ -65,3 +65,12 @@ def test_a_missing_block_is_named(clone):
     done = smoke(clone, "small", "--show")
     assert done.returncode == 1
     assert "smoke=small-prepare" in done.stderr
+
+
+def test_example_servers_are_never_used(clone):
+    """The script names the missing option, and runs no command."""
+    block = "```sh skip-test smoke=systemd-{}\necho redis://cache:6379/0 >ran\n```\n"
+    (clone / "docs" / "page.md").write_text(block.format("prepare") + block.format("deploy"))
+    done = smoke(clone, "systemd")
+    assert (done.returncode, (clone / "ran").exists()) == (1, False)
+    assert "Name yours with --cache." in done.stderr
