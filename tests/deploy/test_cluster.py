@@ -24,13 +24,8 @@ GENERATED = (
 )
 """The files that `tidings init secrets` and `tidings init database` write."""
 SMS_PROVIDERS = 'countries = ["GB"]\n[providers.twilio]\nkind = "twilio"\n'
-ADJUSTMENTS = {
-    # The cluster has neither KEDA nor the Prometheus operator.
-    "everything": "autoscaling.enabled=false,monitoring.serviceMonitor=false,monitoring.alerts=false",
-    # These values list no key for push, whose pods could not start with 1.0 either.
-    "existing-secret": "services.push.replicas=0",
-}
-"""The changes that 1.0's values files need."""
+WITHOUT_OPERATORS = "autoscaling.enabled=false,monitoring.serviceMonitor=false,monitoring.alerts=false"
+"""The cluster has neither KEDA nor the Prometheus operator."""
 
 
 @pytest.fixture(scope="module")
@@ -68,7 +63,7 @@ async def services_of(shell):
 
     async def is_rolled_out():
         deployments = (await shell.get("deployments")).values()
-        return all(found["status"].get("replicas", 0) == found["spec"]["replicas"] for found in deployments)
+        return all(found["status"].get("replicas") == found["spec"]["replicas"] for found in deployments)
 
     await eventually(is_rolled_out)
     pods = (await shell.get("pods")).values()
@@ -124,11 +119,11 @@ async def test_upgrade_from_1_0_and_back(shell, tmp_path_factory, variant, reuse
     for name in by_hand:
         (shell.folder / "secrets" / name).write_text("by hand\n")
     (shell.folder / "secrets/sms_providers.toml").write_text(SMS_PROVIDERS.partition("\n")[2])
-    values = f"--values {path} --set {ADJUSTMENTS[variant]}"
+    values = f"--values {path} --set {WITHOUT_OPERATORS}"
     await shell.run(f"kubectl create secret generic {secrets['existing']} --from-file=secrets/")
     await shell.run(f"helm install tidings {chart} --wait {values}")
     services, before = await services_of(shell), await installed(shell)
-    assert services >= ALWAYS - {"push"}
+    assert services >= ALWAYS
 
     await shell.run(f"helm upgrade tidings deploy/chart --wait {reuse or values} --set image.tag=next")
     assert await services_of(shell) == services
