@@ -76,6 +76,7 @@ test-system: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
 	@exec $(PYTEST) -m "system and not long" -n $(PROCESSES) $(ARGS)
 
 test-long: packages
+	@scripts/install-kubernetes.sh
 	@exec $(PYTEST) -m long -n $(PROCESSES_UNDER_LOAD) $(ARGS)
 
 test-newest-python:
@@ -89,7 +90,7 @@ stories: $(READY_TO_TEST)
 fuzz: $(READY_TO_TEST)
 	@PYTHONPATH=tests exec $(BIN)/python -m fuzz $(ARGS)
 
-# Everything that any test needs.
+# The Debian packages that any test needs.
 packages: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
 	@scripts/install-packages.sh $(LONG_PACKAGES)
 
