@@ -43,7 +43,7 @@ x-tool: &tool
 
 x-storage: &storage
   restart: unless-stopped
-  # Enough for deploy/compose/stop-last and the server. systemd gives Docker 90 s for all containers.
+  # Enough for deploy/compose/run-storage and the server. systemd gives Docker 90 s for all containers.
   stop_grace_period: 70s
 
 services:
@@ -129,7 +129,7 @@ services:
       POSTGRES_PASSWORD: ${STORAGE_PASSWORD}
     volumes:
       - production-postgres:/var/lib/postgresql/data
-      - ./deploy/compose/stop-last:/usr/local/sbin/postgres:ro
+      - ./deploy/compose/run-storage:/usr/local/sbin/postgres:ro
     healthcheck:
       <<: *health
       # By TCP: the server that prepares a new database listens on its socket alone.
@@ -143,7 +143,7 @@ services:
       REDISCLI_AUTH: ${STORAGE_PASSWORD}
     volumes:
       - production-valkey:/data
-      - ./deploy/compose/stop-last:/usr/local/sbin/valkey-server:ro
+      - ./deploy/compose/run-storage:/usr/local/sbin/valkey-server:ro
     healthcheck:
       <<: *health
       test: [CMD, valkey-cli, ping]

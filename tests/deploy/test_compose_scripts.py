@@ -217,7 +217,7 @@ def test_preparing_with_a_copy_of_dot_env(server):
 
 def test_preparing_a_private_clone(server):
     """The users in the containers of PostgreSQL and Valkey can run the script that delays their stop."""
-    script = server.clone() / "deploy/compose/stop-last"
+    script = server.clone() / "deploy/compose/run-storage"
     script.chmod(0o700)
     assert server.run(PREPARE, "small").returncode == 0
     assert stat.S_IMODE(script.stat().st_mode) == 0o755

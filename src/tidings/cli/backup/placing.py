@@ -146,13 +146,13 @@ class FilePlacer:
         }
         if not old:
             return
-        out("\nThese addresses still lead to the servers of the old installation:", style="yellow")
+        out("\nThese addresses are the same as in the old installation:", style="yellow")
         table([(f"  {name}", address) for name, address in old.items()])
         if old.keys() - {"outbox_database_url"}:
             out(
-                "Give this installation an empty Redis and broker. If it replaces the old one and keeps "
-                "these servers, stop the old one, and run `tidings take-over`. Until then, the services "
-                "refuse them."
+                "That is fine if they now lead to new, empty servers, as in a new installation with "
+                "Compose. The services refuse the servers of the old installation. To keep those, stop the "
+                "old installation, and run `tidings take-over`."
             )
         if "outbox_database_url" in old:
             out("If this is only a copy, turn off its outbox relay: it would send your application's rows.")
