@@ -138,8 +138,8 @@ def _check_options(database: str, secrets_file: Path | None, *, without_secrets:
 def _ending_cleanly(consequence: str) -> Iterator[None]:
     """Let signals cancel the block, so that it removes its temporary things, and explain what ended it."""
     if task := asyncio.current_task():
-        for number in (signal.SIGTERM, signal.SIGHUP):
-            if signal.getsignal(number) is signal.SIG_DFL:  # `nohup` ignores SIGHUP
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            if number != signal.SIGHUP or signal.getsignal(number) is signal.SIG_DFL:  # `nohup` ignores it
                 with suppress(RuntimeError):  # only the main thread gets signals
                     asyncio.get_running_loop().add_signal_handler(number, task.cancel)
     try:
