@@ -74,6 +74,10 @@ class Clock:
         self._shared.shift += distance // timedelta(microseconds=1) * 1000
         self._wake()
 
+    def move_date(self, distance: timedelta) -> None:
+        """Move only the time of day, as `date --set` does. Timers do not notice."""
+        self._shared.epoch += distance // timedelta(microseconds=1) * 1000
+
     def _lag(self) -> int:
         """The nanoseconds that the clock has lost since it was held."""
         since = self._shared.held_since

@@ -1,6 +1,7 @@
 """Authentication of services, by their tokens, and of callers, by an API key or an access token."""
 
 import hmac
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -80,7 +81,10 @@ class ServiceTokens:
         self._service = service
         self._secret = secret
         self._accepted = (secret, *others)
-        self._cached_tokens: TTLCache[tuple[str, ...], str] = TTLCache(1_000, CACHE_LIFETIME.total_seconds())
+        # Tokens expire by the time of day, which can jump, for example when a virtual machine is resumed.
+        self._cached_tokens: TTLCache[tuple[str, ...], str] = TTLCache(
+            1_000, CACHE_LIFETIME.total_seconds(), timer=time.time
+        )
 
     def sign(
         self,
