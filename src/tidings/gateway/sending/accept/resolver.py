@@ -455,8 +455,7 @@ def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
 def _check_channels_installed(channels: Mapping[Channel, str], absent: Container[Channel]) -> None:
     for channel, field in channels.items():
         if channel in absent:
-            name = f"TIDINGS_GATEWAY_{channel}_URL".upper()
-            message = f"This installation has no {channel} service. Start it, and set {name}"
+            message = f"This installation has no {channel} service. Add it to TIDINGS_OPTIONAL_SERVICES"
             raise invalid_field(field, message, code="channel_not_set_up")
 
 
