@@ -1,4 +1,4 @@
-"""What follows a restore: pausing, requeueing, and the changes that are copied from the old database."""
+"""The steps after a restore: pausing, requeueing, and copying changes from the old database."""
 
 import json
 import secrets

@@ -1,1 +1,1 @@
-"""What an installation consists of: its services, their addresses, and the files that each one gets."""
+"""The services of an installation, their addresses, and the files that each one gets."""
