@@ -39,7 +39,7 @@ async def copy(source, target, *service):
 
 
 def names_in(folder):
-    return {path.name for path in folder.iterdir()}
+    return {path.name for path in folder.glob("[!.]*")}
 
 
 async def test_who_gets_which_file(source, tmp_path):
@@ -50,11 +50,13 @@ async def test_who_gets_which_file(source, tmp_path):
         "sms": {*SHARED, "sms-providers.toml", "gateway_token"},
         "console": PUBLIC,
         "intake": {*PUBLIC, "intake_key"},
-        "other": {"left_over"},
+        "other": set(),
     }
     for name in expected:
         (tmp_path / "copies" / name).mkdir(parents=True)
-        (tmp_path / "copies" / name / "left_over").write_text("0")
+    (source / "deleted_later").write_text("0")
+    assert (await copy(source, tmp_path / "copies"))[0] == 0
+    (source / "deleted_later").unlink()
     code, shown = await copy(source, tmp_path / "copies")
     assert code == 0, shown
     assert {name: names_in(tmp_path / "copies" / name) for name in expected} == expected
@@ -66,8 +68,10 @@ async def test_copies_belong_to_the_owner_of_their_folder(source, tmp_path):
     """Root hands the copies over, and replaces a link instead of writing through it."""
     target = tmp_path / "console"
     target.mkdir()
-    (target / "metrics_token").symlink_to(source / "service_secret")
     os.chown(target, os.geteuid() or 10001, -1)
+    assert (await copy(source, target, "console"))[0] == 0
+    (target / "metrics_token").unlink()
+    (target / "metrics_token").symlink_to(source / "service_secret")
     assert (await copy(source, target, "console"))[0] == 0
     assert {path.lstat().st_uid for path in target.iterdir()} == {target.stat().st_uid}
     assert ((target / "metrics_token").read_text(), (source / "service_secret").read_text()) == ("2", "1")
@@ -75,11 +79,17 @@ async def test_copies_belong_to_the_owner_of_their_folder(source, tmp_path):
 
 @pytest.mark.parametrize(
     ("origin", "message"),
-    [("secrets", "contains the secrets themselves"), ("empty", "has no secrets"), ("none", "cannot be read")],
+    [
+        ("secrets", "contains the secrets themselves"),
+        ("empty", "has no secrets"),
+        ("none", "cannot be read"),
+        ("copies", "did not copy"),
+    ],
 )
 async def test_wrong_folders_delete_nothing(source, tmp_path, origin, message):
     """The secrets survive a command that names their folder as the target."""
     (tmp_path / "empty").mkdir()
+    assert (await copy(source, tmp_path / "copies", "console"))[0] == 0
     before = names_in(source)
     code, shown = await copy(tmp_path / origin, source, "console")
     assert (code, message in shown, names_in(source)) == (1, True, before), shown

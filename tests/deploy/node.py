@@ -99,7 +99,7 @@ class Node:
     def files(self, name):
         """The names of the files in all volumes that a pod's service mounts."""
         mounts = self._pods[name]["containers"][0]["volumeMounts"]
-        return {path.name for mount in mounts for path in (self._volumes[name] / mount["name"]).iterdir()}
+        return {path.name for mount in mounts for path in (self._volumes[name] / mount["name"]).glob("[!.]*")}
 
     def log(self, name):
         return (self._volumes[name] / "log").read_text()

@@ -107,7 +107,7 @@ def test_a_new_file_reaches_only_its_service(prepare, tmp_path):
     """A file in the folder needs no line in a unit."""
     (tmp_path / "secrets/email_smtp_password").write_text("abc$def9")
     assert (prepare("email")[1] / "email_smtp_password").read_text() == "abc$def9"
-    assert [file.name for file in prepare("console")[1].iterdir()] == ["metrics_token"]
+    assert [file.name for file in prepare("console")[1].glob("[!.]*")] == ["metrics_token"]
 
 
 @pytest.mark.parametrize(

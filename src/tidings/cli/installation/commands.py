@@ -55,7 +55,7 @@ def services(service: str | None) -> None:
     type=click.Path(path_type=Path, readable=False, file_okay=False),
     required=True,
     metavar="TARGET",
-    help="Folder for the copies. Other files in it are deleted.",
+    help="Folder for the copies: an empty one, or one with earlier copies.",
 )
 @click.option("--watch", is_flag=True, help="Copy changes every second, until SIGTERM.")
 def copy(*, service: str | None, source: Path, target: Path, watch: bool) -> None:

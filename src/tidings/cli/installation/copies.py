@@ -13,6 +13,8 @@ from tidings.cli.ports import ALL, TOGETHER
 from tidings.kit.secrets_folder import SecretFiles, UnreadableFile
 
 _OWNER_ONLY = 0o600
+_MARK = ".copies"
+"""An empty file that marks a folder of copies. Any other folder may hold originals."""
 
 
 def copy_secrets(source: Path, target: Path, service: str | None) -> list[str]:
@@ -48,8 +50,15 @@ def _refuse_mistake(source: Path, folder: Path, *, has_files: bool) -> None:
     """Protect the only copy of the secrets from a command with the wrong folders."""
     if folder.resolve() in {source.resolve(), *source.resolve().parents}:
         raise CannotContinue(f"{folder} contains the secrets themselves. Choose another folder with --to.")
-    if not has_files and folder.is_dir() and SecretFiles(folder).paths:
+    if not folder.is_dir() or all(_may_be_mount_point(path) for path in folder.iterdir()):
+        return
+    if not has_files:
         raise CannotContinue(f"{source} has no secrets, so those in {folder} were kept. Check --from.")
+    if not (folder / _MARK).exists():
+        raise CannotContinue(
+            f"{folder} has files that this command did not copy, so nothing was changed. "
+            "Check --from and --to. The first copies need an empty folder."
+        )
 
 
 def _fill(folder: Path, files: Mapping[str, bytes]) -> list[str]:
@@ -57,6 +66,8 @@ def _fill(folder: Path, files: Mapping[str, bytes]) -> list[str]:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     status = folder.stat()
     owner = (status.st_uid, status.st_gid) if os.geteuid() == 0 else None
+    if not (folder / _MARK).exists():
+        _replace(folder / _MARK, b"", owner)
     changes = []
     for name, content in files.items():
         if not _is_current(folder / name, content, owner):
