@@ -5,36 +5,35 @@ import subprocess
 import sys
 from datetime import timedelta
 
-import jwt
 import pytest
 
 from stories.clock import Clock
 from support.servers import SERVICE_SECRET
 
-SIGNER = f"""
+CALLER = f"""
 import sys
 from tidings.kit.security.auth import ServiceTokens
-tokens = ServiceTokens("gateway", {SERVICE_SECRET!r})
+gateway = ServiceTokens("gateway", {SERVICE_SECRET!r})
+users = ServiceTokens("users", {SERVICE_SECRET!r})
 for _ in sys.stdin:
-    print(tokens.sign("users"), flush=True)
+    print(users.check(gateway.sign("users")).owner, flush=True)
 """
 
 pytestmark = pytest.mark.system
 
 
-def test_token_is_renewed_after_a_jump(tmp_path):
-    """A process that has cached a token gives out a valid one when the date is an hour later."""
+@pytest.mark.parametrize("hours", [1, -1])
+def test_token_is_renewed_after_a_jump(tmp_path, hours):
+    """A service that has cached a token is still accepted when the time of day is later or earlier."""
     clock = Clock(tmp_path)
     with subprocess.Popen(
-        [sys.executable, "-c", SIGNER],
+        [sys.executable, "-c", CALLER],
         env=os.environ | clock.variables,
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,
-    ) as signer:
-        print(file=signer.stdin, flush=True)
-        assert signer.stdout.readline()
-        clock.move_date(timedelta(hours=1))
-        after_jump = clock.now()
-        token, _ = signer.communicate("\n")
-    assert jwt.decode(token.strip(), options={"verify_signature": False})["exp"] > after_jump.timestamp()
+    ) as caller:
+        print(file=caller.stdin, flush=True)
+        assert caller.stdout.readline() == "gateway\n"
+        clock.move_date(timedelta(hours=hours))
+        assert caller.communicate("\n")[0] == "gateway\n"

@@ -1,7 +1,6 @@
 """Authentication of services, by their tokens, and of callers, by an API key or an access token."""
 
 import hmac
-import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -10,7 +9,7 @@ from typing import Any, Literal
 
 import jwt
 import msgspec
-from cachetools import TTLCache
+from cachetools import LRUCache
 from litestar import Request
 from litestar.connection import ASGIConnection
 from litestar.datastructures import State
@@ -81,10 +80,7 @@ class ServiceTokens:
         self._service = service
         self._secret = secret
         self._accepted = (secret, *others)
-        # Tokens expire by the time of day, which can jump, for example when a virtual machine is resumed.
-        self._cached_tokens: TTLCache[tuple[str, ...], str] = TTLCache(
-            1_000, CACHE_LIFETIME.total_seconds(), timer=time.time
-        )
+        self._cached_tokens: LRUCache[tuple[str, ...], tuple[datetime, str]] = LRUCache(1_000)
 
     def sign(
         self,
@@ -103,10 +99,12 @@ class ServiceTokens:
         """
         subject = on_behalf_of or self._service
         name = (audience, subject, str(sandbox), " ".join(senders), *scopes)
-        cached = self._cached_tokens.get(name)
-        if cached is not None:
-            return cached
         moment = now()
+        if cached := self._cached_tokens.get(name):
+            signed_at, token = cached
+            # Tokens are checked against the time of day, which can jump in both directions.
+            if signed_at <= moment < signed_at + CACHE_LIFETIME:
+                return token
         claims = {
             "iss": self._service,
             "sub": subject,
@@ -118,7 +116,7 @@ class ServiceTokens:
             "senders": list(senders),
         }
         token = jwt.encode(claims, self._secret, algorithm=ALGORITHM)
-        self._cached_tokens[name] = token
+        self._cached_tokens[name] = (moment, token)
         return token
 
     def check(self, token: str) -> Principal:
