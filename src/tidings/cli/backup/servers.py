@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import asyncpg
 
 from tidings.cli.backup.contents import find_schemas
-from tidings.kit.postgres.urls import connected
+from tidings.kit.postgres.urls import CONNECT_ERRORS, connected
 
 PROBE_SECONDS = 10.0
 
@@ -41,11 +41,5 @@ async def probe(url: str) -> DatabaseState | None:
             url, timeout=PROBE_SECONDS, writable=False, statement_cache_size=0
         ) as connection:
             return await read_state(connection)
-    except (
-        OSError,
-        ValueError,
-        asyncpg.PostgresError,
-        asyncpg.InterfaceError,
-        asyncpg.TargetServerAttributeNotMatched,
-    ):
+    except CONNECT_ERRORS:
         return None

@@ -11,6 +11,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.setup.jobs import MAX_POLLS, POLL_SECONDS, DatabaseSetup
 from tidings.cli.setup.provision import provision
 from tidings.cli.setup.roles import role_name, without_login
+from tidings.kit.postgres.urls import CONNECT_ERRORS
 from tidings.kit.postgres.urls import connect as open_connection
 
 CONNECT_TIMEOUT = 60.0
@@ -71,13 +72,7 @@ async def connect(url: str) -> asyncpg.Connection:
             f"PostgreSQL at {without_login(url)} cannot be used: {error}. Correct the name, or create the "
             f'database: CREATE DATABASE "{name}";'
         ) from error
-    except (
-        OSError,
-        ValueError,
-        asyncpg.PostgresError,
-        asyncpg.InterfaceError,
-        asyncpg.TargetServerAttributeNotMatched,
-    ) as error:
+    except CONNECT_ERRORS as error:
         reason = str(error) or f"no answer within {CONNECT_TIMEOUT:.0f} s"
         raise CannotContinue(f"PostgreSQL at {without_login(url)} cannot be used: {reason}") from error
 

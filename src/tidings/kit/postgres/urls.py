@@ -25,6 +25,14 @@ from tidings.kit.postgres.hosts import connect_to_any, split_hosts
 CONNECT_SECONDS: Final = 30.0
 CONNECT_SHARE: Final = 0.8
 """The part of a caller's time limit for connecting. With all of it, the hosts' errors would come too late."""
+CONNECT_ERRORS: Final = (
+    OSError,
+    ValueError,
+    asyncpg.PostgresError,
+    asyncpg.InterfaceError,
+    asyncpg.TargetServerAttributeNotMatched,
+)
+"""The errors of `connect` for a wrong URL, or a server that cannot be used."""
 FAILOVER_CHECK_SECONDS: Final = 15.0
 _SYSTEM: Final = "system"
 _FILES: Final = frozenset({"sslrootcert", "sslcert", "sslkey", "sslcrl"})
