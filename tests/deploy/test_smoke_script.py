@@ -1,5 +1,6 @@
 """`deploy/smoke`, as far as it runs without Docker or systemd."""
 
+import shlex
 import shutil
 import subprocess
 import sys
@@ -41,6 +42,15 @@ def test_the_manual_has_the_commands_of_each_way(way, command):
     assert command in shown.stdout, shown.stderr
     assert [one for one in ("@db", "//cache", "@mq", "@server") if one in shown.stdout] == []
     assert subprocess.run(["/bin/bash", "-n"], input=shown.stdout, text=True, check=False).returncode == 0
+
+
+@pytest.mark.parametrize("way", ["production", "systemd"])
+def test_urls_with_parameters_stay_whole(way):
+    """The manual quotes its URLs, so the shell does not end a command at their &."""
+    url = "scheme://host/name?first=1&second=2"
+    commands = smoke(ROOT, way, "--show", "--database", url, "--cache", url, "--broker", url).stdout
+    words = list(shlex.shlex(commands, posix=True, punctuation_chars=True))
+    assert sum(word.endswith(url) for word in words) == commands.count(url) > 0
 
 
 @pytest.mark.parametrize("way", ["trial", "small", "production"])
