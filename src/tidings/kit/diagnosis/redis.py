@@ -57,7 +57,8 @@ def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
         except UNREACHABLE as error:
             remedy = (
                 "Check whether it runs, whether its certificate is valid, and the address, user and password "
-                "in TIDINGS_CACHE_URL"
+                "in TIDINGS_CACHE_URL. If it does not start after a power cut, repair the file that its log "
+                "names with `valkey-check-aof --fix` or `redis-check-aof --fix`"
             )
             return [*found, server.error(_describe_redis_failure(error), remedy)]
         return found
