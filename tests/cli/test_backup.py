@@ -371,6 +371,44 @@ async def test_missing_rights_are_refused(backup: Path, spare_server: PostgresNo
     assert "CREATEDB" in await site.refuses("restore", backup, "--test", "--database", weak)
 
 
+async def test_other_encodings_are_refused(backup: Path, spare_server: PostgresNode, tmp_path: Path) -> None:
+    """If a server's default is not UTF8, its databases are refused, and the printed statement helps."""
+    for statement in (
+        "alter database template1 is_template false",
+        "drop database template1",
+        "create database template1 template template0 encoding 'SQL_ASCII' locale 'C' is_template true",
+        "create database plain",
+    ):
+        await query(spare_server.admin_dsn, statement)
+    server = urlsplit(spare_server.admin_dsn)
+    site = Site(tmp_path, server._replace(path="/plain").geturl())
+    site.secrets.mkdir(mode=0o700)
+    assert "encoding SQL_ASCII" in await site.refuses("init", "database")
+    shown = await site.refuses("restore", backup)
+    assert "encoding SQL_ASCII" in shown
+    assert "can be restored" in await site.do("restore", backup, "--test")
+    await query(spare_server.admin_dsn, re.findall(r"CREATE DATABASE[^;]+", shown)[0])
+    site.admin = server._replace(path="/tidings_2").geturl()
+    await site.do("restore", backup)
+    assert await site.has_the_data()
+
+
+async def test_installation_in_another_encoding(server: PostgresNode, new: Site, tmp_path: Path) -> None:
+    """An installation that release 1.0 set up in LATIN1 can be prepared again, saved, and moved to UTF8."""
+    await query(server.admin_dsn, "create database latin template template0 encoding 'LATIN1' locale 'C'")
+    old = Site(tmp_path / "old", urlsplit(server.admin_dsn)._replace(path="/latin").geturl())
+    await query(old.admin, "create role latin_users login")
+    await query(old.admin, "comment on role latin_users is 'Made by tidings init for the database latin'")
+    await query(old.admin, "create schema users authorization latin_users")
+    await old.do("init", "secrets")
+    await old.do("init", "database", "--prefix", "latin", "--new-passwords")
+    await old.migrate()
+    await query(old.admin, "insert into users.users (id, name) values (gen_random_uuid(), $1)", NAME)
+    await old.do("backup", tmp_path / "file")
+    await new.do("restore", tmp_path / "file")
+    assert await new.has_the_data()
+
+
 async def test_trial_changes_nothing(production: Site, backup: Path, tmp_path: Path) -> None:
     """`--test` in production's folder shows the contents, and leaves nothing behind, even if it fails."""
     before = await production.state()

@@ -290,4 +290,4 @@ async def test_missing_database(asking: str, tmp_path: Path) -> None:
     """If the database does not exist, the error contains the statement that creates it."""
     url = urlsplit(asking)._replace(path="/missing").geturl()
     code, shown = await run_command("init", "database", "--folder", str(tmp_path), "--database", url)
-    assert (code, 'CREATE DATABASE "missing";' in shown) == (1, True), shown
+    assert (code, 'CREATE DATABASE "missing" TEMPLATE template0' in shown) == (1, True), shown

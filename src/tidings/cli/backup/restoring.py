@@ -62,6 +62,7 @@ async def restore_backup(
         is_loaded = await _is_unfinished(connection, backup)
         if not is_loaded:
             await target.check_empty(connection, admin_url)
+            await target.check_encoding(connection, admin_url)
         here = await read_state(connection)
         await target.check_folder(
             folder,

@@ -11,6 +11,7 @@ from tidings.cli.backup.servers import DatabaseState, probe
 from tidings.cli.errors import CannotContinue
 from tidings.cli.init.database import url_file
 from tidings.cli.ports import STORING
+from tidings.cli.setup.database import describe_creation
 from tidings.cli.setup.roles import OWNERS, address_of, check_login, without_login
 
 _FILLED_SCHEMAS = """
@@ -38,8 +39,17 @@ async def check_empty(connection: asyncpg.Connection, admin_url: str) -> None:
     if filled := [row["nspname"] for row in await connection.fetch(_FILLED_SCHEMAS, OWNERS)]:
         raise CannotContinue(
             f"The database {without_login(admin_url)} is not empty: it has tables in {', '.join(filled)}. "
-            "Nothing was changed. Name a new database (CREATE DATABASE tidings_2;), and do not start the "
-            "services before the restore. To test the backup, add --test."
+            "Nothing was changed. To test the backup, add --test. Otherwise name a new database, and do not "
+            f"start the services before the restore: {describe_creation('tidings_2')}"
+        )
+
+
+async def check_encoding(connection: asyncpg.Connection, admin_url: str) -> None:
+    """Reject a database that cannot hold every backup."""
+    if (encoding := await connection.fetchval("select getdatabaseencoding()")) != "UTF8":
+        raise CannotContinue(
+            f"The database {without_login(admin_url)} has the encoding {encoding}, but a restore needs UTF8. "
+            f"Nothing was changed. Name a new database: {describe_creation('tidings_2')}"
         )
 
 

@@ -15,7 +15,7 @@ from tidings.cli.backup.contents import count_contents
 from tidings.cli.backup.dump import NO_TIME_LIMITS
 from tidings.cli.errors import CannotContinue
 from tidings.cli.output import exit_unless, moment, out, table, warn
-from tidings.cli.setup.database import connected
+from tidings.cli.setup.database import connected, create_database
 
 # `drop database … with (force)` fails for an administrator who may not end autovacuum, which ends anyway.
 _END_OWN_SESSIONS = """
@@ -65,7 +65,7 @@ async def _temporary_database(admin_url: str) -> AsyncIterator[str]:
     try:
         async with connected(admin_url) as connection:
             await connection.execute(NO_TIME_LIMITS)
-            await connection.execute(f"create database {name} template template0 encoding 'UTF8'")
+            await create_database(connection, name)
         yield f"{parts.scheme}://{parts.netloc}/{name}?{query}"
     finally:
         await _drop(admin_url, name)

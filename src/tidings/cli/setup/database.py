@@ -25,6 +25,24 @@ _AT_WORK = """
 """
 
 
+def describe_creation(name: str) -> str:
+    """The statement that creates a database in UTF8, as the end of an error message."""
+    return f"{_creation(name)}; If PostgreSQL rejects the server's locale, add LOCALE 'C'."
+
+
+async def create_database(connection: asyncpg.Connection, name: str) -> None:
+    """Create a database in UTF8, whatever the server's default is."""
+    try:
+        await connection.execute(_creation(name))
+    except asyncpg.InvalidParameterValueError:
+        # The server's locale is for another encoding. C fits each, but knows only the letters of ASCII.
+        await connection.execute(f"{_creation(name)} LOCALE 'C'")
+
+
+def _creation(name: str) -> str:
+    return f"CREATE DATABASE \"{name}\" TEMPLATE template0 ENCODING 'UTF8'"
+
+
 async def prepare(preparation: DatabaseSetup) -> None:
     """Create the database, the roles and the schemas that are missing."""
     url = preparation.database_url
@@ -32,7 +50,7 @@ async def prepare(preparation: DatabaseSetup) -> None:
         name = urlsplit(url).path.lstrip("/")
         async with connected(preparation.server_url) as server:
             if not await server.fetchval("select 1 from pg_database where datname = $1", name):
-                await server.execute(f'create database "{name}"')
+                await create_database(server, name)
     logins = {
         schema: (role_name(schema, preparation.installation), password)
         for schema, password in preparation.passwords.items()
@@ -58,7 +76,7 @@ async def _check_database_is_free(connection: asyncpg.Connection, url: str, ours
     raise CannotContinue(
         f"Another installation works on {without_login(url)} now, as {others[0]['role']} from "
         f"{others[0]['machine']}. This one would take the notifications of the other and send them to the "
-        "simulator. Stop the other, or name a database of its own: CREATE DATABASE tidings_2;"
+        f"simulator. Stop the other, or name a database of its own: {describe_creation('tidings_2')}"
     )
 
 
@@ -70,7 +88,7 @@ async def connect(url: str) -> asyncpg.Connection:
         name = urlsplit(url).path.lstrip("/")
         raise CannotContinue(
             f"PostgreSQL at {without_login(url)} cannot be used: {error}. Correct the name, or create the "
-            f'database: CREATE DATABASE "{name}";'
+            f"database: {describe_creation(name)}"
         ) from error
     except CONNECT_ERRORS as error:
         reason = str(error) or f"no answer within {CONNECT_TIMEOUT:.0f} s"

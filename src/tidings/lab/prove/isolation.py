@@ -10,7 +10,7 @@ from aio_pika.exceptions import CONNECTION_EXCEPTIONS, ChannelNotFoundEntity
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.output import counted
-from tidings.cli.setup.database import connected
+from tidings.cli.setup.database import connected, create_database
 from tidings.cli.setup.roles import OWNERS, role_name, without_login
 from tidings.contracts.queues import topology
 from tidings.kit.broker.rabbitmq.marks import RabbitMarks
@@ -53,7 +53,7 @@ async def own_database(url: str, installation: str) -> AsyncIterator[str]:
     name = f"tidings_prove_{installation}"
     try:
         async with connected(url) as connection:
-            await connection.execute(f'create database "{name}"')
+            await create_database(connection, name)
     except asyncpg.InsufficientPrivilegeError as error:
         raise CannotContinue(
             f"The user of --database {without_login(url)} cannot create a database, and this command does "
