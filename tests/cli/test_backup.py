@@ -409,6 +409,42 @@ async def test_installation_in_another_encoding(server: PostgresNode, new: Site,
     assert await new.has_the_data()
 
 
+@pytest.mark.parametrize("schema", ["public", "add-ons"])
+async def test_index_with_an_extension(new: Site, server: PostgresNode, tmp_path: Path, schema: str) -> None:
+    """An extension that an operator's index needs is restored with it. For a plain dump, it is asked for."""
+    old = Site(tmp_path / "old", await create_database(server.admin_dsn))
+    await old.prepare()
+    await old.migrate()
+    for statement in (
+        f'create schema if not exists "{schema}"',
+        f'create extension vector schema "{schema}"',
+        f'create index own on users.users ((array[length(name)]::"{schema}".vector(1)))',
+    ):
+        await query(old.admin, statement)
+    await old.do("backup", tmp_path / "file")
+    await dump_of(old, "--format=custom", "--file", tmp_path / "dump")
+    assert "CREATE EXTENSION" in await old.refuses("restore", tmp_path / "dump", "--test")
+    assert "can be restored" in await old.do("restore", tmp_path / "file", "--test")
+    await new.do("restore", tmp_path / "file")
+    assert await query(new.admin, "select to_regclass('users.own')::text") == [("users.own",)]
+
+
+async def test_missing_extension_is_named(backup: Path, spare_server: PostgresNode, tmp_path: Path) -> None:
+    """An extension that cannot be created is named with its remedy, before anything changes."""
+    await query(spare_server.admin_dsn, "create role administrator login createrole createdb")
+    await query(spare_server.admin_dsn, "create database tidings owner administrator")
+    superuser = urlsplit(spare_server.admin_dsn)._replace(path="/tidings")
+    site = Site(tmp_path, superuser.geturl())
+    restore = ("restore", tmp_path / "file", "--database", superuser._replace(netloc="administrator@").geturl())
+    rewrite_manifest(backup, tmp_path / "file", extensions={"rare": "public"})
+    assert "extension rare in the schema public, which this server lacks" in await site.refuses(*restore)
+    rewrite_manifest(backup, tmp_path / "file", extensions={"vector": "public"})
+    assert "Use a superuser" in await site.refuses(*restore, "--test")
+    await query(site.admin, re.findall(r"CREATE EXTENSION[^;]+", await site.refuses(*restore))[0])
+    await site.do(*restore)
+    assert await site.has_the_data()
+
+
 async def test_trial_changes_nothing(production: Site, backup: Path, tmp_path: Path) -> None:
     """`--test` in production's folder shows the contents, and leaves nothing behind, even if it fails."""
     before = await production.state()

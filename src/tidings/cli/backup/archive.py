@@ -55,6 +55,7 @@ class Manifest(_Format, frozen=True, kw_only=True):
     secret: str | None
     migrations: Mapping[str, str]
     counts: Counts
+    extensions: Mapping[str, str] = {}
     sha256: Mapping[str, str] = {}
 
 

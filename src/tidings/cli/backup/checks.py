@@ -11,6 +11,7 @@ import asyncpg
 from tidings.cli.backup import contents
 from tidings.cli.backup.archive import Backup
 from tidings.cli.backup.dump import Dump
+from tidings.cli.backup.extensions import create_extensions
 from tidings.cli.backup.files import InstallationFiles
 from tidings.cli.backup.programs import ProgramFailed
 from tidings.cli.errors import CannotContinue
@@ -22,6 +23,12 @@ from tidings.kit.postgres.migrations import migrate, newest_migration
 _WRONG_SECRETS = (
     "Name the secrets that belong to it with --secrets, or put them into the folder. If you keep them in "
     "variables or a secret store, add --without-secrets."
+)
+_MISSING_OBJECT = (
+    asyncpg.UndefinedObjectError,
+    asyncpg.UndefinedFunctionError,
+    asyncpg.UndefinedTableError,
+    asyncpg.InvalidSchemaNameError,
 )
 
 
@@ -35,15 +42,16 @@ class CheckedBackup:
     service_secrets: Sequence[str]
 
     async def preview(self, connection: asyncpg.Connection) -> str:
-        """Return the name of the data, and reject wrong secrets, without changing the empty database.
+        """Return the name of the data, and reject wrong secrets and missing extensions. Nothing changes.
 
-        A plain dump has no manifest to tell these, so a few of its tables are loaded and rolled back.
+        A plain dump has no manifest, so a few of its tables are loaded and rolled back.
         """
-        if self.backup.manifest:
-            return self.backup.manifest.origin
         transaction = connection.transaction()
         await transaction.start()
         try:
+            if manifest := self.backup.manifest:
+                await create_extensions(connection, manifest.extensions)
+                return manifest.origin
             for schema, tables in contents.IDENTIFYING_TABLES.items():
                 await connection.execute(f"create schema if not exists {schema}")
                 await self.dump.load_tables(connection, schema, tables)
@@ -54,8 +62,18 @@ class CheckedBackup:
 
     async def load(self, connection: asyncpg.Connection, roles: Mapping[str, str]) -> bool:
         """Load and check the data, in the caller's transaction. Returns whether the secrets decrypt it."""
-        await self.dump.load(connection, {schema: roles.get(schema) for schema in self.schemas})
         manifest = self.backup.manifest
+        if manifest:
+            await create_extensions(connection, manifest.extensions, roles.values())
+        try:
+            await self.dump.load(connection, {schema: roles.get(schema) for schema in self.schemas})
+        except _MISSING_OBJECT as error:
+            reason = str(error).partition("\n")[0]
+            raise CannotContinue(
+                f"{self.backup.path} needs something that is outside Tidings' schemas: {reason}. No data was "
+                "restored. Create it in an empty database, for example with CREATE EXTENSION, and restore "
+                "into that database without --test. Do not start the services before that."
+            ) from error
         if manifest and manifest.counts != await contents.count_contents(connection):
             raise CannotContinue(
                 f"The data in {self.backup.path} does not match its manifest. Use another backup."

@@ -106,8 +106,8 @@ async def restore(
     """Restore a backup into an empty database, or test it.
 
     Run this before you start the services. It checks everything first, creates the roles, restores the data
-    and the secrets, and pauses the work that would be repeated. If it fails, run the same command again. This
-    needs PostgreSQL's pg_restore.
+    and the secrets, and pauses the work that would be repeated. If it fails, fix the cause and run the same
+    command again. This needs PostgreSQL's pg_restore.
     """
     _check_options(database, secrets_file, without_secrets=without_secrets)
     if (
@@ -118,8 +118,9 @@ async def restore(
     if old_database:
         check_database_url(old_database, "--old-database")
     configure_logging("restore", "error", "console")
+    consequence = "The test failed." if test else "Do not start the services until a restore has succeeded."
     with (
-        _ending_cleanly("The test failed." if test else "Do not start the services. Run this command again."),
+        _ending_cleanly(consequence),
         open_backup(file, secrets_file, without_secrets=without_secrets) as saved,
     ):
         if test:

@@ -12,6 +12,7 @@ from rich.filesize import decimal
 
 from tidings.cli.backup import archive, contents
 from tidings.cli.backup.dump import NO_TIME_LIMITS
+from tidings.cli.backup.extensions import find_extensions
 from tidings.cli.backup.files import InstallationFiles, check_writable, private_file
 from tidings.cli.backup.programs import ProgramFailed, find_program, libpq_login, running
 from tidings.cli.backup.progress import step
@@ -117,6 +118,7 @@ class _Saver:
             secret=contents.fingerprint(self._secret) if self._secret else None,
             migrations=await contents.read_newest_migrations(connection, self._schemas),
             counts=await contents.count_contents(connection),
+            extensions=await find_extensions(connection, self._schemas),
         )
 
 
