@@ -198,6 +198,7 @@ async def test_restore_beside_production(production: Site, backup: Path, new: Si
     assert (new.root / "tidings.env").read_text().startswith(f"{SETTINGS}# TIDINGS_INBOX_DATABASE_URL is in")
     assert {path.stat().st_mode & 0o077 for path in (backup, *new.files())} == {0}
     assert ("redis://old-cache:6379/0" in shown, "hush" in shown) == (True, False)
+    assert "tidings take-over" in " ".join(shown.rpartition("Next,")[2].split())
     ids = "select id from gateway.installation"
     assert await query(new.admin, ids) != await query(production.admin, ids)
     assert "is not empty" in await new.refuses("restore", backup)
@@ -493,7 +494,7 @@ async def test_backup_without_space(production: Site, backup: Path, new: Site) -
     command = [*limited, "backup", path, "--folder", production.secrets, "--database", production.admin]
     env = {"PATH": f"{PROGRAMS}{os.pathsep}{os.defpath}", "PYTHONDONTWRITEBYTECODE": "1"}
     done = await asyncio.to_thread(subprocess.run, command, env=env, capture_output=True, text=True)
-    assert (done.returncode, "No backup was made" in done.stderr) == (1, True), done.stderr
+    assert (done.returncode, f"No backup was made: {path}" in done.stderr) == (1, True), done.stderr
     assert new.files() == files
 
 
@@ -588,3 +589,9 @@ async def test_password_that_breaks_a_url(password: str, tmp_path: Path) -> None
     ):
         code, shown = await run_command(*arguments, env={"TIDINGS_USERS_DATABASE_URL": url})
         assert (code != 0, "%2F" in shown, "hush" in shown) == (True, True, False), shown
+
+
+async def test_missing_database_option() -> None:
+    """The error also names the variable that can replace the option."""
+    code, shown = await run_command("backup", "file")
+    assert (code, "TIDINGS_ADMIN_DATABASE_URL" in shown) == (2, True), shown

@@ -58,6 +58,14 @@ class SecretOption(click.Option):
         except UnreadableFile as error:
             raise click.BadParameter(f"{self.envvar}_FILE is not usable: {error}", ctx, self) from error
 
+    def process_value(self, ctx: click.Context, value: object) -> object:
+        """The checked value. The error for a missing one also names the variables."""
+        try:
+            return super().process_value(ctx, value)
+        except click.MissingParameter as error:
+            error.message = f"You can also set {self.envvar} or {self.envvar}_FILE."
+            raise
+
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the API's response as JSON.")
 

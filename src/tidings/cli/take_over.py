@@ -54,11 +54,11 @@ async def take_over(root: Path) -> None:
             _require_unused(await _consumers(broker_url))
             async with open_broker_marks(broker_url) as marks:
                 await marks.remove()
-            click.echo("The broker is free.")
+            click.echo("The broker no longer belongs to the old installation.")
         if cache_url:
             async with open_redis(cache_url, seconds=REDIS_TIMEOUT) as redis:
                 await RedisMarks(redis).remove()
-            click.echo("Redis is free.")
+            click.echo("Redis no longer belongs to the old installation.")
     except BrokerUnavailable as error:
         raise CannotContinue(f"The broker in TIDINGS_BROKER_URL cannot be used: {error}") from error
     except UNREACHABLE as error:

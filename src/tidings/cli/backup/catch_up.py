@@ -34,7 +34,10 @@ from tidings.users.restore import store as users_store
 
 STEP_TIMEOUT: Final = 600.0
 """Seconds for each step. A restored database has no statistics and an empty cache."""
-NEXT_STEP: Final = "Next, start the services, and repeat the lost changes (docs/reference/restore.md)."
+NEXT_STEP: Final = (
+    "Next, if you keep the old Redis or RabbitMQ, stop the old services and run `tidings take-over`. "
+    "Then start the services, and repeat the lost changes (docs/reference/restore.md)."
+)
 
 _Steps = Mapping[str, Callable[[DatabaseReader, Database], Awaitable[int]]]
 USERS_STEPS: Final[_Steps] = {

@@ -54,7 +54,7 @@ async def backup(
     This needs PostgreSQL's pg_dump.
     """
     _check_options(database, secrets_file, without_secrets=without_secrets)
-    with _ending_cleanly("No backup was made."):
+    with _ending_cleanly(f"No backup was made: {file} was not written."):
         await save_backup(file, database, root, secrets_file=secrets_file, without_secrets=without_secrets)
 
 

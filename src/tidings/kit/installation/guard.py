@@ -10,7 +10,7 @@ OWNERS: Final = ("gateway", "users", "templates")
 """The services that have an id in their schema. Workers use that of their user service."""
 ID_HEADER: Final = "Tidings-Installation"
 """Shows a service's id in the response of `/health/live`."""
-REMEDY: Final = "Give this one its own server, or run `tidings take-over` if the other is gone for good"
+REMEDY: Final = "Give this one its own server, or run `tidings take-over` if the other no longer exists"
 
 log = structlog.get_logger(__name__)
 
