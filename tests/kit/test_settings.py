@@ -54,6 +54,13 @@ def test_all_missing_variables_are_named() -> None:
     assert "TIDINGS_HOST" not in message
 
 
+def test_missing_secret_names_the_folder() -> None:
+    """An operator who has generated the secrets as files is not led to generate them again."""
+    lines = fault(ExampleSettings, {}).splitlines()
+    named = {line.split()[0] for line in lines if "set TIDINGS_SECRETS_FOLDER" in line}
+    assert named == {"TIDINGS_SERVICE_SECRET", "TIDINGS_EXAMPLE_DATABASE_URL"}
+
+
 def test_empty_variable_counts_as_missing() -> None:
     """`TIDINGS_PORT=` in an environment file sets nothing."""
     assert "TIDINGS_EXAMPLE_PORT is not set" in fault(ExampleSettings, COMPLETE | {"TIDINGS_PORT": ""})

@@ -36,6 +36,12 @@ def settings_with(tmp_path):
     return load
 
 
+def test_missing_providers_file_names_the_manual():
+    """The error leads to the page with an example of the file."""
+    with pytest.raises(SettingsError, match=r"PROVIDERS_FILE is not set.*docs/sms\.md"):
+        load_settings(SmsSettings, "sms", REQUIRED)
+
+
 @pytest.mark.parametrize(
     ("countries", "message"),
     [("", "TIDINGS_SMS_COUNTRIES is not set"), ("UK", "UK is not the code of a country. The code of the")],

@@ -17,6 +17,7 @@ OWN = {"own": True}
 """`Meta.extra` of a setting whose name without the service means something else."""
 SECRET = {"secret": True}
 """`Meta.extra` of a setting whose value is used exactly, including quotes."""
+_SECRET_URLS = ("database_url", "broker_url", "cache_url")
 
 
 class SettingsError(ValueError):
@@ -315,7 +316,9 @@ def _find_setting(
 def _describe_missing(names: list[str], hint: Any, folder: SecretFiles | None) -> str:  # noqa: ANN401 - the same
     name = names["shared" in _setting_flags(hint)]
     if folder is None:
-        return f"TIDINGS_{name.upper()} is not set: {_describe_setting(hint)}"
+        is_secret = "secret" in _setting_flags(hint) or name.endswith(_SECRET_URLS)
+        other_way = ". If it is in your secrets folder, set TIDINGS_SECRETS_FOLDER instead" if is_secret else ""
+        return f"TIDINGS_{name.upper()} is not set: {_describe_setting(hint)}{other_way}"
     present = {plain_name(path.name): path.name for path in folder.paths}
     file = name.replace("_providers_file", "_providers.toml").removesuffix("_file")
     alike = get_close_matches(plain_name(file), present, cutoff=0.9)

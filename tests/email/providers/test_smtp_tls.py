@@ -70,6 +70,7 @@ async def test_server_without_starttls_needs_operator() -> None:
         refused = await sending.refused()
     assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
     assert "STARTTLS" in refused.detail
+    assert "TIDINGS_EMAIL_SMTP_TLS" in refused.detail
 
 
 async def test_implicit_tls_on_plain_port_is_an_outage(simulator: Simulator) -> None:

@@ -245,7 +245,10 @@ class SmtpSession:
 
     async def _start_tls(self, server: SmtpServer) -> None:
         if "starttls" not in self._extensions or server.context is None:
-            raise OperatorNeeded(f"{server} does not offer STARTTLS, and nothing is sent unencrypted")
+            raise OperatorNeeded(
+                f"{server} does not offer STARTTLS, and nothing is sent unencrypted. Check the port, and "
+                "TIDINGS_EMAIL_SMTP_TLS or the provider's `tls`"
+            )
         await self._send_checked_command(Stage.CONNECT, b"STARTTLS\r\n")
         try:
             await self._wire.start_tls(server.context, server.host, self._seconds)
