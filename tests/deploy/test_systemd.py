@@ -37,7 +37,16 @@ SECRETS = {
 
 def read_variables(file):
     lines = file.read_text().splitlines()
-    return dict(line.split("=", 1) for line in lines if line.startswith("TIDINGS_"))
+    pairs = (line.split("=", 1) for line in lines if line.startswith("TIDINGS_"))
+    return {name: value.strip("'") for name, value in pairs}
+
+
+def test_shell_reads_the_example():
+    """A script that reads the example's settings gets the same values as the services."""
+    script = 'set -ea; . "$0"; exec /usr/bin/env'
+    shown = subprocess.check_output(["/bin/sh", "-c", script, UNITS / "tidings.env"], env={}, text=True)
+    found = dict(line.split("=", 1) for line in shown.splitlines() if line.startswith("TIDINGS_"))
+    assert found == read_variables(UNITS / "tidings.env")
 
 
 @pytest.fixture
