@@ -22,6 +22,7 @@ emailSender: ""
 # Other variables of docs/reference/settings.md, OTEL_… and AWS_…, unless they are secret. For example:
 #   TIDINGS_EMAIL_SMTP_HOST: smtp.example.com
 #   TIDINGS_EMAIL_SMTP_USERNAME: tidings
+# Put texts such as "0123456" and "NO" in quotes, or YAML changes them.
 # TIDINGS_PUSH_VAPID_SUBJECT is the address of emailSender, unless you set it.
 settings: {}
 
@@ -85,7 +86,7 @@ inbox:
   enabled: false
 sms:
   enabled: false
-  # Replaces `countries` of sms_providers.toml, such as [GB, IE]
+  # Replaces `countries` of sms_providers.toml, such as [GB, IE]. Norway needs quotes: "NO"
   countries: []
 chat:
   enabled: false

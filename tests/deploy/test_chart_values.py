@@ -109,6 +109,8 @@ def test_all_faults_are_named_together():
         (minimal(settings={"TIDINGS_EMAIL_SMTP_HOST": ""}), "TIDINGS_EMAIL_SMTP_HOST is not set"),
         (minimal(settings={"TIDINGS_EMAIL_SMTP_USERNAME": "tidings"}), "lacks email_smtp_password"),
         (minimal(settings={"TIDINGS_GATEWAY_PORT": 80}), "ports are fixed"),
+        (minimal(settings={"TIDINGS_SMS_COUNTRIES": False}), "read as false. Put the value in quotes"),
+        (minimal(settings={"TIDINGS_OPENID_CLIENT_ID": 12345678901234567890}), "Put the value in quotes"),
         (minimal(settings={"TIDINGS_EMAIL_DKIM_KEY": "x"}), "as the key email_dkim_key"),
         (minimal(settings={"POSTMARK_SERVER_TOKEN": "x"}), "write ${POSTMARK_SERVER_TOKEN}"),
         (minimal(settings={"AWS_SECRET_ACCESS_KEY": "x"}), "as the key AWS_SECRET_ACCESS_KEY"),
@@ -152,6 +154,19 @@ def test_values_without_push_get_a_warning(key):
     with Chart.load(CHART) as chart:
         notes = chart.render(minimal(secrets={"push_vapid_private_key": key}))["tidings/templates/NOTES.txt"]
     assert ("lacks push_vapid_private_key" in notes) is (key is None)
+
+
+def notes_of(values):
+    with Chart.load(CHART) as chart:
+        return chart.render(values)["tidings/templates/NOTES.txt"]
+
+
+def test_unquoted_text_gets_a_warning():
+    """A number in place of a text may be as it was written, so it is kept and shown. Others need no quotes."""
+    settings = {"TIDINGS_EMAIL_DKIM_SELECTOR": 20270131, "TIDINGS_EMAIL_SMTP_PORT": 25, "TIDINGS_MIGRATE": True}
+    values = minimal(settings=settings)
+    assert [config_of(values)[name] for name in settings] == ["20270131", "25", "true"]
+    assert re.findall(r"(\w+) was read as (\w+)", notes_of(values)) == [("TIDINGS_EMAIL_DKIM_SELECTOR", "20270131")]
 
 
 def test_exactly_the_secret_settings_are_rejected():

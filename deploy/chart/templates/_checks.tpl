@@ -56,6 +56,31 @@ secrets.existing is not set: name a Secret, such as the one from `kubectl create
 {{- end }}
 {{- end }}
 
+{{/*
+The settings (a JSON list) that are texts, but which YAML has read as a number or a boolean. Their spelling is lost by now:
+0123456 arrives as 42798. --set keeps whole numbers exactly, as int64.
+*/}}
+{{- define "tidings.unquotedTexts" -}}
+{{- $names := list -}}
+{{- range $variable, $value := .Values.settings -}}
+  {{- $isText := regexMatch "_(COUNTRY|COUNTRIES|USERNAME|CLIENT_ID|SELECTOR|SENDER|CLAIM|TABLE)$" $variable -}}
+  {{- if and $isText (has (kindOf $value) (list "float64" "bool")) -}}
+    {{- $names = append $names $variable -}}
+  {{- end -}}
+{{- end -}}
+{{- $names | toJson -}}
+{{- end }}
+
+{{/* Only values that are certainly changed are faults: false is not a country, and numbers from 2^53 on are rounded. */}}
+{{- define "tidings.checkQuotes" -}}
+{{- range $variable := include "tidings.unquotedTexts" . | fromJsonArray }}
+{{- $value := get $.Values.settings $variable }}
+{{- if ternary (contains "_COUNTR" $variable) (ge (float64 $value) 9007199254740992.0) (kindIs "bool" $value) }}
+settings.{{ $variable }} was read as {{ toJson $value }}. Put the value in quotes
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* `settings` become a ConfigMap, which more people can read than a Secret. */}}
 {{- define "tidings.checkSettings" -}}
 {{- range $variable, $value := .Values.settings }}
