@@ -169,6 +169,13 @@ def test_unquoted_text_gets_a_warning():
     assert re.findall(r"(\w+) was read as (\w+)", notes_of(values)) == [("TIDINGS_EMAIL_DKIM_SELECTOR", "20270131")]
 
 
+@pytest.mark.parametrize("key", [None, "a key"])
+def test_notes_name_the_first_key(key):
+    """The notes say where the first API key is, or that the values lack it."""
+    notes = notes_of(minimal(secrets={"gateway_bootstrap_api_key": key}))
+    assert ("is " if key else "lacks ") + "gateway_bootstrap_api_key" in notes
+
+
 def test_exactly_the_secret_settings_are_rejected():
     """The chart's rule for `settings` agrees with the services about which settings are secret."""
     faults = faults_of(minimal(settings=dict.fromkeys(known_variables(), "scheme://user:password@host")))
