@@ -436,7 +436,12 @@ async def test_missing_extension_is_named(backup: Path, spare_server: PostgresNo
     await query(spare_server.admin_dsn, "create database tidings owner administrator")
     superuser = urlsplit(spare_server.admin_dsn)._replace(path="/tidings")
     site = Site(tmp_path, superuser.geturl())
-    restore = ("restore", tmp_path / "file", "--database", superuser._replace(netloc="administrator@").geturl())
+    restore = (
+        "restore",
+        tmp_path / "file",
+        "--database",
+        superuser._replace(netloc="administrator@").geturl(),
+    )
     rewrite_manifest(backup, tmp_path / "file", extensions={"rare": "public"})
     assert "extension rare in the schema public, which this server lacks" in await site.refuses(*restore)
     rewrite_manifest(backup, tmp_path / "file", extensions={"vector": "public"})

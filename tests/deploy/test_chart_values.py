@@ -162,11 +162,17 @@ def notes_of(values):
 
 
 def test_unquoted_text_gets_a_warning():
-    """A number in place of a text may be as it was written, so it is kept and shown. Others need no quotes."""
-    settings = {"TIDINGS_EMAIL_DKIM_SELECTOR": 20270131, "TIDINGS_EMAIL_SMTP_PORT": 25, "TIDINGS_MIGRATE": True}
+    """A number in place of a text may be right, so it is kept and shown. Other settings need no quotes."""
+    settings = {
+        "TIDINGS_EMAIL_DKIM_SELECTOR": 20270131,
+        "TIDINGS_EMAIL_SMTP_PORT": 25,
+        "TIDINGS_MIGRATE": True,
+    }
     values = minimal(settings=settings)
     assert [config_of(values)[name] for name in settings] == ["20270131", "25", "true"]
-    assert re.findall(r"(\w+) was read as (\w+)", notes_of(values)) == [("TIDINGS_EMAIL_DKIM_SELECTOR", "20270131")]
+    assert re.findall(r"(\w+) was read as (\w+)", notes_of(values)) == [
+        ("TIDINGS_EMAIL_DKIM_SELECTOR", "20270131")
+    ]
 
 
 @pytest.mark.parametrize("key", [None, "a key"])

@@ -317,7 +317,9 @@ def _describe_missing(names: list[str], hint: Any, folder: SecretFiles | None) -
     name = names["shared" in _setting_flags(hint)]
     if folder is None:
         is_secret = "secret" in _setting_flags(hint) or name.endswith(_SECRET_URLS)
-        other_way = ". If it is in your secrets folder, set TIDINGS_SECRETS_FOLDER instead" if is_secret else ""
+        other_way = (
+            ". If it is in your secrets folder, set TIDINGS_SECRETS_FOLDER instead" if is_secret else ""
+        )
         return f"TIDINGS_{name.upper()} is not set: {_describe_setting(hint)}{other_way}"
     present = {plain_name(path.name): path.name for path in folder.paths}
     file = name.replace("_providers_file", "_providers.toml").removesuffix("_file")

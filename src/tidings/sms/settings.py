@@ -23,7 +23,11 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
 
     port: Port = 8008
     providers_file: Annotated[
-        str, about("TOML file with the providers of text messages, as in docs/sms.md", "/etc/tidings/sms-providers.toml")
+        str,
+        about(
+            "TOML file with the providers of text messages, as in docs/sms.md",
+            "/etc/tidings/sms-providers.toml",
+        ),
     ]
 
     countries: Annotated[

@@ -17,7 +17,8 @@ with uses as materialized (
 select distinct extname, nspname
 from uses join pg_extension on pg_extension.oid = extension and extname <> 'plpgsql'
 join pg_namespace on pg_namespace.oid = extnamespace
-where (pg_identify_object(classid, objid, 0)).identity ~ ('(^| )(' || array_to_string($1::text[], '|') || ')[.]')
+where (pg_identify_object(classid, objid, 0)).identity
+    ~ ('(^| )(' || array_to_string($1::text[], '|') || ')[.]')
 order by extname
 """
 _STATE = """
