@@ -63,8 +63,8 @@ class SecretOption(click.Option):
         try:
             return super().process_value(ctx, value)
         except click.MissingParameter as error:
-            error.message = f"You can also set {self.envvar} or {self.envvar}_FILE."
-            raise
+            other_ways = f"You can also set {self.envvar} or {self.envvar}_FILE."
+            raise click.MissingParameter(other_ways, ctx, self) from error
 
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the API's response as JSON.")
