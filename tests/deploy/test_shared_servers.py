@@ -112,7 +112,9 @@ async def test_restored_backup_takes_over_its_redis():
             lost = urlsplit(installation.admin_url).path[1:]
             installation.admin_url = await create_database(installation.admin_url)
             await installation.run(f'psql "$ADMIN" -c "drop database {lost} with (force)"')
-            shown = await installation.run('tidings restore tidings.backup --database "$ADMIN"')
+            shown = await installation.run(
+                'tidings restore tidings.backup --database "$ADMIN" --old-database-lost'
+            )
             assert "tidings take-over" in " ".join(shown.split())
 
             saved = cache_url.rename(folder / "cache_url")  # the services get it as a variable
