@@ -159,6 +159,7 @@ async def test_changed_password(database: str, tmp_path: Path) -> None:
     (tmp_path / "gateway_database_url").unlink()
     code, shown = await init(tmp_path, database)
     assert (code, "its password is missing in the folder" in shown) == (1, True)
+    assert "with a new service_secret" in " ".join(shown.split())
     assert not (tmp_path / "gateway_database_url").exists()
 
     code, _ = await init(tmp_path, database, "--new-passwords")

@@ -41,8 +41,10 @@ begin
             execute format('alter role %I password %L', one.role, one.password);
         elsif not one.is_known then
             raise exception '%', format(
-                'The role %I already exists, but its password is missing in the folder. Restore the file %s, '
-                'or give all roles new passwords with --new-passwords.', one.role, one.file);
+                'The role %I already exists, but its password is missing in the folder. If this database was '
+                'restored or belongs to another folder, copy all files of that folder here: with a new service_secret, '
+                'opt-outs of addresses no longer count. If only the file %s is lost, restore it, or give all roles '
+                'new passwords with --new-passwords.', one.role, one.file);
         end if;
         if not (select rolcanlogin from pg_roles where oid = role_id) then
             execute format('alter role %I login', one.role);
