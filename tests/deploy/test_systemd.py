@@ -144,7 +144,8 @@ def test_release_1_0_gets_its_variables(prepare, release_1_0, tmp_path):
     assert variables == {f"TIDINGS_{name.upper()}_FILE": str(copies / name) for name in names}
     assert {file.name: file.read_text() for file in copies.iterdir()} == {one: SECRETS[one] for one in names}
 
-    prepare("users")
+    shutil.rmtree(copies)  # as systemd does when the unit stops
+    assert prepare("users")[0].returncode == 0
     assert not (tmp_path / "users.env").exists()
 
 
