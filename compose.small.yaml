@@ -115,7 +115,7 @@ services:
 
   restore:
     <<: *tool
-    entrypoint: [tidings, restore]
+    entrypoint: [tidings, restore, --required-name, tidings]
     depends_on:
       postgres: { condition: service_healthy }
       valkey: { condition: service_healthy }

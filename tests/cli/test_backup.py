@@ -372,6 +372,22 @@ async def test_missing_rights_are_refused(backup: Path, spare_server: PostgresNo
     assert "CREATEDB" in await site.refuses("restore", backup, "--test", "--database", weak)
 
 
+async def test_advice_for_a_filled_database(backup, spare_server, tmp_path):
+    """The printed statements keep the database's name, the only one that compose.small.yaml takes."""
+    site = Site(tmp_path, await create_database(spare_server.admin_dsn))
+    await site.prepare()
+    await site.migrate()
+    name = urlsplit(site.admin).path[1:]
+    other = await create_database(spare_server.admin_dsn)
+    restore = ("restore", backup, "--required-name", name)
+    assert "always uses the database" in await site.refuses(*restore, "--database", other)
+    for statement in re.findall(r"(?:ALTER|CREATE) DATABASE[^;]+", await site.refuses(*restore)):
+        await query(spare_server.admin_dsn, statement)
+    await site.do(*restore)
+    await site.do("init", "database")
+    assert await site.has_the_data()
+
+
 async def test_other_encodings_are_refused(backup: Path, spare_server: PostgresNode, tmp_path: Path) -> None:
     """If a server's default is not UTF8, its databases are refused, and the printed statement helps."""
     for statement in (

@@ -13,6 +13,7 @@ from click.core import ParameterSource
 from tidings.cli.backup.archive import open_backup
 from tidings.cli.backup.restoring import restore_backup
 from tidings.cli.backup.saving import save_backup
+from tidings.cli.backup.target import check_name
 from tidings.cli.backup.trial import try_backup
 from tidings.cli.errors import CannotContinue
 from tidings.cli.init.folder import folder_option
@@ -91,6 +92,7 @@ async def backup(
 @click.option(
     "--without-secrets", is_flag=True, help="Restore only the data. You keep the secrets elsewhere."
 )
+@click.option("--required-name", hidden=True)  # for compose.small.yaml, whose database has a fixed name
 @run_async
 async def restore(
     *,
@@ -102,6 +104,7 @@ async def restore(
     old_database_lost: bool,
     secrets_file: Path | None,
     without_secrets: bool,
+    required_name: str | None,
 ) -> None:
     """Restore a backup into an empty database, or test it.
 
@@ -117,6 +120,8 @@ async def restore(
         raise click.UsageError("--test copies nothing, so it cannot be used with --old-database.")
     if old_database:
         check_database_url(old_database, "--old-database")
+    if required_name and not test:
+        check_name(database, required_name)
     configure_logging("restore", "error", "console")
     consequence = "The test failed." if test else "Do not start the services until a restore has succeeded."
     with (

@@ -12,7 +12,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.init.database import url_file
 from tidings.cli.ports import STORING
 from tidings.cli.setup.database import describe_creation
-from tidings.cli.setup.roles import OWNERS, address_of, check_login, without_login
+from tidings.cli.setup.roles import OWNERS, address_of, check_login, database_name, without_login
 
 _FILLED_SCHEMAS = """
 select nspname from pg_namespace
@@ -33,14 +33,28 @@ from pg_roles where rolname = current_user
 """
 _OTHER_WAYS = "To test the backup, add --test. For a second installation, choose another --folder."
 
+_COMPOSE_STEPS = "The commands for compose.small.yaml are in docs/reference/restore.md#with-compose."
+
+
+def check_name(admin_url: str, required: str) -> None:
+    """Reject a database that the installation could not use, because it only knows the `required` one."""
+    if (name := database_name(admin_url)) != required:
+        raise CannotContinue(
+            f"This installation always uses the database {required}, so it could not start with {name}. "
+            f"Nothing was changed. Rename the old database instead. {_COMPOSE_STEPS}"
+        )
+
 
 async def check_empty(connection: asyncpg.Connection, admin_url: str) -> None:
     """Reject a database with anything in our schemas. Other schemas do not matter."""
     if filled := [row["nspname"] for row in await connection.fetch(_FILLED_SCHEMAS, OWNERS)]:
+        name = database_name(admin_url)
         raise CannotContinue(
             f"The database {without_login(admin_url)} is not empty: it has tables in {', '.join(filled)}. "
-            "Nothing was changed. To test the backup, add --test. Otherwise name a new database, and do not "
-            f"start the services before the restore: {describe_creation('tidings_2')}"
+            "Nothing was changed. To test the backup, add --test. To replace the data, stop the services, "
+            f'and run this in another database: ALTER DATABASE "{name}" RENAME TO "{name}_old"; '
+            f"{describe_creation(name)} Then restore again. If {name}_old has later changes, name it with "
+            f"--old-database. {_COMPOSE_STEPS}"
         )
 
 

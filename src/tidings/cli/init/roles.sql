@@ -34,7 +34,8 @@ begin
             role_id := to_regrole(quote_ident(one.role));
         elsif shobj_description(role_id, 'pg_authid') is distinct from mark then
             raise exception '%', format(
-                'The role %I already exists, and was not created for this database. Choose other names with '
+                'The role %I already exists, and was not created for this database. If the secrets folder leads to '
+                'another database, name that one in the administrator''s URL. Otherwise choose other names with '
                 '--prefix. If no other application uses the role, you can allow it here: COMMENT ON ROLE %I IS %L;',
                 one.role, one.role, mark);
         elsif one.is_new then
