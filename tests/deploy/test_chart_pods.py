@@ -53,7 +53,7 @@ async def write_secrets(servers):
     (servers.folder / "secrets").mkdir(mode=0o700)
     script = "\n".join(line for line in manual_commands() if line.startswith(("tidings ", "echo ")))
     examples = {
-        "postgresql://admin:secret@db/tidings": '"$ADMIN"',
+        "'postgresql://admin:secret@db/tidings'": '"$ADMIN"',
         "amqp://tidings:secret@mq:5672/tidings": servers.settings()["TIDINGS_BROKER_URL"],
         "redis://cache:6379/0": servers.settings()["TIDINGS_CACHE_URL"],
         "smtp-secret": PASSWORD,
