@@ -389,7 +389,7 @@ async def test_advice_for_a_filled_database(backup, spare_server, tmp_path):
 
 
 async def test_other_encodings_are_refused(backup: Path, spare_server: PostgresNode, tmp_path: Path) -> None:
-    """If a server's default is not UTF8, its databases are refused, and the printed statement helps."""
+    """If a server's default is not UTF8, a restore refuses its databases, and the printed statement helps."""
     for statement in (
         "alter database template1 is_template false",
         "drop database template1",
@@ -400,7 +400,6 @@ async def test_other_encodings_are_refused(backup: Path, spare_server: PostgresN
     server = urlsplit(spare_server.admin_dsn)
     site = Site(tmp_path, server._replace(path="/plain").geturl())
     site.secrets.mkdir(mode=0o700)
-    assert "encoding SQL_ASCII" in await site.refuses("init", "database")
     shown = await site.refuses("restore", backup)
     assert "encoding SQL_ASCII" in shown
     assert "can be restored" in await site.do("restore", backup, "--test")
@@ -410,15 +409,14 @@ async def test_other_encodings_are_refused(backup: Path, spare_server: PostgresN
     assert await site.has_the_data()
 
 
-async def test_installation_in_another_encoding(server: PostgresNode, new: Site, tmp_path: Path) -> None:
-    """An installation that release 1.0 set up in LATIN1 can be prepared again, saved, and moved to UTF8."""
-    await query(server.admin_dsn, "create database latin template template0 encoding 'LATIN1' locale 'C'")
-    old = Site(tmp_path / "old", urlsplit(server.admin_dsn)._replace(path="/latin").geturl())
-    await query(old.admin, "create role latin_users login")
-    await query(old.admin, "comment on role latin_users is 'Made by tidings init for the database latin'")
-    await query(old.admin, "create schema users authorization latin_users")
-    await old.do("init", "secrets")
-    await old.do("init", "database", "--prefix", "latin", "--new-passwords")
+@pytest.mark.parametrize("encoding", ["LATIN1", "SQL_ASCII"])
+async def test_installation_in_another_encoding(server, new, tmp_path, encoding):
+    """An installation can be set up in another encoding, as with release 1.0, and be moved to UTF8."""
+    name = encoding.lower()
+    creation = f"create database {name} template template0 encoding '{encoding}' locale 'C'"
+    await query(server.admin_dsn, creation)
+    old = Site(tmp_path / "old", urlsplit(server.admin_dsn)._replace(path=f"/{name}").geturl())
+    await old.prepare()
     await old.migrate()
     await query(old.admin, "insert into users.users (id, name) values (gen_random_uuid(), $1)", NAME)
     await old.do("backup", tmp_path / "file")

@@ -52,7 +52,7 @@ async def check_empty(connection: asyncpg.Connection, admin_url: str) -> None:
         raise CannotContinue(
             f"The database {without_login(admin_url)} is not empty: it has tables in {', '.join(filled)}. "
             "Nothing was changed. To test the backup, add --test. To replace the data, stop the services, "
-            f'and run this in another database: ALTER DATABASE "{name}" RENAME TO "{name}_old"; '
+            f'and run this in the database postgres: ALTER DATABASE "{name}" RENAME TO "{name}_old"; '
             f"{describe_creation(name)} Then restore again. If {name}_old has later changes, name it with "
             f"--old-database. {_COMPOSE_STEPS}"
         )

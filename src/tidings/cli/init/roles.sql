@@ -13,15 +13,6 @@ begin
         raise exception 'This is the database %. Connect to %, which Tidings is to work in.',
             current_database(), setup ->> 'database';
     end if;
-    -- Release 1.0 accepted each encoding, and its installations keep working.
-    if getdatabaseencoding() <> 'UTF8' and not exists (
-        select from pg_namespace join json_array_elements(setup -> 'logins') as login on nspname = login ->> 'schema'
-    ) then
-        raise exception '%', format(
-            'The database %I has the encoding %s, but Tidings needs UTF8. Nothing was changed. Name a new database: '
-            'CREATE DATABASE tidings_2 TEMPLATE template0 ENCODING %L; If PostgreSQL rejects the server''s locale, '
-            'add LOCALE %L.', current_database(), getdatabaseencoding(), 'UTF8', 'C');
-    end if;
     perform pg_advisory_xact_lock(hashtext('tidings-provision'));
 
     for one in select * from json_to_recordset(setup -> 'logins')
