@@ -218,7 +218,8 @@ async def test_dry_run_does_not_store_the_recipient(
     assert response.status_code == 200
     assert (steps["contact"]["verdict"], steps["template"]["verdict"]) == ("passed", "passed")
     assert await people_at(world, email) == []
-    refused = await gateway.post(PATH, json=to_body(to="ada"), params={"dry_run": "true"})
+    unknown_name = f"nobody-{uuid4().hex}"
+    refused = await gateway.post(PATH, json=to_body(to=unknown_name), params={"dry_run": "true"})
     assert (refused.json()["would"], refused.json()["code"]) == ("not_send", "invalid_request")
 
 
