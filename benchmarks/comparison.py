@@ -2,119 +2,144 @@
 
 Three systems take turns on the same RabbitMQ, PostgreSQL and mail server, with the same requests, people and
 texts: Tidings; Django with Celery, as a Python team would build it; and FastAPI with aio-pika, the leanest
-that a good engineer would write, which promises nothing. The two are in `peers`. Each is started alone,
-warmed up, measured, and stopped before the next. A round takes some two minutes.
+that a good engineer would write, which promises nothing. The two are in `peers`. The fourth system is
+`tidings run all` with default logging. It has its own Valkey, and its own PostgreSQL, which is the broker.
+
+Each system is started alone and warmed up. It is measured while idle, at each steady rate and at full load,
+and is stopped before the next. At a steady rate, all systems get their requests at the same random moments.
+A round takes about five minutes.
+
+CPU time includes the servers and the mail server. Memory is the PSS of a system's own processes, which for
+`tidings up` include its supervisor and simulator. A shared server also holds the data of the other systems.
 
 Each request names a different stored user by the caller's own id, address and name, as an application does.
 Each system would store a new or changed user, but the run has none.
 
-Every system has the same 32 connections of the same client, and a PostgreSQL that waits for the disk at each
-commit. How many processes each has is its own affair: as many as make it fastest on two cores.
+At full load, every system has the same 32 connections of the same client. PostgreSQL always waits for the
+disk at each commit. Each peer has as many processes as make it fastest on two cores.
 """
 
 import argparse
-import sys
-from collections.abc import Mapping
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager
 from itertools import cycle
 from pathlib import Path
-from statistics import median
 
 import msgspec
 import uvloop
-from end_to_end import CUSTOMERS, Run, run_through
+from comparison_results import BASELINE, NAMES, Comparison, Footprint, Memory
+from comparison_tables import show_tables, show_turn
+from end_to_end import CUSTOMERS, Run, System, run_through
 from engines import Engines, running_engines
-from machine import Machine, this_machine
+from machine import this_machine
+from memory import mib_of_families
+from paced import random_moments
 from peers_running import ASYNCIO, CELERY, Peer, install_peers
 from sink import Sink, running_sink
-from tables import print_head, print_row
+from steady_cost import measure_idle, measure_steady
+from tidings_installed import InstalledTidings, install_tidings
 from tidings_running import Tidings
 
 from support.commands import folder_for_homes
 from tidings.kit.telemetry.logs import configure_logging
 
-WARM_UP = 500
-NAMES = {"tidings": "Tidings", "celery": "Django and Celery", "asyncio": "FastAPI and aio-pika"}
+UNUSED_SERVERS = {"celery": {"Valkey"}, "asyncio": {"Valkey"}}
+"""These servers run beside a system, but their idle CPU and their memory do not count against it."""
 
-Round = dict[str, Run]
-"""The results of each system, by its key."""
-
-
-class Comparison(msgspec.Struct):
-    """The whole result, as `--json` writes it."""
-
-    machine: Machine
-    notifications: int
-    runs: list[Round]
+Contender = Tidings | InstalledTidings | Peer
 
 
 def main() -> None:
     """Measure and print."""
-    parser = argparse.ArgumentParser(description="Compare Tidings with two pipelines of other make.")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--notifications", type=int, default=8_000, help="of each system in each round")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write the figures into this file, too")
-    asked = parser.parse_args()
+    asked = _parse_options()
     configure_logging("benchmark", level="WARNING")
     install_peers()
-    result = Comparison(this_machine(), asked.notifications, [])
     print(f"{asked.notifications:,} notifications each, from POST to the mail server and the record of it")
     with running_sink() as sink, running_engines() as engines, folder_for_homes() as folder:
-        uvloop.run(_measure(result, asked.rounds, engines, sink, folder / "home"))
+        result = uvloop.run(_measure(asked, engines, sink, folder))
     if asked.json:
         asked.json.write_bytes(msgspec.json.format(msgspec.json.encode(result)) + b"\n")
+    show_tables(result)
 
 
-async def _measure(result: Comparison, rounds: int, engines: Engines, sink: Sink, home: Path) -> None:
-    systems: Mapping[str, Tidings | Peer] = {
-        "tidings": Tidings(engines, sink, home, users=CUSTOMERS),
+def _parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description="Compare Tidings with two pipelines of other make.")
+    add = parser.add_argument
+    add("--rounds", type=_positive, default=3)
+    add("--notifications", type=_positive, default=8_000, help="of each system in each round, at full load")
+    add("--rates", type=_positive, nargs="*", default=[17, 100], help="steady rates, in requests a second")
+    add("--seconds", type=_positive, default=12, help="of the idle measurement, and of each steady rate")
+    add("--warm-up", type=_positive, default=500, help="notifications after each start")
+    add("--settle-seconds", type=float, default=10, help="between the warm-up and the idle measurement")
+    add("--systems", nargs="+", choices=NAMES, default=list(NAMES), help="Celery always runs, for the ratios")
+    add("--json", type=Path, metavar="FILE", help="write the figures into this file, too")
+    return parser.parse_args()
+
+
+def _positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a whole number above 0")
+    return int(text)
+
+
+async def _measure(asked: argparse.Namespace, engines: Engines, sink: Sink, folder: Path) -> Comparison:
+    result = Comparison(this_machine(), asked.notifications, [], asked.seconds, [])
+    async with _contenders({*asked.systems, BASELINE}, engines, sink, folder) as contenders:
+        customers = {name: cycle(range(CUSTOMERS)) for name in contenders}
+        for number in range(1, asked.rounds + 1):
+            print(f"\nRound {number}", flush=True)
+            result.runs.append({})
+            result.footprints.append({})
+            for name, contender in contenders.items():
+                async with contender.running() as system:
+                    run, footprint = await _take_turn(name, system, sink, customers[name], asked, seed=number)
+                result.runs[-1][name] = run
+                result.footprints[-1][name] = footprint
+                show_turn(name, run, footprint)
+    return result
+
+
+@asynccontextmanager
+async def _contenders(
+    names: set[str], engines: Engines, sink: Sink, folder: Path
+) -> AsyncIterator[dict[str, Contender]]:
+    """The systems with these keys, ready to be started, in the order of their turns."""
+    contenders: dict[str, Contender] = {
+        "tidings": Tidings(engines, sink, folder / "home", users=CUSTOMERS),
         "celery": Peer(engines, sink, CELERY),
         "asyncio": Peer(engines, sink, ASYNCIO),
     }
-    customers = {name: cycle(range(CUSTOMERS)) for name in systems}
-    for number in range(1, rounds + 1):
-        result.runs.append({})
-        for name, system in systems.items():
-            async with system.running() as running:
-                await run_through(running, sink, WARM_UP, customers[name])
-                result.runs[-1][name] = await run_through(
-                    running, sink, result.notifications, customers[name]
-                )
-        _show(f"round {number}", result.runs[-1:])
-    if rounds > 1:
-        _show("median", result.runs)
-    _show_tables(result.runs)
+    async with AsyncExitStack() as servers:
+        if "run_all" in names:
+            installing = install_tidings(folder, sink, durable=True, users=CUSTOMERS)
+            contenders["run_all"] = await servers.enter_async_context(installing)
+        yield {name: contenders[name] for name in NAMES if name in names}
 
 
-def _show(title: str, rounds: list[Round]) -> None:
-    """Print medians, and ratios to Tidings.
-
-    Ratios are taken within a round, because the machine may be slower in the next one.
-    """
-    print(f"\n{title:<24}{'a second':>10}{'':>8}{'CPU µs each':>14}")
-    for name, called in NAMES.items():
-        pairs = [(one[name], one["tidings"]) for one in rounds]
-        rate, cpu = median(run.per_second for run, _ in pairs), median(run.cpu_us for run, _ in pairs)
-        faster = median(run.per_second / ours.per_second for run, ours in pairs)
-        dearer = median(run.cpu_us / ours.cpu_us for run, ours in pairs)
-        print(f"{called:<24}{rate:>10,.0f}{faster:>7.2f}x{cpu:>14,.0f}{dearer:>7.2f}x")
-    for name, called in NAMES.items():
-        processes = rounds[0][name].by_process
-        spent = {part: median(one[name].by_process[part] for one in rounds) for part in processes}
-        parts = sorted(spent.items(), key=lambda part: -part[1])
-        print(f"  {called}: " + ", ".join(f"{process} {each:,.0f}" for process, each in parts))
-    sys.stdout.flush()
+async def _take_turn(
+    name: str, system: System, sink: Sink, customers: Iterator[int], asked: argparse.Namespace, *, seed: int
+) -> tuple[Run, Footprint]:
+    unused = UNUSED_SERVERS.get(name, set())
+    await run_through(system, sink, asked.warm_up, customers)
+    await asyncio.sleep(asked.settle_seconds)
+    idle = await measure_idle(system, sink, asked.seconds)
+    idle_memory = _measure_memory(system, unused)
+    by_rate = {}
+    for rate in asked.rates:
+        moments = random_moments(rate, asked.seconds, seed=seed)
+        by_rate[rate] = await measure_steady(system, sink, moments, customers, idle)
+    # Full load comes last, because the vacuuming that follows it would hide the small costs above.
+    run = await run_through(system, sink, asked.notifications, customers)
+    idle_cores = {process: cores for process, cores in idle.items() if process not in unused}
+    return run, Footprint(idle_cores, by_rate, idle_memory, _measure_memory(system, unused))
 
 
-def _show_tables(rounds: list[Round]) -> None:
-    """Print the medians for docs/performance.md."""
-    print_head("System", "Notifications a second", "CPU for each")
-    for name, called in NAMES.items():
-        runs = [one[name] for one in rounds]
-        rate, cpu = median(run.per_second for run in runs), median(run.cpu_us for run in runs)
-        print_row(called, f"{rate:,.0f}", f"{cpu:,.0f} µs")
-    print_head("Part", "CPU for each")
-    for part in ("email", "gateway", "users", "PostgreSQL", "RabbitMQ", "Valkey"):
-        print_row(part, f"{median(one['tidings'].by_process[part] for one in rounds):,.0f} µs")
+def _measure_memory(system: System, unused: set[str]) -> Memory:
+    servers = {name: pid for name, pid in system.engines.pids().items() if name not in unused}
+    return Memory(
+        mib_of_families(system.pids), {name: mib_of_families([pid]) for name, pid in servers.items()}
+    )
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from time import perf_counter
 from urllib.parse import urlsplit
 
 import msgspec
-from engines import Cpu
+from engines import Cpu, Engines
 from http_load import Job, run_job
 from sink import Sink
 
@@ -31,10 +31,13 @@ class System:
 
     `cpu` has the seconds that each of its processes, engines included, has used so far; `sent` tells how
     many of those accepted since a moment it has recorded as sent. `people` are Tidings' ids of users.
+    `pids` are its own processes, without their children and without the `engines`.
     """
 
     urls: list[str]
     people: Sequence[str] = ()
+    pids: Sequence[int]
+    engines: Engines
     cpu: Callable[[], Cpu]
     sent: Callable[[datetime], Awaitable[int]]
     key: str = ""
@@ -74,7 +77,7 @@ async def run_through(
         recipients = [{"to": customer(number)} for number in islice(customers, notifications)]
     jobs = _jobs(system, notifications, recipients)
     sink.reset()
-    started, before = datetime.now(UTC), _cpu_of(system, sink)
+    started, before = datetime.now(UTC), cpu_of(system, sink)
     async with asyncio.timeout(MAX_SECONDS):
         results = await asyncio.gather(*map(run_job, jobs))
         if any(set(result.statuses) != {"202"} for result in results):
@@ -82,7 +85,7 @@ async def run_through(
         await until_recorded(system, sink, notifications, started)
     ended, began = perf_counter(), min(result.began for result in results)
     accepted = max(result.began + result.seconds for result in results)
-    used = cpu_for_each(before, _cpu_of(system, sink), notifications)
+    used = cpu_for_each(before, cpu_of(system, sink), notifications)
     return Run(
         per_second=notifications / (ended - began),
         accepted_per_second=notifications / (accepted - began),
@@ -100,7 +103,7 @@ async def until_recorded(system: System, sink: Sink, notifications: int, started
         await asyncio.sleep(0.02)
 
 
-def _cpu_of(system: System, sink: Sink) -> Cpu:
+def cpu_of(system: System, sink: Sink) -> Cpu:
     """The seconds that each process of a system and the mail server have used so far."""
     return system.cpu() | {"mail server": sink.cpu()}
 

@@ -5,10 +5,12 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import cache
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
 import psutil
+from redis import Redis
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "tests"))
 
@@ -39,13 +41,17 @@ class Engines:
         """The same PostgreSQL and Valkey."""
         return replace(self, broker=None)
 
+    def pids(self) -> dict[str, int]:
+        """The first process of each."""
+        postgres = Path(parse_qs(urlsplit(self.database).query)["host"][0]) / "postmaster.pid"
+        return ({"RabbitMQ": _child("beam.smp")} if self.broker else {}) | {
+            "PostgreSQL": int(postgres.read_text().split()[0]),
+            "Valkey": _valkey_pid(self.cache),
+        }
+
     def cpu(self) -> Cpu:
         """What each has used so far."""
-        postgres = Path(parse_qs(urlsplit(self.database).query)["host"][0]) / "postmaster.pid"
-        return ({"RabbitMQ": used_by_family(_child("beam.smp"))} if self.broker else {}) | {
-            "PostgreSQL": used_by_family(int(postgres.read_text().split()[0])),
-            "Valkey": used_by_family(_child("valkey-server")),
-        }
+        return {name: used_by_family(pid) for name, pid in self.pids().items()}
 
 
 @contextmanager
@@ -77,6 +83,14 @@ def used_by(process: psutil.Process) -> float:
         times = process.cpu_times()
         return float(times.user + times.system + times.children_user + times.children_system)
     return 0.0
+
+
+@cache
+def _valkey_pid(url: str) -> int:
+    # A measurement can have several servers, so the name of the process is not enough.
+    address = urlsplit(url)
+    with Redis(address.hostname, address.port) as client:
+        return int(client.info("server")["process_id"])
 
 
 def _child(name: str) -> int:

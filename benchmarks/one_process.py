@@ -6,24 +6,18 @@ Each is started as in production, warmed up, measured and stopped before the nex
 
 import argparse
 import signal
-import subprocess
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
 
-import asyncpg
 import msgspec
-import psutil
 import uvloop
-from end_to_end import System, run_through
-from engines import used_by_family
+from end_to_end import run_through
+from memory import mib_of_families
 from sink import Sink, running_sink
-from tidings_running import LIMITS, add_content, sent_since
+from tidings_installed import install_tidings
 
-from deploy.installation import PORTS, Installation
-from simulator.running import running, settings_in
+from deploy.installation import PORTS
 from support.commands import folder_for_homes
 
 WARM_UP = 500
@@ -52,60 +46,18 @@ def main() -> None:
 
 
 async def _measure(rounds: int, notifications: int, sink: Sink, folder: Path) -> None:
-    async with (
-        running(settings_in(folder)) as simulator,
-        Installation(folder, simulator, rabbitmq=False) as installation,
-    ):
-        await installation.run('tidings init secrets; tidings init database --broker --database "$ADMIN"')
-        smtp = {"TIDINGS_EMAIL_SMTP_PORT": str(sink.port), "TIDINGS_LOG_LEVEL": "warning"}
-        environment = installation.settings() | smtp | LIMITS
-        async with asyncpg.create_pool(installation.admin_url, min_size=1, max_size=1) as database:
-            people: list[str] = []
-            results: dict[str, list[Figures]] = {name: [] for name in SHAPES}
-            for _ in range(rounds):
-                for name, services in SHAPES.items():
-                    with _started(services, environment, folder) as pids:
-                        await installation.until_ready(*PORTS)
-                        key = (folder / "secrets" / "gateway_bootstrap_api_key").read_text()
-                        people = people or await add_content(installation.url("gateway"), key, database)
-                        system = System(
-                            urls=[installation.url("gateway")],
-                            key=key,
-                            people=people,
-                            cpu=lambda pids=pids: {"services": sum(map(used_by_family, pids))},
-                            sent=sent_since(database),
-                        )
-                        idle = _memory(pids)
-                        await run_through(system, sink, WARM_UP)
-                        run = await run_through(system, sink, notifications)
-                        cpu = run.by_process["services"]
-                        results[name].append(Figures(idle, _memory(pids), run.per_second, cpu))
-                    print(name, results[name][-1], flush=True)
+    results: dict[str, list[Figures]] = {name: [] for name in SHAPES}
+    async with install_tidings(folder, sink, durable=False) as tidings:
+        for _ in range(rounds):
+            for name, services in SHAPES.items():
+                async with tidings.running(services, {"TIDINGS_LOG_LEVEL": "warning"}) as system:
+                    idle = mib_of_families(system.pids)
+                    await run_through(system, sink, WARM_UP)
+                    run = await run_through(system, sink, notifications)
+                    busy = mib_of_families(system.pids)
+                    results[name].append(Figures(idle, busy, run.per_second, run.by_process["services"]))
+                print(name, results[name][-1], flush=True)
     _show(results)
-
-
-@contextmanager
-def _started(services: Sequence[str], environment: dict[str, str], folder: Path) -> Iterator[list[int]]:
-    """`tidings run` for each, as an init system starts it; the ids of the processes."""
-    with (folder / "services.log").open("ab") as log:
-        command = [sys.executable, "-m", "tidings.cli", "run"]
-        processes = [
-            subprocess.Popen([*command, name], env=environment, stdout=log, stderr=log) for name in services
-        ]
-        try:
-            yield [process.pid for process in processes]
-        finally:
-            for process in processes:
-                process.terminate()
-            for process in processes:
-                process.wait()
-
-
-def _memory(pids: Sequence[int]) -> float:
-    """MiB of the processes and their children. Memory that several share is divided among them."""
-    roots = [psutil.Process(pid) for pid in pids]
-    family = [one for root in roots for one in (root, *root.children(recursive=True))]
-    return sum(one.memory_full_info().pss for one in family) / 2**20
 
 
 def _show(results: dict[str, list[Figures]]) -> None:

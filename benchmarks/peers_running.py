@@ -79,6 +79,8 @@ class Peer:
             )
             yield System(
                 urls=[f"http://127.0.0.1:{port}"],
+                pids=[one.pid for one in processes.values()],
+                engines=self._engines,
                 cpu=lambda: (
                     {name: used_by_family(one.pid) for name, one in processes.items()} | self._engines.cpu()
                 ),

@@ -8,29 +8,29 @@ without callbacks, and with one for each notification to an endpoint that takes 
 import argparse
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from datetime import UTC, datetime
-from itertools import cycle, islice
+from itertools import cycle
 from time import perf_counter
-from uuid import uuid4
 
 import aiohttp
 import asyncpg
 import uvloop
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
-from end_to_end import CUSTOMERS, MAX_SECONDS, TEMPLATE_ID, customer, until_recorded
+from end_to_end import CUSTOMERS, MAX_SECONDS
 from engines import Engines, running_engines
+from paced import even_moments, send_at
 from redis.asyncio import Redis
 from sink import Sink, running_sink
 from tables import print_head, print_row
-from tidings_running import RunningTidings, Tidings
+from tidings_running import Tidings
 
 from support.commands import folder_for_homes
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.telemetry.logs import configure_logging
 
+WARM_UP = 500
 ENDPOINT_SECONDS = 0.05
 SERVERS = ("PostgreSQL", "Valkey", "RabbitMQ")
 _WRITTEN = """
@@ -63,7 +63,7 @@ async def _measure(tidings: Tidings, engines: Engines, sink: Sink, rates: list[i
         ) as http,
     ):
         await redis.config_set("hash-max-listpack-value", "512")  # as the manual advises
-        await _send(http, system, sink, islice(customers, 500), max(rates))  # warms up
+        await send_at([number / max(rates) for number in range(WARM_UP)], system, sink, customers)
         print_head("A second", "Callbacks", "Cores: Tidings", *SERVERS, "WAL for each", "Stored for each")
         for with_callbacks in (False, True):
             if with_callbacks:
@@ -74,7 +74,7 @@ async def _measure(tidings: Tidings, engines: Engines, sink: Sink, rates: list[i
                 events.clear()
                 written, before, began = await database.fetchrow(_WRITTEN), system.cpu(), perf_counter()
                 async with asyncio.timeout(seconds + MAX_SECONDS):
-                    await _send(http, system, sink, islice(customers, count), rate)
+                    await send_at(even_moments(rate, seconds), system, sink, customers)
                     while with_callbacks and len(events) < count:  # noqa: ASYNC110 - a benchmark may poll
                         await asyncio.sleep(0.01)
                 used = {name: (cpu - before[name]) / seconds for name, cpu in system.cpu().items()}
@@ -89,27 +89,6 @@ async def _measure(tidings: Tidings, engines: Engines, sink: Sink, rates: list[i
                     *(f"{(after - first) / count / 1000:.1f} KB" for after, first in sizes),
                 )
         await _show_keys(redis)
-
-
-async def _send(
-    http: aiohttp.ClientSession, system: RunningTidings, sink: Sink, customers: Iterator[int], rate: int
-) -> None:
-    """Request a notification for each customer, and wait until the last one is sent and recorded."""
-
-    async def request(number: int) -> None:
-        variables = {"name": f"Ada {number}", "link": "https://example.com/start"}
-        body = {"request_id": str(uuid4()), "channel": "email", "template_id": TEMPLATE_ID}
-        (
-            await http.post("/v1/notifications", json=body | {"to": customer(number), "variables": variables})
-        ).release()
-
-    sink.reset()
-    started, began, count = datetime.now(UTC), perf_counter(), 0
-    async with asyncio.TaskGroup() as requests:
-        for count, number in enumerate(customers, start=1):
-            requests.create_task(request(number))
-            await asyncio.sleep(began + count / rate - perf_counter())
-    await until_recorded(system, sink, count, started)
 
 
 @asynccontextmanager

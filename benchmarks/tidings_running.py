@@ -63,6 +63,8 @@ class Tidings:
                     urls=[stack.gateway],
                     key=stack.ready["api_key"],
                     people=self._people,
+                    pids=[stack.pid],
+                    engines=engines,
                     cpu=lambda: _services(stack) | engines.cpu(),
                     sent=sent_since(database),
                 )
