@@ -154,6 +154,18 @@ async def test_recipient_is_cached_for_the_worker(system):
     assert (await system.worker.contact(system.user_id)).email == email
 
 
+async def test_recipient_is_cached_in_a_new_generation(system):
+    """A process that gets no look-ups of workers also notices that the cache was emptied."""
+    email = (await system.worker.contact(system.user_id)).email
+    await system.redis.set(GENERATION, b"renewed")
+
+    async def is_cached():
+        await send_to(system, email)
+        return (await system.redis.get(contact_key(system.user_id)) or b"").startswith(b"renewed")
+
+    await eventually(is_cached)
+
+
 async def test_unchanged_recipient_costs_no_write(system):
     """The row of a user who is named with the stored details is neither locked nor written."""
     read = "select email, xmin::text, xmax::text from users where id = $1"

@@ -33,7 +33,7 @@ CONTACT_SECONDS = 60
 BARRED_SECONDS = 30
 """How long a changed contact is barred from the cache: longer than any read that began before the change."""
 SHARED_SECONDS = 1.0
-"""How long this process uses the categories and senders that it has read."""
+"""How long this process uses the categories, the senders and the generation that it has read."""
 COOLDOWN_SECONDS = 1.0
 """How long Redis is skipped after a failure, so that not every look-up waits for it."""
 
@@ -95,9 +95,25 @@ class ContactCache:
         self._bar = PerKeyScript(redis, _BAR)
         self._pause = CachePause(database, seconds=CONTACT_SECONDS + BARRED_SECONDS)
         self._resting_until = self._no_bars_until = 0.0
+        self._generation: bytes | None = None
+        self._generation_until = 0.0
 
     async def read(self, user_ids: Collection[UUID]) -> tuple[dict[UUID, Contact], bytes | None]:
         """The cached contacts, and their generation; neither if the cache cannot be used."""
+        found, self._generation = await self._read(user_ids)
+        self._generation_until = monotonic() + SHARED_SECONDS
+        return found, self._generation
+
+    async def recent_generation(self) -> bytes | None:
+        """A generation for `keep`, or None if the cache cannot be used. It may be a second old.
+
+        That is safe: readers ignore an old generation, and a pause outlasts all outdated contacts.
+        """
+        if monotonic() >= self._generation_until:
+            await self.read(())
+        return self._generation
+
+    async def _read(self, user_ids: Collection[UUID]) -> tuple[dict[UUID, Contact], bytes | None]:
         if monotonic() < self._resting_until or await self._pause.applies():
             return {}, None
         try:
@@ -147,6 +163,7 @@ class ContactCache:
 
     def _start_cooldown(self, call: str, error: Exception) -> None:
         self._resting_until = monotonic() + COOLDOWN_SECONDS
+        self._generation = None
         report_cache_error(call, error)
 
 
@@ -168,8 +185,7 @@ class ContactFinder:
         return found, generation
 
     async def prefetch(self, user_ids: Collection[UUID]) -> None:
-        """Cache the contacts that are missing, if the cache can be used and the database responds."""
+        """Cache contacts, if the cache can be used and the database responds."""
         with suppress(Unavailable):
-            found, generation = await self._cache.read(user_ids)
-            if generation and (missing := [user_id for user_id in user_ids if user_id not in found]):
-                await self._cache.keep(await self._store.contacts(missing), generation)
+            if generation := await self._cache.recent_generation():
+                await self._cache.keep(await self._store.contacts(user_ids), generation)

@@ -31,10 +31,10 @@ class CachePause:
 
     async def applies(self) -> bool:
         if (asked_at := monotonic()) >= self._recheck_at:
-            self._applies, self._recheck_at = (
-                await self._database.fetchval(_APPLIES),
-                asked_at + RECHECK_SECONDS,
-            )
+            # The look-ups before and after it are by key, so the session's settings need not change twice.
+            async with self._database.connection(by_key=True) as connection:
+                self._applies = await connection.fetchval(_APPLIES)
+            self._recheck_at = asked_at + RECHECK_SECONDS
         return self._applies
 
     async def begin(self, connection: Connection) -> None:
