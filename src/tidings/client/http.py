@@ -44,6 +44,8 @@ STILL_RUNNING = "idempotency_in_progress"
 """The code of the only 409 that is worth a retry: an earlier attempt, which we gave up, is still running."""
 _LONG_CALLS = TrafficClass(source="long calls")
 """Long calls of all API keys share this traffic class, so they cannot take all of a service's connections."""
+_LARGE_BYTES = 64 * 1024
+"""Larger bodies are streamed, because aiohttp warns of large bytes. Smaller ones cost less in one piece."""
 _NO_TIMEOUT = aiohttp.ClientTimeout()
 _CONTROLS = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 
@@ -329,7 +331,7 @@ class ServiceHttp:
                 response = await self._session.request(
                     method,
                     self._base_url + path,
-                    data=None if content is None else BytesIO(content),  # aiohttp warns of large bytes
+                    data=BytesIO(content) if content and len(content) > _LARGE_BYTES else content,
                     params=params,
                     headers=sent,
                     timeout=_NO_TIMEOUT,

@@ -81,6 +81,8 @@ class ServiceTokens:
         self._secret = secret
         self._accepted = (secret, *others)
         self._cached_tokens: LRUCache[tuple[str, ...], tuple[datetime, str]] = LRUCache(1_000)
+        self._checked: LRUCache[str, tuple[float, Principal]] = LRUCache(1_000)
+        """The callers of valid tokens, each with the end of its token."""
 
     def sign(
         self,
@@ -125,6 +127,8 @@ class ServiceTokens:
         Raises:
             Unauthenticated: wrong signature, audience or algorithm, or expired.
         """
+        if (known := self._checked.get(token)) and now().timestamp() < known[0]:
+            return known[1]
         try:
             claims = self._decode_claims(token)
         except jwt.InvalidTokenError as error:
@@ -132,7 +136,11 @@ class ServiceTokens:
         scopes = frozenset(str(claims.get("scope", "")).split())
         sandbox = claims.get("sandbox") is True
         senders = tuple(claims.get("senders", ()))
-        return Principal(owner=claims["sub"], kind="service", scopes=scopes, sandbox=sandbox, senders=senders)
+        caller = Principal(
+            owner=claims["sub"], kind="service", scopes=scopes, sandbox=sandbox, senders=senders
+        )
+        self._checked[token] = (int(claims["exp"]), caller)
+        return caller
 
     def _decode_claims(self, token: str) -> dict[str, Any]:
         *others, last = self._accepted
