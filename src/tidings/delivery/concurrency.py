@@ -28,6 +28,10 @@ class ConcurrencyLimit:
         self._due = 0.0
 
     @property
+    def free_slots(self) -> int:
+        return self._free
+
+    @property
     def is_crowded(self) -> bool:
         """Whether callers wait for at least half of the slots."""
         return 2 * sum(wanted for wanted, _ in self._waiting) >= self._limit

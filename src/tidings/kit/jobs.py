@@ -118,6 +118,8 @@ class Job:
     """Seconds until the next run after an error; by default `every`, or a second."""
     flush: Callable[[], Awaitable[object]] | None = None
     """Stores the work that waits in memory, when the service stops."""
+    last_step: Callable[[], Awaitable[object]] | None = None
+    """Runs when the job's loop has ended, for work that was waiting for the `pause`."""
     endless: bool = False
     """The step follows a connection, and only ends if that is lost."""
     polls: bool = False
@@ -195,6 +197,8 @@ class Jobs:
             for job in self._jobs.values():
                 job.wakeup.clear()
                 try:
+                    if loops and job.last_step is not None:
+                        await job.last_step()
                     await self._flush_job(job)
                 except Exception as error:  # noqa: BLE001 - the other jobs are flushed anyway
                     self._report_job_error(job, error)

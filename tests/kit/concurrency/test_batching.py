@@ -120,14 +120,35 @@ async def test_join_waits_for_all_items() -> None:
     assert await asyncio.gather(*tasks) == [4, 8, 12]
 
 
-async def test_pause_after_a_large_item() -> None:
-    """A batch with several things is followed by the pause, even if they are in one item."""
+async def test_items_linger_until_one_cannot_wait():
+    """The first item does not wait. Later ones do, and leave with the next item that has no `linger`."""
     flush = Flush()
-    batcher = Batcher(flush, pause=3600, size=lambda item: item // 2)
-    assert [await batcher.submit(item) for item in (2, 2, 4)] == [4, 4, 8]
-    later = batcher.add(2)
-    await asyncio.wait([later], timeout=0.01)
-    assert flush.batches == [[2], [2], [4]]
+    batcher = Batcher(flush)
+    assert await batcher.submit(2, linger=3600) == 4
+    waiting = [batcher.add(item, linger=3600) for item in (4, 6)]
+    await asyncio.wait(waiting, timeout=0.01)
+    assert flush.batches == [[2]]
+    assert await batcher.submit(8) == 16
+    assert flush.batches == [[2], [4, 6, 8]]
+
+
+async def test_shortest_linger_ends_the_wait():
+    """A waiting item leaves when the `linger` of a later one is over."""
+    flush = Flush()
+    batcher = Batcher(flush)
+    await batcher.submit(2)
+    first = batcher.add(4, linger=3600)
+    await asyncio.wait([first], timeout=0.01)
+    await batcher.submit(6, linger=0.05)
+    assert flush.batches == [[2], [4, 6]]
+
+
+async def test_rest_of_a_full_batch_does_not_linger():
+    """Items that did not fit into a batch follow it immediately."""
+    flush = Flush()
+    batcher = Batcher(flush, max_size=2)
+    await asyncio.gather(*(batcher.add(item, linger=3600) for item in (2, 4, 6)))
+    assert flush.batches == [[2, 4], [6]]
 
 
 async def test_next_batch_gathers_as_many_items():

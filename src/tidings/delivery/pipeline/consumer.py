@@ -37,7 +37,7 @@ from tidings.delivery.pipeline.settlement import RetrySchedule
 from tidings.delivery.pipeline.steps import Pipeline
 from tidings.delivery.preparation.lookups import LookupClient
 from tidings.delivery.reporting.messages import read_message
-from tidings.delivery.reporting.reporter import Reporter
+from tidings.delivery.reporting.reporter import EVENTS_PER_REPORT, Reporter
 from tidings.delivery.routing.backpressure import Backpressure, GateResult
 from tidings.delivery.routing.bulkhead import current_source
 from tidings.delivery.routing.dispatch import Dispatcher
@@ -238,10 +238,14 @@ class DeliveryConsumer:
                 )
                 events += job_events
                 settlements.append((job.delivery, settlement))
-        # While enough messages wait here, the broker does not have to send more yet.
-        can_wait = self._limits[results[0][0].message.priority].is_crowded
+        first, _ = results[0]
+        lane = first.message.priority
+        linger = 0 if lane is Priority.CRITICAL else first.report_at - monotonic()
+        # The broker sends no message in place of an unsettled one, so reports only wait if none is needed.
+        slots = self._limits[lane]
+        max_waiting = EVENTS_PER_REPORT if slots.is_crowded else slots.free_slots // 2
         try:
-            await self.reporter.report(*events, can_wait=can_wait)
+            await self.reporter.report(*events, linger=linger, max_waiting=max_waiting)
         except BrokerUnavailable:
             settlements = [(delivery, UNREPORTED) for delivery, _ in settlements]
         for delivery, settlement in settlements:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Container
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field, replace
 from functools import cache
+from time import monotonic
 from typing import Final
 
 import msgspec
@@ -23,7 +24,7 @@ from tidings.kit.broker.port import Delay, Delivery, Settlement
 from tidings.kit.ids import now
 
 REPORT_SECONDS: Final = 0.2
-"""How long a finished message waits for the others of its list, so that they share a report."""
+"""How long a finished message waits for others, of its list or later ones, to share a report."""
 _INFO_STATUSES = frozenset({Status.SENT, Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED})
 _AGE_BUCKETS = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 7200, 86400)
 
@@ -62,6 +63,8 @@ class DeliveryJob:
     contact: Contact | None = None
     leave: Callable[[], None] | None = None
     """Releases its slot, while it has one."""
+    report_at: float = 0.0
+    """Once it is finished, the `monotonic` time until which its report may wait."""
 
     def release_slot(self) -> None:
         """Release the job's concurrency slot, if it still has one, so that another job can start."""
@@ -124,6 +127,7 @@ class FinishedJobs:
     def add(self, job: DeliveryJob, attempt: Attempt | None) -> None:
         """Add the result of a job, and release its slot. `attempt` is None if the job never started."""
         job.release_slot()
+        job.report_at = monotonic() + REPORT_SECONDS
         self._results.append((job, attempt))
         self._open -= 1
         if not self._open:

@@ -1,6 +1,5 @@
 """Sends status events to the gateway. Events of many messages share one publish."""
 
-import asyncio
 from collections.abc import Sequence
 
 from tidings.contracts.messages import StatusEvent, StatusReport
@@ -8,13 +7,10 @@ from tidings.contracts.queues import STATUS_QUEUE
 from tidings.delivery.reporting.messages import new_message
 from tidings.kit.broker.port import Broker
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.concurrency.deadline_timer import DeadlineTimer
 
 EVENTS_PER_REPORT = 100
 LINGER_SECONDS = 0.03
-"""How long a busy worker waits for more events. This makes fewer and larger reports."""
-BACKLOG_LINGER_SECONDS = 0.1
-"""How much longer events may wait while the worker has other messages to go on with."""
+"""The usual time between two reports. This makes fewer and larger reports."""
 
 
 class Reporter:
@@ -23,41 +19,31 @@ class Reporter:
     def __init__(self, broker: Broker) -> None:
         self._broker = broker
         self._batches: Batcher[Sequence[StatusEvent], None] = Batcher(
-            self._publish_reports, max_size=EVENTS_PER_REPORT, pause=LINGER_SECONDS, size=len
+            self._publish_reports, max_size=EVENTS_PER_REPORT
         )
-        self._held = 0
-        self._released = asyncio.Event()
-        self._timer = DeadlineTimer(self._release_held_events)
+        self._waiting = 0
 
-    async def report(self, *events: StatusEvent, can_wait: bool = False) -> None:
+    async def report(
+        self, *events: StatusEvent, linger: float = LINGER_SECONDS, max_waiting: int = EVENTS_PER_REPORT
+    ) -> None:
         """Publish status events for the gateway, and return once the broker has stored them.
 
-        With `can_wait`, they wait briefly for other events, so that more share one broker message.
+        They wait for other events until the last report is `linger` seconds old, but only while as many again
+        would fit into `max_waiting`.
 
         Raises:
             BrokerUnavailable: the events are not durable, so their messages must not be settled.
         """
         if not events:
             return
-        if can_wait and self._held + 2 * len(events) <= EVENTS_PER_REPORT:  # another such list would fit
-            if not self._held:
-                self._timer.set(BACKLOG_LINGER_SECONDS)
-            self._held += len(events)
-            await self._released.wait()
-        elif self._held:
-            self._release_held_events()
-        await self._batches.submit(events)
-
-    def _release_held_events(self) -> None:
-        """Let the events that wait for a fuller report be published now."""
-        self._timer.close()
-        self._released.set()
-        self._held = 0
-        self._released = asyncio.Event()
+        self._waiting += len(events)
+        has_room = self._waiting + len(events) <= max_waiting
+        await self._batches.submit(events, linger=linger if has_room else 0)
 
     async def _publish_reports(self, lists: Sequence[Sequence[StatusEvent]]) -> Sequence[None]:
         """Publish the events of several callers to the status queue, in as few messages as possible."""
         events = [event for some in lists for event in some]
+        self._waiting -= len(events)
         reports = [
             StatusReport(events=events[start : start + EVENTS_PER_REPORT])
             for start in range(0, len(events), EVENTS_PER_REPORT)

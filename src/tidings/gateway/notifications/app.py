@@ -8,12 +8,12 @@ from functools import partial
 
 from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.codes import Priority
-from tidings.contracts.queues import CALLBACKS_QUEUE
+from tidings.contracts.queues import CALLBACKS_QUEUE, CRITICAL_QUEUES
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
 from tidings.gateway.notifications.callbacks.changes import UserChangePoller
 from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
-from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
+from tidings.gateway.notifications.dispatch.dispatcher import LINGER_SECONDS, NotificationDispatcher
 from tidings.gateway.notifications.dispatch.losses import CONFIRM_SECONDS, LossRecovery, QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import NEXT_OVERDUE, OverdueStore
 from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dispatch
@@ -90,6 +90,8 @@ def dispatch_jobs(dispatcher: NotificationDispatcher) -> list[Job]:
                 f"publish.{queue}",
                 partial(publish, queue),
                 wakeup=backlog.wakeup,
+                pause=0 if queue in CRITICAL_QUEUES else LINGER_SECONDS,
+                last_step=partial(dispatcher.publish_last, queue),
                 polls=True,
                 waits="dispatch_failed",
             )

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from math import inf
 from time import monotonic
 from typing import Generic, TypeVar
 
@@ -27,9 +28,9 @@ class Batcher(Generic[I, O]):
     item, in order. An exception among the results is raised only to that item's caller; an exception raised
     by `flush`, to all callers.
 
-    After a batch that has several items but is not full, the batcher sleeps for `pause` seconds, so that the
-    next batch is larger. For this rule, an item counts as `size(item)` items. Set `pause` only for work that
-    no caller waits for.
+    An item with a `linger` waits for others until the last batch began that many seconds ago. So the first
+    item after a quiet time never waits, and one without a `linger` takes all waiting items with it. Set
+    `linger` only for work that no caller waits for.
 
     Items are queued fairly by traffic class, such as one API key with one priority. With `isolating`, a
     failed batch of several classes is flushed again class by class, so `flush` must be safe to repeat. Only
@@ -41,14 +42,10 @@ class Batcher(Generic[I, O]):
         flush: Callable[[list[I]], Awaitable[Sequence[O | BaseException]]],
         *,
         max_size: int = 500,
-        pause: float = 0.0,
-        size: Callable[[I], int] = lambda _: 1,
         isolating: bool = False,
     ) -> None:
         self._isolating = isolating
         self._flush = flush
-        self._pause = pause
-        self._size = size
         self._max_size = max_size
         self._waiting: FairQueue[_Entry[I, O]] = FairQueue()
         self._running: asyncio.Task[None] | None = None
@@ -57,16 +54,22 @@ class Batcher(Generic[I, O]):
         self._isolated_until = 0.0
         self._missing = 0
         self._has_enough_items = asyncio.Event()
+        self._last_batch_at = -inf
+        self._linger = inf
+        """The shortest `linger` among the waiting items."""
+        self._is_linger_shorter = asyncio.Event()
 
-    async def submit(self, item: I) -> O:
+    async def submit(self, item: I, *, linger: float = 0.0) -> O:
         """Add an item to the next batch and wait for its result."""
-        return await self.add(item)
+        return await self.add(item, linger=linger)
 
-    def add(self, item: I, traffic_class: TrafficClass | None = None) -> asyncio.Future[O]:
+    def add(
+        self, item: I, traffic_class: TrafficClass | None = None, *, linger: float = 0.0
+    ) -> asyncio.Future[O]:
         """Add an item to the next batch, by default in the current traffic class. Returns its future."""
         self._loop = self._loop or asyncio.get_running_loop()  # a system call each time, before Python 3.12
         future: asyncio.Future[O] = self._loop.create_future()
-        self._enqueue_entry((item, future, current_span.get()), traffic_class)
+        self._enqueue_entry((item, future, current_span.get()), traffic_class, linger)
         return future
 
     def _is_isolated(self, traffic_class: TrafficClass) -> bool:
@@ -90,8 +93,13 @@ class Batcher(Generic[I, O]):
         for queue in list(self._isolated.values()):
             await queue.join()
 
-    def _enqueue_entry(self, entry: _Entry[I, O], traffic_class: TrafficClass | None) -> None:
+    def _enqueue_entry(
+        self, entry: _Entry[I, O], traffic_class: TrafficClass | None, linger: float = 0.0
+    ) -> None:
         self._waiting.add(entry, traffic_class)
+        if linger < self._linger:
+            self._linger = linger
+            self._is_linger_shorter.set()
         self._missing -= 1
         if not self._missing:
             self._has_enough_items.set()
@@ -112,7 +120,11 @@ class Batcher(Generic[I, O]):
         try:
             while self._waiting:
                 await asyncio.sleep(0)  # what has arrived meanwhile can share this batch
+                if self._linger:
+                    await self._wait_for_linger()
                 by_class = self._waiting.take(self._max_size)
+                self._last_batch_at = monotonic()
+                self._linger = 0.0 if self._waiting else inf
                 if self._isolated:
                     self._isolated = {
                         traffic_class: queue
@@ -123,11 +135,14 @@ class Batcher(Generic[I, O]):
                         self._isolate_class(traffic_class, by_class.pop(traffic_class))
                 if batch := [entry for queue in by_class.values() for entry in queue]:
                     await self._flush_batch(batch, by_class)
-                is_full = len(batch) == self._max_size
-                if self._pause and not is_full and sum(self._size(item) for item, *_ in batch) > 1:
-                    await asyncio.sleep(self._pause)
         finally:
             self._running = None
+
+    async def _wait_for_linger(self) -> None:
+        while (seconds := self._last_batch_at + self._linger - monotonic()) > 0:
+            self._is_linger_shorter.clear()
+            if not await is_set_within(self._is_linger_shorter, seconds):
+                return
 
     async def _flush_batch(self, batch: list[_Entry[I, O]], by_class: _EntriesByClass[I, O]) -> None:
         # An urgent item may arrive and wait for this batch. Work without a source keeps its class.

@@ -22,8 +22,8 @@ DATABASE_DOWN_SECONDS = 1.0
 LOCK_SECONDS = 1.0
 """The longest wait for a lock. The reports are then retried, so that one long lock blocks no others."""
 CONCURRENCY = 100
-LINGER_SECONDS = 0.2
-"""Maximum delay of a state under load, for fewer and larger transactions."""
+LINGER_SECONDS = 0.05
+"""The least time between two transactions, so that the reports of several workers share one."""
 EARLY_RECEIPT_PAUSES = (0.1, 0.2, 0.4, 0.8, 1.5, 2.0)
 """Seconds between the checks for the worker's report. They end, because the worker may have died."""
 
@@ -55,7 +55,7 @@ class StatusReportHandler:
 
     def __init__(self, store: TrackingStore) -> None:
         self._store = store
-        self._batches = Batcher(self._store_reports, max_size=50, pause=LINGER_SECONDS, size=len)
+        self._batches = Batcher(self._store_reports, max_size=50)
         store_after_locks = partial(self._store_reports, lock_seconds=LOCK_SECONDS)
         self._waiting = Batcher(store_after_locks, max_size=50)
         self._overdue = Batcher(partial(store_after_locks, skips_early=False), max_size=50)
@@ -69,8 +69,9 @@ class StatusReportHandler:
         except msgspec.DecodeError as error:
             log.warning("malformed_report", error=str(error))
             return Reject(Reason.MALFORMED_MESSAGE, str(error))
+        linger = LINGER_SECONDS if len(report.events) > 1 else 0  # a single event may be a critical one
         try:
-            left = await self._batches.submit(report.events)
+            left = await self._batches.submit(report.events, linger=linger)
             if left:
                 left = await self._waiting.submit(left)
             if left and not self._early_slots.locked():

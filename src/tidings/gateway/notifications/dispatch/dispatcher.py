@@ -7,6 +7,7 @@ has its own backlog and job, and each priority its own sweeper, so that a full q
 
 import asyncio
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from time import monotonic
 
@@ -36,11 +37,10 @@ OUTAGE_SECONDS = 0.5
 """The pause after the broker has failed."""
 STALL_TIMEOUT = 5.0
 """How long a window waits for reports although its queue is empty. Those of `critical` do not wait."""
-LINGER_SECONDS = 0.03
-"""How long a busy job waits between two bursts. This makes fewer and larger bursts."""
-LONG_LINGER_SECONDS = 0.1
-"""The same after a burst of `LARGE_BURST` or more, so that bundles are full."""
-LARGE_BURST = 16
+LINGER_SECONDS = 0.1
+"""The pause of a queue's job after a burst, so that the next one is larger. `critical` has none."""
+LAST_PUBLISH_SECONDS = 2.0
+"""How long a gateway that stops waits for the broker."""
 MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 """The limit of RabbitMQ 4. It closes the channel for a larger message, and does not confirm the others."""
 LEASE = timedelta(seconds=30)
@@ -75,6 +75,7 @@ class NotificationDispatcher:
         """Publish a batch from the backlog of a broker queue; returns whether more may be publishable now."""
         backlog = self.backlogs[queue]
         burst = backlog.take(BURST)
+        has_more = bool(burst and backlog)  # notifications that arrive from now on wait for the job's pause
         try:
             count = await self._publish_batches(queue, burst.values())
         except (BrokerUnavailable, Unavailable) as error:
@@ -89,13 +90,18 @@ class NotificationDispatcher:
             return False
         if count or not backlog:
             self._fallbacks.refused_since.pop(queue, None)
-        if 1 < count < BURST and queue not in CRITICAL_QUEUES:
-            await asyncio.sleep(LINGER_SECONDS if count < LARGE_BURST else LONG_LINGER_SECONDS)
-        if await self._advance_windows(queue) or (burst and backlog):
+        if await self._advance_windows(queue) or has_more:
             return True
         if backlog:
             backlog.wakeup.wake_in(POLL_SECONDS)
         return False
+
+    async def publish_last(self, queue: str) -> None:
+        """Publish what waits for the job's pause, because the gateway stops. A sweeper finds the rest."""
+        if self.backlogs[queue] and queue not in self._fallbacks.refused_since:
+            with suppress(BrokerUnavailable, Unavailable, TimeoutError):
+                async with asyncio.timeout(LAST_PUBLISH_SECONDS):
+                    await self._publish_batches(queue, self.backlogs[queue].take(BURST).values())
 
     async def _advance_windows(self, queue: str) -> bool:
         """Make room to publish more of a queue's backlog; returns whether any room was made.
