@@ -40,13 +40,12 @@ from tidings.users.settings import UsersSettings
 
 ON_EACH_BROKER = [
     ("caller HTTP POST /v1/notifications", "the request"),
-    ("gateway Redis EVALSHA gateway:limits:requests:…", "counts the request against its limit"),
     ("gateway SQL select … from receipts_of(…", "finds a repeat, which must not store an erased user again"),
     ("gateway HTTP POST /recipients", "asks who `to` is"),
     ("users SQL select given.place, …", "finds the user, and sees that nothing changes"),
     ("users SQL select id as user_id, …", "reads the contact for the worker, after the response"),
     ("users Redis EVALSHA users:contact:*", "caches the contact"),
-    ("gateway Redis EVALSHA gateway:limits:notifications:…", "counts the email for the key and the user"),
+    ("gateway Redis EVALSHA gateway:limits:requests:…", "counts the request and the email against limits"),
     ("gateway SQL with claimed as ( insert into idempotency_keys …", "commits the notification"),
     (
         "… Redis MGET users:contacts:generation users:contact:*",

@@ -27,10 +27,14 @@ REFUSED = Counter("tidings_limits_refused_total", "Requests rejected because a l
 
 @dataclass(frozen=True, slots=True)
 class CallerLimits:
-    """The limits of all callers. Without Redis there are no `counters`, and nothing is limited."""
+    """The limits of all callers. Without Redis there are no `counters`, and nothing is limited.
+
+    `spare_requests` says how many more requests each API key can make before half of its quota is used.
+    """
 
     counters: RateLimitCounters | None
     policies: Policies
+    spare_requests: dict[str, int] = field(default_factory=dict)
 
     @property
     def checks(self) -> dict[str, Check]:
@@ -59,10 +63,22 @@ class RateLimitUsage:
         """
         await self._count_charges(self._request_charges())
 
+    def postpone_count(self) -> bool:
+        """Let the request be counted later if its API key is far from its limit; returns whether it is.
+
+        The request then shares a round trip with its notifications. Near the limit, it must be counted first,
+        so that a rejected request causes no other work.
+        """
+        spare = self.limits.spare_requests
+        if self.request_counted or spare.get(self.caller.owner, 0) <= 0:
+            return False
+        spare[self.caller.owner] -= 1
+        return True
+
     async def ensure_request_counted(self) -> None:
         """Charge the request to the rate limits if that has not happened yet, without rejecting it.
 
-        This covers requests that were rejected early, because they could not be read.
+        This covers requests that have no notifications to count: they were rejected early, or are repeated.
         """
         if not self.request_counted:
             with suppress(TooManyRequests):  # the response says what is wrong with it
@@ -186,6 +202,8 @@ class RateLimitUsage:
         verdict = None if count is None else await count
         if verdict:
             self.statuses |= {status.limit.name: status for status in verdict.statuses}
+            if (first := verdict.statuses[0]).limit.name == "requests":
+                self.limits.spare_requests[self.caller.owner] = first.left - first.limit.quota // 2
             if verdict.refused:
                 raise _rate_limited_error(verdict.refused)
         return verdict

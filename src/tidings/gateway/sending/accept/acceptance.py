@@ -267,7 +267,9 @@ class RequestAcceptor:
         # Before the recipients are looked up, so that a repeated request stays the same whatever has
         # happened to the user.
         await _set_keys_and_fingerprints(submissions)
-        await self._charge_rate_limits(submissions)
+        await self._charge_rate_limits(
+            [one for one in submissions if one.request.is_explicit or not one.usage.postpone_count()]
+        )
 
     async def _find_repeated_requests(self, submissions: Sequence[Submission]) -> None:
         """Recognise retried requests by their idempotency keys, before their recipients are looked up.

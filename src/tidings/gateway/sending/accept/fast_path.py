@@ -109,8 +109,8 @@ class AcceptFastPath:
                 request = arrived[submission]
                 usage = submission.usage
                 try:
+                    await usage.ensure_request_counted()
                     if isinstance(outcome, Exception):
-                        await usage.ensure_request_counted()
                         responses[request] = _error_response(request, outcome, usage)
                     else:
                         responses[request] = _accepted_response(outcome, usage)
