@@ -46,6 +46,10 @@ async def test_reset_connections_to_redis(valkey_url):
                 with pytest.raises(RedisError):
                     await own.ping()
                 assert await own.ping()
+            async with open_redis(relayed) as redis, dedicated_connection(redis, like_pool=True) as own:
+                for count in (1, 2):
+                    assert await own.incr("resets:like-pool") == count
+                    await reset_idle(relay)
 
     await asyncio.to_thread(uvloop.run, run())
 

@@ -20,7 +20,7 @@ from tidings.kit.http.process import Service, serving
 from tidings.kit.http.service import build_app, production_checks
 from tidings.kit.jobs import Job, Jobs
 from tidings.kit.postgres.database import Database, open_storage
-from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.cache import dedicated_connection, open_redis
 from tidings.kit.redis.hash_slots import check_writes
 from tidings.kit.security.auth import Authenticator, ServiceTokens
 from tidings.users.audiences.members import AudienceMembers
@@ -66,7 +66,8 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
     async with (
         open_credential_checks(settings.gateway_url, partial(tokens.sign, "gateway")) as checks,
         open_storage("users", settings) as database,
-        open_redis(settings.cache_url, deleting=GENERATION) as redis,
+        open_redis(settings.cache_url, deleting=GENERATION) as redis_pool,
+        dedicated_connection(redis_pool, like_pool=True) as redis,
         open_upgrade_gate("users", settings.cache_url) as upgrade_gate,
         open_workbooks() as workbooks,
         open_session() as session,

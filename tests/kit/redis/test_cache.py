@@ -200,6 +200,16 @@ async def test_cache_follows_failover(node: ValkeyNode, stale: str) -> None:
         successor.stop()
 
 
+async def test_busy_own_connection_overflows_to_the_pool(valkey_url):
+    """With `like_pool`, a call does not wait for another one that hangs."""
+    async with (
+        open_redis(valkey_url, seconds=PATIENCE) as redis,
+        dedicated_connection(redis, like_pool=True) as own,
+    ):
+        popped, _ = await asyncio.gather(own.blpop(["overflow"]), own.rpush("overflow", "item"))
+    assert list(popped) == [b"overflow", b"item"]
+
+
 async def test_own_connection_stays_closed(valkey_url):
     """A task that outlives the block gets an error, and takes no new connection."""
     async with open_redis(valkey_url) as redis:

@@ -244,17 +244,43 @@ class _DedicatedClient(Redis):
         await super().aclose(close_connection_pool)
 
 
+class _OverflowingClient(_DedicatedClient):
+    """A Redis client that uses its own connection if that is free, and otherwise one from the pool."""
+
+    async def execute_command(self, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - as the library has it
+        if self._lock.locked():
+            return await Redis.execute_command(self, *args, **options)  # type: ignore[no-untyped-call] # not in the stubs
+        return await super().execute_command(*args, **options)
+
+    async def _send_command(
+        self, own: Connection, args: tuple[Any, ...], options: Mapping[str, Any]
+    ) -> object:
+        if own.is_connected and await _is_unusable(own):
+            await own.disconnect(nowait=True)
+        return await super()._send_command(own, args, options)
+
+
+async def _is_unusable(connection: Connection) -> bool:
+    """Whether the server has closed an idle connection, or has sent something that was not asked for."""
+    try:
+        return await connection.can_read()
+    except UNREACHABLE:
+        return True
+
+
 @asynccontextmanager
-async def dedicated_connection(redis: Redis) -> AsyncIterator[Redis]:
+async def dedicated_connection(redis: Redis, *, like_pool: bool = False) -> AsyncIterator[Redis]:
     """A client with a connection of its own, for frequent calls that are made one after the other.
 
     Taking a connection from the pool for each call needs about as much of the processor as the call. The
     first call after the server closed the connection fails, and so does every call after the block.
+
+    With `like_pool`, a closed connection is replaced before the call, and concurrent calls use the pool.
     """
     if type(redis) is Cluster:  # it has one connection to each node
         yield redis
         return
-    own = _DedicatedClient(redis.connection_pool)
+    own = (_OverflowingClient if like_pool else _DedicatedClient)(redis.connection_pool)
     try:
         yield own
     finally:

@@ -12,7 +12,7 @@ from tidings.gateway.access.limits.counters import RateLimitCounters
 from tidings.gateway.access.limits.rules import policies_of
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.redis.cache import open_redis
+from tidings.kit.redis.cache import dedicated_connection, open_redis
 from tidings.kit.security.auth import Principal
 
 COUNTS_ITSELF = "counts_itself"
@@ -26,7 +26,7 @@ async def open_limits(settings: GatewaySettings) -> AsyncIterator[CallerLimits]:
     if settings.cache_url is None:
         yield CallerLimits(None, policies)
         return
-    async with open_redis(settings.cache_url) as redis:
+    async with open_redis(settings.cache_url) as pool, dedicated_connection(pool, like_pool=True) as redis:
         counters = RateLimitCounters(redis, timeout=settings.limit_patience)
         try:
             yield CallerLimits(counters, policies)
