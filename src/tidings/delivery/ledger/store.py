@@ -319,8 +319,11 @@ class Ledger:
         """Raise unless Redis accepts writes."""
         await check_writes(self._redis)
 
-    async def renew_lease(self) -> None:
-        """Renew the Redis key that shows that this worker is alive, and restore entries that Redis lost."""
+    async def renew_lease(self, *, announce_every: float = 0.0) -> None:
+        """Renew the Redis key that shows that this worker is alive, and restore entries that Redis lost.
+
+        It also announces the ledger to gateways, unless it has done so in the last `announce_every` seconds.
+        """
         with suppress(*UNREACHABLE):
             node_keys = None
             with suppress(ResponseError):  # a full Redis responds, so nothing waits for it
@@ -328,7 +331,8 @@ class Ledger:
                 node_keys = await self._check_primaries(self._redis) if type(self._redis) is Cluster else []
             self._outage.reset()
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
-            if node_keys is not None and not self._needs_restore:
+            is_due = monotonic() >= self._announced_at + announce_every
+            if is_due and node_keys is not None and not self._needs_restore:
                 await announce_presence(self._redis, self.losses, node_keys)
                 self._announced_at = monotonic()
 
@@ -361,7 +365,7 @@ class Ledger:
                 if seconds <= 0:
                     break
                 await asyncio.sleep(seconds)
-            await self.renew_lease()
+            await self.renew_lease(announce_every=RENEW_SECONDS / 2)
 
     def _seconds_until_renewal(self) -> float:
         """Seconds until this worker must renew its lease, the Redis key that shows that it is alive.
