@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from litestar import Litestar
 
 from kit.conftest import KNOWN_KEY
+from support.polling import eventually
 from support.servers import SERVICE_SECRET, client_of
 from tidings.kit.errors import Unauthenticated
 from tidings.kit.ids import now
@@ -89,6 +90,24 @@ async def test_other_credentials_are_rejected(app: Litestar, credential: str | N
     answer = await ask(app, credential)
     assert (answer.status_code, answer.json()["code"]) == (401, code)
     assert answer.headers["www-authenticate"] == "Bearer"
+
+
+@pytest.mark.long
+async def test_accepted_token_is_rejected_once_it_has_expired():
+    """A service remembers the tokens that it has checked, but not beyond their end."""
+    tokens = ServiceTokens("example", SERVICE_SECRET)
+    # The test takes 12 s: a token is accepted for ten more seconds, because clocks differ.
+    ending = token(exp=now() + timedelta(seconds=2))
+    assert tokens.check(ending).owner == "tests"
+
+    def is_rejected():
+        try:
+            tokens.check(ending)
+        except Unauthenticated:
+            return True
+        return False
+
+    await eventually(is_rejected)
 
 
 async def test_missing_scope_is_rejected(app: Litestar, service_token: Sign) -> None:
