@@ -214,3 +214,13 @@ async def test_interval_continues_after_a_requested_run():
     async with jobs.running():
         await jobs.run("counting")
         await eventually(lambda: len(runs) >= 3)
+
+
+async def test_linger_ends_at_the_requested_time():
+    """A job that has asked to run at a time does not wait for more work beyond it."""
+    step, wakeup = Step(), Wakeup()
+    async with Jobs("test", [Job("gather", step, wakeup=wakeup, linger=NEVER, waits="waits")]).running():
+        wakeup.wake()
+        await eventually(lambda: step.runs == 1)
+        wakeup.wake_in(0.01)
+        await eventually(lambda: step.runs == 2)

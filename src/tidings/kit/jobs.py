@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime, timedelta
+from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -18,6 +19,7 @@ import structlog
 from prometheus_client import Counter
 
 from tidings.kit.concurrency.background import background
+from tidings.kit.concurrency.batching import linger_for
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 
@@ -81,6 +83,10 @@ class Wakeup:
     async def wait(self) -> None:
         await self._woken.wait()
 
+    async def linger(self, seconds: float) -> None:
+        """Wait for `seconds`, but not beyond the time that `wake_in` has requested."""
+        await asyncio.sleep(min(seconds, self._requested_at - asyncio.get_running_loop().time()))
+
     def clear(self) -> None:
         """Forget all wake-ups so far, because a run begins."""
         self._woken.clear()
@@ -114,12 +120,14 @@ class Job:
     wakeup: Wakeup = field(default_factory=Wakeup)
     pause: float = 0.0
     """The least time between two runs."""
+    linger: float = 0.0
+    """How long a woken job waits for more work, except after a quiet time."""
     retry: float | None = None
     """Seconds until the next run after an error; by default `every`, or a second."""
     flush: Callable[[], Awaitable[object]] | None = None
     """Stores the work that waits in memory, when the service stops."""
     last_step: Callable[[], Awaitable[object]] | None = None
-    """Runs when the job's loop has ended, for work that was waiting for the `pause`."""
+    """Runs when the job's loop has ended, for work that was waiting during the `linger`."""
     endless: bool = False
     """The step follows a connection, and only ends if that is lost."""
     polls: bool = False
@@ -261,8 +269,11 @@ class Jobs:
     async def _run_job_forever(self, job: Job) -> None:
         done = RUNS.labels(f"{self._service}.{job.name}", "done")
         progress = self._progress[job.name]
+        ran_at = -math.inf
         while True:
             await job.wakeup.wait()
+            if seconds := linger_for(job.linger, last_at=ran_at):
+                await job.wakeup.linger(seconds)
             pause = job.pause
             try:
                 await self._run_until_idle(job)
@@ -274,6 +285,7 @@ class Jobs:
             else:
                 done.inc()
                 progress.has_failed = False
+            ran_at = monotonic()
             if pause:
                 progress.paused_until = asyncio.get_running_loop().time() + pause
                 await asyncio.sleep(pause)

@@ -10,7 +10,7 @@ from tidings.kit.concurrency.batching import Batcher
 
 EVENTS_PER_REPORT = 100
 LINGER_SECONDS = 0.03
-"""The usual time between two reports. This makes fewer and larger reports."""
+"""How long an event usually waits for others. This makes fewer and larger reports."""
 
 
 class Reporter:
@@ -28,8 +28,8 @@ class Reporter:
     ) -> None:
         """Publish status events for the gateway, and return once the broker has stored them.
 
-        They wait for other events until the last report is `linger` seconds old, but only while as many again
-        would fit into `max_waiting`.
+        They wait up to `linger` seconds for other events, but only while as many again would fit into
+        `max_waiting`.
 
         Raises:
             BrokerUnavailable: the events are not durable, so their messages must not be settled.

@@ -90,7 +90,7 @@ def dispatch_jobs(dispatcher: NotificationDispatcher) -> list[Job]:
                 f"publish.{queue}",
                 partial(publish, queue),
                 wakeup=backlog.wakeup,
-                pause=0 if queue in CRITICAL_QUEUES else LINGER_SECONDS,
+                linger=0 if queue in CRITICAL_QUEUES else LINGER_SECONDS,
                 last_step=partial(dispatcher.publish_last, queue),
                 polls=True,
                 waits="dispatch_failed",

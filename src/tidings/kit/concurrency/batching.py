@@ -20,6 +20,14 @@ ISOLATION_SECONDS = 10
 """How long a traffic class stays isolated after a failure. One success does not show the cause is gone."""
 
 
+def linger_for(linger: float, *, last_at: float) -> float:
+    """The seconds that new work waits for more, if the last work began at the `monotonic` time `last_at`.
+
+    If that is `linger` ago or more, further work is unlikely to come soon, so it does not wait.
+    """
+    return linger if linger and monotonic() - last_at < linger else 0.0
+
+
 class Batcher(Generic[I, O]):
     """Combines many concurrent calls into a few calls of `flush`, each with a batch of items.
 
@@ -28,9 +36,9 @@ class Batcher(Generic[I, O]):
     item, in order. An exception among the results is raised only to that item's caller; an exception raised
     by `flush`, to all callers.
 
-    An item with a `linger` waits for others until the last batch began that many seconds ago. So the first
-    item after a quiet time never waits, and one without a `linger` takes all waiting items with it. Set
-    `linger` only for work that no caller waits for.
+    An item with a `linger` waits up to that many seconds for others, unless it is the first after a quiet
+    time (`linger_for`). An item without one takes all waiting items with it. Set `linger` only for work that
+    no caller waits for.
 
     Items are queued fairly by traffic class, such as one API key with one priority. With `isolating`, a
     failed batch of several classes is flushed again class by class, so `flush` must be safe to repeat. Only
@@ -55,9 +63,9 @@ class Batcher(Generic[I, O]):
         self._missing = 0
         self._has_enough_items = asyncio.Event()
         self._last_batch_at = -inf
-        self._linger = inf
-        """The shortest `linger` among the waiting items."""
-        self._is_linger_shorter = asyncio.Event()
+        self._due_at = inf
+        """When the first `linger` of the waiting items ends; 0 if one of them cannot wait."""
+        self._is_due_sooner = asyncio.Event()
 
     async def submit(self, item: I, *, linger: float = 0.0) -> O:
         """Add an item to the next batch and wait for its result."""
@@ -97,9 +105,10 @@ class Batcher(Generic[I, O]):
         self, entry: _Entry[I, O], traffic_class: TrafficClass | None, linger: float = 0.0
     ) -> None:
         self._waiting.add(entry, traffic_class)
-        if linger < self._linger:
-            self._linger = linger
-            self._is_linger_shorter.set()
+        seconds = linger_for(linger, last_at=self._last_batch_at)
+        if (due_at := seconds and monotonic() + seconds) < self._due_at:
+            self._due_at = due_at
+            self._is_due_sooner.set()
         self._missing -= 1
         if not self._missing:
             self._has_enough_items.set()
@@ -120,11 +129,11 @@ class Batcher(Generic[I, O]):
         try:
             while self._waiting:
                 await asyncio.sleep(0)  # what has arrived meanwhile can share this batch
-                if self._linger:
+                if self._due_at:
                     await self._wait_for_linger()
                 by_class = self._waiting.take(self._max_size)
                 self._last_batch_at = monotonic()
-                self._linger = 0.0 if self._waiting else inf
+                self._due_at = 0.0 if self._waiting else inf
                 if self._isolated:
                     self._isolated = {
                         traffic_class: queue
@@ -139,9 +148,9 @@ class Batcher(Generic[I, O]):
             self._running = None
 
     async def _wait_for_linger(self) -> None:
-        while (seconds := self._last_batch_at + self._linger - monotonic()) > 0:
-            self._is_linger_shorter.clear()
-            if not await is_set_within(self._is_linger_shorter, seconds):
+        while (seconds := self._due_at - monotonic()) > 0:
+            self._is_due_sooner.clear()
+            if not await is_set_within(self._is_due_sooner, seconds):
                 return
 
     async def _flush_batch(self, batch: list[_Entry[I, O]], by_class: _EntriesByClass[I, O]) -> None:

@@ -1,4 +1,4 @@
-"""A gateway pauses after it has published, so that the next notifications share a round trip."""
+"""Notifications that follow others wait briefly, so that they share a round trip to the broker."""
 
 from dataclasses import replace
 from datetime import timedelta
@@ -34,8 +34,8 @@ async def test_only_later_normal_notifications_wait(settings, world):
             dispatcher.enqueue(dispatch)
             return str(dispatch.notification_id)
 
-        with_long_pauses = [replace(job, pause=job.pause and 3600) for job in dispatch_jobs(dispatcher)]
-        async with Jobs("gateway", with_long_pauses).running():
+        lingering_long = [replace(job, linger=job.linger and 3600) for job in dispatch_jobs(dispatcher)]
+        async with Jobs("gateway", lingering_long).running():
             first = enqueue(NORMAL)
             await eventually(lambda: first in normal.ids)
             second = enqueue(NORMAL)

@@ -23,7 +23,7 @@ LOCK_SECONDS = 1.0
 """The longest wait for a lock. The reports are then retried, so that one long lock blocks no others."""
 CONCURRENCY = 100
 LINGER_SECONDS = 0.05
-"""The least time between two transactions, so that the reports of several workers share one."""
+"""How long a report waits for those of other workers, so that they share a transaction."""
 EARLY_RECEIPT_PAUSES = (0.1, 0.2, 0.4, 0.8, 1.5, 2.0)
 """Seconds between the checks for the worker's report. They end, because the worker may have died."""
 

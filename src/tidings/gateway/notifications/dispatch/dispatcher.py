@@ -38,7 +38,7 @@ OUTAGE_SECONDS = 0.5
 STALL_TIMEOUT = 5.0
 """How long a window waits for reports although its queue is empty. Those of `critical` do not wait."""
 LINGER_SECONDS = 0.1
-"""The pause of a queue's job after a burst, so that the next one is larger. `critical` has none."""
+"""How long a notification waits for others to share its burst. `critical` ones do not wait."""
 LAST_PUBLISH_SECONDS = 2.0
 """How long a gateway that stops waits for the broker."""
 MAX_MESSAGE_BYTES = 16 * 1024 * 1024
@@ -75,7 +75,7 @@ class NotificationDispatcher:
         """Publish a batch from the backlog of a broker queue; returns whether more may be publishable now."""
         backlog = self.backlogs[queue]
         burst = backlog.take(BURST)
-        has_more = bool(burst and backlog)  # notifications that arrive from now on wait for the job's pause
+        has_more = bool(burst and backlog)  # notifications that arrive from now on linger
         try:
             count = await self._publish_batches(queue, burst.values())
         except (BrokerUnavailable, Unavailable) as error:
@@ -97,7 +97,7 @@ class NotificationDispatcher:
         return False
 
     async def publish_last(self, queue: str) -> None:
-        """Publish what waits for the job's pause, because the gateway stops. A sweeper finds the rest."""
+        """Publish the notifications that linger, because the gateway stops. A sweeper finds the rest."""
         if self.backlogs[queue] and queue not in self._fallbacks.refused_since:
             with suppress(BrokerUnavailable, Unavailable, TimeoutError):
                 async with asyncio.timeout(LAST_PUBLISH_SECONDS):
