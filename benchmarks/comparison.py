@@ -122,6 +122,7 @@ async def _take_turn(
 ) -> tuple[Run, Footprint]:
     unused = UNUSED_SERVERS.get(name, set())
     await run_through(system, sink, asked.warm_up, customers)
+    await system.engines.finish_upkeep()
     await asyncio.sleep(asked.settle_seconds)
     idle = await measure_idle(system, sink, asked.seconds)
     idle_memory = _measure_memory(system, unused)

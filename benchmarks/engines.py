@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
+import asyncpg
 import psutil
 from redis import Redis
 
@@ -16,7 +17,7 @@ sys.path.insert(0, str(Path(__file__).parents[1] / "tests"))
 
 from support.postgres import PostgresNode
 from support.rabbitmq import RabbitNode
-from support.servers import ValkeyNode
+from support.servers import ValkeyNode, create_database
 
 Cpu = dict[str, float]
 """Seconds of CPU by name of a process, or of a family of processes."""
@@ -29,6 +30,7 @@ class Engines:
     broker: str | None
     database: str
     cache: str
+    rabbit: RabbitNode | None = None
 
     @property
     def options(self) -> dict[str, str]:
@@ -40,6 +42,28 @@ class Engines:
     def without_rabbitmq(self) -> "Engines":
         """The same PostgreSQL and Valkey."""
         return replace(self, broker=None)
+
+    async def for_second_installation(self) -> "Engines":
+        """Other databases and another virtual host on the same servers. Installations cannot share them."""
+        broker = self.broker
+        if broker and self.rabbit:
+            self.rabbit.control("add_vhost", "second")
+            self.rabbit.control("set_permissions", "-p", "second", urlsplit(broker).username, *[".*"] * 3)
+            broker += "second"
+        cache = urlsplit(self.cache)._replace(path="/1").geturl()
+        return replace(self, broker=broker, database=await create_database(self.database), cache=cache)
+
+    async def finish_upkeep(self) -> None:
+        """Vacuum all databases and write their pages now, so that this falls into no measurement."""
+        connection = await asyncpg.connect(self.database)
+        try:
+            for (name,) in await connection.fetch("select datname from pg_database where datallowconn"):
+                other = await asyncpg.connect(self.database, database=name)
+                await other.execute("vacuum analyze")
+                await other.close()
+            await connection.execute("checkpoint")
+        finally:
+            await connection.close()
 
     def pids(self) -> dict[str, int]:
         """The first process of each."""
@@ -64,7 +88,7 @@ def running_engines() -> Iterator[Engines]:
     try:
         rabbit.start()
         postgres.start()
-        yield Engines(rabbit.url, postgres.admin_dsn, valkey.url)
+        yield Engines(rabbit.url, postgres.admin_dsn, valkey.url, rabbit)
     finally:
         valkey.stop()
         postgres.remove()

@@ -10,13 +10,12 @@ import asyncio
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from statistics import median
 from typing import Any
-from urllib.parse import urlsplit
 from uuid import uuid4
 
 import aiohttp
@@ -31,7 +30,6 @@ from tidings_running import RunningTidings, Tidings
 
 from support.commands import folder_for_homes
 from support.polling import eventually
-from support.servers import create_database
 from tidings.gateway.sending.digests.rescheduling import PROPAGATION_TIME
 from tidings.kit.telemetry.logs import configure_logging
 
@@ -141,7 +139,7 @@ def main() -> None:
 
 
 async def _measure(waiting: int, engines: Engines, sink: Sink, folder: Path) -> list[float]:
-    other = replace(engines, database=await create_database(engines.database), cache=_next_to(engines.cache))
+    other = await engines.for_second_installation()
     full, empty = Tidings(engines, sink, folder / "full"), Tidings(other, sink, folder / "empty")
     print_head("CPU for each", "µs", "Compared with", "µs", "Ratio")
     async with _running(full, engines, sink, rabbitmq=True) as one:
@@ -185,11 +183,6 @@ async def _running(
         asyncpg.create_pool(engines.database, min_size=1, max_size=1) as database,
     ):
         yield Installation(system, http, database, sink)
-
-
-def _next_to(cache: str) -> str:
-    """Another database of the same Valkey."""
-    return urlsplit(cache)._replace(path="/1").geturl()
 
 
 if __name__ == "__main__":

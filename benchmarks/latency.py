@@ -8,7 +8,6 @@ import argparse
 import asyncio
 import sys
 from collections.abc import Callable
-from dataclasses import replace
 from datetime import UTC, datetime
 from math import ceil
 from pathlib import Path
@@ -24,7 +23,6 @@ from tidings_running import Tidings
 
 from support.commands import folder_for_homes
 from support.polling import eventually
-from support.servers import create_database
 from tidings.client.sdk import Tidings as Client
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.notifications import NewNotification
@@ -55,11 +53,9 @@ async def _measure(asked: argparse.Namespace, engines: Engines, sink: Sink, fold
     """Print the table. Returns the highest 99th percentile of critical emails."""
     case, slowest = CASES[asked.during], 0.0
     print_head("Email", "Broker", "Emails", "Median", "99th percentile")
-    for broker in ("PostgreSQL", "RabbitMQ"):
-        # Each has a new database, so that the rest of the previous broadcast is not sent.
-        tidings = Tidings(
-            replace(engines, database=await create_database(engines.database)), sink, folder / broker
-        )
+    # Each has its own installation, so that the rest of the previous broadcast is not sent.
+    for broker, own in (("PostgreSQL", engines), ("RabbitMQ", await engines.for_second_installation())):
+        tidings = Tidings(own, sink, folder / broker)
         async with (
             tidings.running(settings_of(case, sink, folder), rabbitmq=broker == "RabbitMQ") as running,
             Client(running.urls[0], running.key) as client,

@@ -7,7 +7,6 @@ minute for each million, or less.
 """
 
 import argparse
-from dataclasses import replace
 from pathlib import Path
 from statistics import median
 
@@ -20,7 +19,6 @@ from tables import print_head, print_row
 from tidings_running import Tidings
 
 from support.commands import folder_for_homes
-from support.servers import create_database
 from tidings.kit.telemetry.logs import configure_logging
 
 WARM_UP = 1_000
@@ -39,7 +37,7 @@ def main() -> None:
 
 
 async def _measure(asked: argparse.Namespace, engines: Engines, sink: Sink, folder: Path) -> None:
-    filled = replace(engines, database=await create_database(engines.database))
+    filled = await engines.for_second_installation()
     full, empty = Tidings(filled, sink, folder / "full"), Tidings(engines, sink, folder / "empty")
     await _run(full, sink, WARM_UP)  # makes the tables
     print_head("Older notifications", "Notifications a second", "With an empty table", "Ratio")
