@@ -51,6 +51,9 @@ class Wakeup:
         self._timer: asyncio.TimerHandle | None = None
         self._at = math.inf
         self._requested_at = math.inf
+        self._woken_at = -math.inf
+        self._gap = math.inf
+        """The seconds without a wake-up before the first one that is pending."""
 
     @property
     def is_woken(self) -> bool:
@@ -62,6 +65,10 @@ class Wakeup:
         return asyncio.get_running_loop().time() if self.is_woken else self._requested_at
 
     def wake(self) -> None:
+        moment = monotonic()
+        if not self.is_woken:
+            self._gap = moment - self._woken_at
+        self._woken_at = moment
         self._woken.set()
 
     def wake_in(self, seconds: float) -> None:
@@ -84,8 +91,9 @@ class Wakeup:
         await self._woken.wait()
 
     async def linger(self, seconds: float) -> None:
-        """Wait for `seconds`, but not beyond the time that `wake_in` has requested."""
-        await asyncio.sleep(min(seconds, self._requested_at - asyncio.get_running_loop().time()))
+        """Wait for further wake-ups, unless it was quiet before. A time from `wake_in` is kept."""
+        if seconds := linger_for(seconds, gap=self._gap):
+            await asyncio.sleep(min(seconds, self._requested_at - asyncio.get_running_loop().time()))
 
     def clear(self) -> None:
         """Forget all wake-ups so far, because a run begins."""
@@ -269,11 +277,9 @@ class Jobs:
     async def _run_job_forever(self, job: Job) -> None:
         done = RUNS.labels(f"{self._service}.{job.name}", "done")
         progress = self._progress[job.name]
-        ran_at = -math.inf
         while True:
             await job.wakeup.wait()
-            if seconds := linger_for(job.linger, last_at=ran_at):
-                await job.wakeup.linger(seconds)
+            await job.wakeup.linger(job.linger)
             pause = job.pause
             try:
                 await self._run_until_idle(job)
@@ -285,7 +291,6 @@ class Jobs:
             else:
                 done.inc()
                 progress.has_failed = False
-            ran_at = monotonic()
             if pause:
                 progress.paused_until = asyncio.get_running_loop().time() + pause
                 await asyncio.sleep(pause)

@@ -25,7 +25,7 @@ from typing import Any, Final
 
 import structlog
 
-from tidings.contracts.codes import Priority, Reason, Step, Verdict
+from tidings.contracts.codes import Priority, Reason, Status, Step, Verdict
 from tidings.contracts.messages import SOURCE, DeliveryMessage
 from tidings.contracts.secrets import without_secrets
 from tidings.contracts.users import Contact
@@ -240,7 +240,9 @@ class DeliveryConsumer:
                 settlements.append((job.delivery, settlement))
         first, _ = results[0]
         lane = first.message.priority
-        linger = 0 if lane is Priority.CRITICAL else first.report_at - monotonic()
+        # After any other result, a retry or a fallback may be waiting for the report.
+        can_wait = lane is not Priority.CRITICAL and all(event.status is Status.SENT for event in events)
+        linger = first.report_at - monotonic() if can_wait else 0
         # The broker sends no message in place of an unsettled one, so reports only wait if none is needed.
         slots = self._limits[lane]
         max_waiting = EVENTS_PER_REPORT if slots.is_crowded else slots.free_slots // 2

@@ -190,7 +190,9 @@ class ReceiptsConsumer:
             if receipt.target:
                 # With an attempt, the step belongs to the copy and leaves the notification's state.
                 event = _to_status_event(structs.replace(receipt, kind=ReceiptKind.ACCEPTED, at=accepted.at))
-                await self.reporter.report(structs.replace(event, target=key, attempt=known.attempt))
+                await self.reporter.report(
+                    structs.replace(event, target=key, attempt=known.attempt), linger=0
+                )
             else:
                 proven.add(receipt.notification_id)
             return

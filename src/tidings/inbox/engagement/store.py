@@ -34,7 +34,7 @@ class EngagementStore(SqlStore):
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_OLDEST, AT_ONCE)
             if rows:
-                await reporter.report(*map(_event, rows))
+                await reporter.report(*map(_event, rows), linger=0)
                 await connection.execute(_DELETE, [row["number"] for row in rows])
         return len(rows) == AT_ONCE
 

@@ -18,14 +18,16 @@ _Entry = tuple[I, asyncio.Future[O], str | None]
 _EntriesByClass = dict[TrafficClass, list[_Entry[I, O]]]
 ISOLATION_SECONDS = 10
 """How long a traffic class stays isolated after a failure. One success does not show the cause is gone."""
+QUIET_FACTOR = 1.25
+"""A quiet time is so many times as long as the linger."""
 
 
-def linger_for(linger: float, *, last_at: float) -> float:
-    """The seconds that new work waits for more, if the last work began at the `monotonic` time `last_at`.
+def linger_for(linger: float, *, gap: float) -> float:
+    """The seconds that new work waits for more, if it arrives `gap` seconds after the previous work.
 
-    If that is `linger` ago or more, further work is unlikely to come soon, so it does not wait.
+    After a quiet time, further work is unlikely to come soon, so it does not wait.
     """
-    return linger if linger and monotonic() - last_at < linger else 0.0
+    return linger if gap < QUIET_FACTOR * linger else 0.0
 
 
 class Batcher(Generic[I, O]):
@@ -62,7 +64,7 @@ class Batcher(Generic[I, O]):
         self._isolated_until = 0.0
         self._missing = 0
         self._has_enough_items = asyncio.Event()
-        self._last_batch_at = -inf
+        self._last_item_at = -inf
         self._due_at = inf
         """When the first `linger` of the waiting items ends; 0 if one of them cannot wait."""
         self._is_due_sooner = asyncio.Event()
@@ -105,8 +107,10 @@ class Batcher(Generic[I, O]):
         self, entry: _Entry[I, O], traffic_class: TrafficClass | None, linger: float = 0.0
     ) -> None:
         self._waiting.add(entry, traffic_class)
-        seconds = linger_for(linger, last_at=self._last_batch_at)
-        if (due_at := seconds and monotonic() + seconds) < self._due_at:
+        moment = monotonic()
+        seconds = linger and linger_for(linger, gap=moment - self._last_item_at)
+        self._last_item_at = moment
+        if (due_at := seconds and moment + seconds) < self._due_at:
             self._due_at = due_at
             self._is_due_sooner.set()
         self._missing -= 1
@@ -132,7 +136,6 @@ class Batcher(Generic[I, O]):
                 if self._due_at:
                     await self._wait_for_linger()
                 by_class = self._waiting.take(self._max_size)
-                self._last_batch_at = monotonic()
                 self._due_at = 0.0 if self._waiting else inf
                 if self._isolated:
                     self._isolated = {

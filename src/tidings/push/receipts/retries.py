@@ -49,7 +49,7 @@ class ThrottledPushes:
         message = decode(kept.encode(), DeliveryMessage)
         match await self._pipeline.send_again(message, str(ticket.device_id), after=ticket.id):
             case Sent(taken):
-                await self._reporter.report(_retried(push, ticket, receipt))
+                await self._reporter.report(_retried(push, ticket, receipt), linger=0)
                 if (following := self._tickets.ticket(taken)) is None:
                     return taken
                 return msgspec.structs.replace(

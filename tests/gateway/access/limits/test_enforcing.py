@@ -73,7 +73,7 @@ async def test_responses_contain_remaining_quotas(open_caller: OpenCaller, new_b
 
 
 async def test_requests_over_the_limit_store_no_user(open_caller, new_body, service_token):
-    """Requests with `to` are counted late only while the limit is far away, even if many arrive together."""
+    """Near the limit, requests with `to` are counted before their look-ups, even if many arrive together."""
     addresses = [fresh_address() for _ in range(150)]
     async with open_caller(limit_requests_per_second=1, limit_burst_seconds=60) as caller:
         await caller.get("/v1/limits")
@@ -90,9 +90,9 @@ async def test_requests_over_the_limit_store_no_user(open_caller, new_body, serv
 async def test_repeated_request_with_to_counts(open_caller, new_body, headers):
     """A repeated request counts as a request, although it has no notification to count."""
     body = new_body(user_id=None, to=fresh_address())
-    async with open_caller(limit_requests_per_second=100, limit_burst_seconds=60) as caller:
+    async with open_caller(limit_requests_per_second=1000, limit_burst_seconds=60) as caller:
         answers = [await caller.post("/v1/notifications", json=body, headers=headers) for _ in range(3)]
-    assert [parameters(one.headers["RateLimit"], "requests")["r"] for one in answers] == [5999, 5998, 5997]
+    assert [parameters(one.headers["RateLimit"], "requests")["r"] for one in answers] == [59999, 59998, 59997]
 
 
 async def test_unknown_callers_have_no_limits(open_caller: OpenCaller) -> None:

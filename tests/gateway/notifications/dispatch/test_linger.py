@@ -35,9 +35,15 @@ async def test_only_later_normal_notifications_wait(settings, world):
             return str(dispatch.notification_id)
 
         lingering_long = [replace(job, linger=job.linger and 3600) for job in dispatch_jobs(dispatcher)]
-        async with Jobs("gateway", lingering_long).running():
+        jobs = Jobs("gateway", lingering_long)
+
+        async def is_idle():
+            return not any(one.is_running for one in await jobs.read_states() if one.name.endswith(NORMAL))
+
+        async with jobs.running():
             first = enqueue(NORMAL)
             await eventually(lambda: first in normal.ids)
+            await eventually(is_idle)
             second = enqueue(NORMAL)
             for _ in range(3):
                 urgent = enqueue(CRITICAL)

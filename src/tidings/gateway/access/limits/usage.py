@@ -22,6 +22,9 @@ from tidings.kit.errors import ContentTooLarge, TooManyRequests
 from tidings.kit.http.service import Check
 from tidings.kit.security.auth import Principal
 
+FAR_FROM_LIMIT = 10_000
+"""More requests than an API key makes while the recipient of one of them is looked up."""
+
 REFUSED = Counter("tidings_limits_refused_total", "Requests rejected because a limit was used up", ["limit"])
 
 
@@ -29,12 +32,12 @@ REFUSED = Counter("tidings_limits_refused_total", "Requests rejected because a l
 class CallerLimits:
     """The limits of all callers. Without Redis there are no `counters`, and nothing is limited.
 
-    `spare_requests` says how many more requests each API key can make before half of its quota is used.
+    `requests_left` is the rest of each API key's limit on requests, at its last count in this process.
     """
 
     counters: RateLimitCounters | None
     policies: Policies
-    spare_requests: dict[str, int] = field(default_factory=dict)
+    requests_left: dict[str, int] = field(default_factory=dict)
 
     @property
     def checks(self) -> dict[str, Check]:
@@ -63,17 +66,13 @@ class RateLimitUsage:
         """
         await self._count_charges(self._request_charges())
 
-    def postpone_count(self) -> bool:
-        """Let the request be counted later if its API key is far from its limit; returns whether it is.
+    @property
+    def is_far_from_limit(self) -> bool:
+        """Whether so many requests are left that this one can be counted later, with its notifications.
 
-        The request then shares a round trip with its notifications. Near the limit, it must be counted first,
-        so that a rejected request causes no other work.
+        Otherwise it must be counted first, so that a rejected request causes no other work.
         """
-        spare = self.limits.spare_requests
-        if self.request_counted or spare.get(self.caller.owner, 0) <= 0:
-            return False
-        spare[self.caller.owner] -= 1
-        return True
+        return self.limits.requests_left.get(self.caller.owner, 0) >= FAR_FROM_LIMIT
 
     async def ensure_request_counted(self) -> None:
         """Charge the request to the rate limits if that has not happened yet, without rejecting it.
@@ -203,7 +202,7 @@ class RateLimitUsage:
         if verdict:
             self.statuses |= {status.limit.name: status for status in verdict.statuses}
             if (first := verdict.statuses[0]).limit.name == "requests":
-                self.limits.spare_requests[self.caller.owner] = first.left - first.limit.quota // 2
+                self.limits.requests_left[self.caller.owner] = first.left
             if verdict.refused:
                 raise _rate_limited_error(verdict.refused)
         return verdict

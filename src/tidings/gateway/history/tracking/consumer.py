@@ -22,8 +22,6 @@ DATABASE_DOWN_SECONDS = 1.0
 LOCK_SECONDS = 1.0
 """The longest wait for a lock. The reports are then retried, so that one long lock blocks no others."""
 CONCURRENCY = 100
-LINGER_SECONDS = 0.05
-"""How long a report waits for those of other workers, so that they share a transaction."""
 EARLY_RECEIPT_PAUSES = (0.1, 0.2, 0.4, 0.8, 1.5, 2.0)
 """Seconds between the checks for the worker's report. They end, because the worker may have died."""
 
@@ -69,9 +67,8 @@ class StatusReportHandler:
         except msgspec.DecodeError as error:
             log.warning("malformed_report", error=str(error))
             return Reject(Reason.MALFORMED_MESSAGE, str(error))
-        linger = LINGER_SECONDS if len(report.events) > 1 else 0  # a single event may be a critical one
         try:
-            left = await self._batches.submit(report.events, linger=linger)
+            left = await self._batches.submit(report.events)
             if left:
                 left = await self._waiting.submit(left)
             if left and not self._early_slots.locked():

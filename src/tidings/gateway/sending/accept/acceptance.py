@@ -268,7 +268,7 @@ class RequestAcceptor:
         # happened to the user.
         await _set_keys_and_fingerprints(submissions)
         await self._charge_rate_limits(
-            [one for one in submissions if one.request.is_explicit or not one.usage.postpone_count()]
+            [one for one in submissions if one.request.is_explicit or not one.usage.is_far_from_limit]
         )
 
     async def _find_repeated_requests(self, submissions: Sequence[Submission]) -> None:
