@@ -239,12 +239,11 @@ class DeliveryConsumer:
                 events += job_events
                 settlements.append((job.delivery, settlement))
         first, _ = results[0]
-        lane = first.message.priority
         # After any other result, a retry or a fallback may be waiting for the report.
-        can_wait = lane is not Priority.CRITICAL and all(event.status is Status.SENT for event in events)
+        can_wait = all(event.status is Status.SENT for event in events)
         linger = first.report_at - monotonic() if can_wait else 0
         # The broker sends no message in place of an unsettled one, so reports only wait if none is needed.
-        slots = self._limits[lane]
+        slots = self._limits[first.message.priority]
         max_waiting = EVENTS_PER_REPORT if slots.is_crowded else slots.free_slots // 2
         try:
             await self.reporter.report(*events, linger=linger, max_waiting=max_waiting)
