@@ -162,7 +162,8 @@ def _hand_to_provider(world: World, message: Message) -> None:
     if _needs_try(world, message):
         _use_try(world, message)
     message.attempts, message.attempted = message.attempts + 1, world.now
-    message.counts_for = message.user.number
+    if (cap := message.user.cap) and cap.channel in (None, message.channel):
+        message.counts_for = message.user.number
     for place, trouble in responses.items():
         if trouble is None and place not in message.reached:
             message.reached.add(place)

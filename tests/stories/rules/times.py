@@ -69,6 +69,7 @@ TIMES = [
         )
         for per in ("hour", "day", "week")
     ),
+    story("a first cap starts at zero", Send("m"), Cap("ada", 1, "day"), Send("n"), Send("o")),
     story("a retry counts once for a cap", Cap("ada", 1, "day"), DEFER, Send("m"), ACCEPT),
     story("a stopped message does not count for a cap", Cap("ada", 1, "day"), NO, Send("m"), YES, Send("n")),
     story(
