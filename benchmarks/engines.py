@@ -74,7 +74,7 @@ class Engines:
         }
 
     def cpu(self) -> Cpu:
-        """What each has used so far."""
+        """The CPU time that each server has used so far."""
         return {name: used_by_family(pid) for name, pid in self.pids().items()}
 
 
