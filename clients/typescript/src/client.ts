@@ -26,7 +26,7 @@ import {
   type Schemas,
   takesKey,
 } from "./operations.js";
-import { now, sleep } from "./retries.js";
+import { explainDuplicates, now, sleep } from "./retries.js";
 import {
   asErasure,
   asIdentification,
@@ -36,6 +36,7 @@ import {
   type UserChanges,
 } from "./users.js";
 import { asList, asUser, kindOf } from "./values.js";
+import { logPartialSuccess } from "./warnings.js";
 
 export type Accepted = Result<"POST /v1/notifications">;
 export type Batch = Result<"POST /v1/notifications/batch">;
@@ -78,6 +79,7 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   findUser: "externalId",
   eraseUser: "user, {options}",
   preferences: "user",
+  choose: "user, changes",
   setPreferences: "user, changes, {options}",
   addDevice: "user, device",
   removeDevice: "user, token",
@@ -93,10 +95,10 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
 };
 
 /**
- * An installation of Tidings. One client is enough for a whole program.
+ * An installation of Tidings. One client is enough for a whole program. Use it only on a server.
  *
  * While the gateway is not responding, each call is retried for up to `patience` seconds, and takes effect once.
- * A call fails with `Refused` or `Unavailable`.
+ * A call fails with `Refused` or `Unavailable`. Probable mistakes that do not stop a call go to `console.warn`.
  */
 export class Tidings {
   readonly #gateway: Gateway;
@@ -111,7 +113,14 @@ export class Tidings {
 
   /**
    * Notify one recipient or a list, with a template or your own content. Once accepted, it will not be lost.
-   * With your own `request_id`, you can call it again, even after a crash: it is sent once.
+   *
+   * For an account, call `identify` first, and send to `{ external_id }`. Name the event in `request_id`, such as
+   * "receipt-17". You can then call again, even after a crash: it is sent once.
+   *
+   * Send password resets and codes with `priority: "critical"`. Your own content needs a `category`: see `Message`.
+   *
+   * For a reminder, give `send_at`, `expires_at`, and a `replace_key` in place of `request_id`. To move it, send it
+   * again with that key.
    */
   async send(to: Recipients, ...what: What): Promise<Accepted> {
     return await this.#send({ ...asItem(what), to });
@@ -125,7 +134,7 @@ export class Tidings {
   }
 
   /**
-   * Send up to 1,000 notifications. Each is accepted or rejected separately: check `refused` in the result.
+   * Send up to 1,000 notifications. Rejected ones are logged, and their entries in `items` have a `problem`.
    * With `all_or_nothing`, up to 100 are accepted together, and a rejected one throws.
    */
   async sendMany(
@@ -135,7 +144,8 @@ export class Tidings {
     const items = asNotifications(notifications)
       .map((one) => kindOf(one) === "Object" ? asNotification(one as BatchItem, defaults) : one);
     const body = { notifications: items, defaults: asDefaults(defaults), all_or_nothing: all_or_nothing || undefined };
-    return await this.#ask("POST /v1/notifications/batch", { body, signal: defaults.signal }, ONCE);
+    return await this.#ask("POST /v1/notifications/batch", { body, signal: defaults.signal }, ONCE)
+      .catch((error) => explainDuplicates(error, items, defaults));
   }
 
   /** The current state of a notification, with its timeline. */
@@ -168,12 +178,18 @@ export class Tidings {
     return this.#ask("POST /v1/notifications/{notification_id}/cancel", { path, body: options });
   }
 
-  /** Cancel up to 1,000 notifications: by `request_ids`, `group_id` or `filter`. Repeat it while some are `left`. */
+  /**
+   * Cancel up to 1,000 notifications: by `request_ids`, `group_id` or `filter`. Repeat it while some are `left`.
+   * To cancel a reminder, give `{ filter: { replace_key } }`.
+   */
   cancelMany(which: Body<"POST /v1/notifications/cancel">): Promise<Result<"POST /v1/notifications/cancel">> {
     return this.#ask("POST /v1/notifications/cancel", { body: which });
   }
 
-  /** Send a notification to everyone in an audience. With the same `request_id`, you get the same broadcast. */
+  /**
+   * Send a notification to everyone in an audience. With the same `request_id`, you get the same broadcast.
+   * For a newsletter, name a list with a category: see `subscribe`.
+   */
   async sendBroadcast(audience: string, ...what: WhatToBroadcast): Promise<Broadcast> {
     return await this.#ask("POST /v1/broadcasts", { body: { ...asBroadcast(asItem(what)), audience } });
   }
@@ -217,6 +233,7 @@ export class Tidings {
   /**
    * Add a person to a list, by address or id, and turn its category on, even after an opt-out.
    * This counts as the person's own choice. Any remaining `obstacle` is returned and logged.
+   * Create the list first, with a `name` and a `category`: `call("PUT /v1/audiences/{audience_id}", …)`.
    */
   async subscribe(audience: string, to: To | UserName, options: SubscriptionOptions = {}): Promise<Subscription> {
     const parts = { path: { audience_id: audience }, body: asSubscription(to, options) };
@@ -262,7 +279,10 @@ export class Tidings {
     return await this.#ask("POST /v1/users/erase", { body: asErasure(person) }, ONCE);
   }
 
-  /** Store or replace a user under your own id. To keep the details that you leave out, use `identify`. */
+  /**
+   * Store or replace a user under your own id.
+   * @deprecated Use `identify`, which keeps the details that you leave out.
+   */
   async putUser(externalId: UserName, details: Body<"PUT /v1/users/external/{external_id}">): Promise<User> {
     const path = { external_id: asUser(externalId, "externalId") };
     return await this.#ask("PUT /v1/users/external/{external_id}", { path, body: details });
@@ -270,7 +290,7 @@ export class Tidings {
 
   /**
    * Change only the details that you name. `null` clears a field, and `attributes` are merged.
-   * `identify` does the same, and also creates an unknown account.
+   * @deprecated For an account, use `identify`. It does the same, and also creates an unknown account.
    */
   async updateUser(user: UserName, changes: Body<"PATCH /v1/users/{user_id}">): Promise<User> {
     return await this.#ask("PATCH /v1/users/{user_id}", { path: await this.#pathOf(user), body: changes });
@@ -285,7 +305,8 @@ export class Tidings {
   /**
    * Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone.
    * Returns the ids of users who remain and may be the same person, even with that option
-   * (docs/reference/older-user-calls.md#pairs). To erase a whole person in one call, use `erase`.
+   * (docs/reference/older-user-calls.md#pairs).
+   * @deprecated Use `erase`, which erases a whole person.
    */
   async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<string[]> {
     guardErasure(options);
@@ -300,7 +321,18 @@ export class Tidings {
     return await this.#ask("GET /v1/users/{user_id}/preferences", { path: await this.#pathOf(user) });
   }
 
-  /** Change the preferences that you name; `null` restores a default. Only `by: "recipient"` removes an opt-out. */
+  /**
+   * Save the choices that a user has made on your settings page. Other preferences do not change.
+   * Turning a switch off stores an opt-out, which stays with the address. Turning it on ends the opt-out.
+   */
+  choose(user: UserName, changes: Body<"PATCH /v1/users/{user_id}/preferences">): Promise<Preferences> {
+    return this.setPreferences(user, changes, { by: "recipient" });
+  }
+
+  /**
+   * Change preferences as your own decision; `null` restores a default. For a user's choice, use `choose`.
+   * Without `by: "recipient"`, this stores no opt-out and removes none.
+   */
   async setPreferences(
     user: UserName,
     changes: Body<"PATCH /v1/users/{user_id}/preferences">,
@@ -342,7 +374,10 @@ export class Tidings {
     await this.#ask("DELETE /v1/users/{user_id}/destinations/{destination_id}", { path });
   }
 
-  /** Add and remove up to 1,000 followers. Notifications about the topic that wait for removed ones are cancelled. */
+  /**
+   * Add and remove up to 1,000 followers. Notifications about the topic that wait for removed ones are cancelled.
+   * Store new users with `identify` first: unknown ids are not added, but logged and listed in `unknown`.
+   */
   async changeFollowers(
     topic: string,
     { add = [], remove = [], ...rest }: { add?: Users; remove?: Users },
@@ -412,7 +447,8 @@ export class Tidings {
   }
 
   #send(item: BatchItem): Promise<Accepted> {
-    return this.#ask("POST /v1/notifications", { body: asNotification(item) }, ONCE);
+    const body = asNotification(item);
+    return this.#ask("POST /v1/notifications", { body }, ONCE).catch((error) => explainDuplicates(error, [body]));
   }
 
   async #ask<O extends Operation>(
@@ -429,6 +465,7 @@ export class Tidings {
     for (const [index, { problem }] of refused) {
       Object.assign((result as Batch).items?.[index]?.problem ?? {}, { ...problem, errors: [] });
     }
+    logPartialSuccess(operation, parts.body, result);
     return result as Result<O>;
   }
 }

@@ -5,7 +5,10 @@ import { Refused } from "./errors.js";
 export interface Settings {
   /** The address of the gateway. Without this property, it is TIDINGS_URL. */
   url?: string | undefined;
-  /** Without this property, it is TIDINGS_API_KEY. An empty value or `undefined` is refused. */
+  /**
+   * Without this property, it is TIDINGS_API_KEY. An empty value or `undefined` is refused.
+   * Use it only on a server: in a browser, every visitor can read it.
+   */
   apiKey?: string | undefined;
   /** Seconds for which calls are retried. The default is TIDINGS_PATIENCE, or 5. */
   patience?: number | undefined;
@@ -22,6 +25,7 @@ export interface Target {
 /** Edge runtimes have no `process`, or only its `env`. */
 interface Host {
   env?: Record<string, string | undefined>;
+  versions?: { node?: string };
   getBuiltinModule?(name: "fs"): { readFileSync(path: string, encoding: "utf8"): string };
 }
 
@@ -46,6 +50,12 @@ export function findTarget(given: Settings): Target {
   const patience = Number(given.patience ?? (variable("TIDINGS_PATIENCE") || PATIENCE));
   if (!(patience >= 0 && patience < Infinity)) {
     throw notConfigured(`${given.patience == null ? "TIDINGS_PATIENCE" : "`patience`"} must be a number of seconds`);
+  }
+  if (apiKey.startsWith("tdg_") && isInBrowser()) {
+    console.warn(
+      "Every visitor of this page can read your API key for Tidings. Revoke the key, and call Tidings only from your " +
+        "server. For the bell, your server gives the page an `inboxToken`",
+    );
   }
   return { url: url.replace(/\/+$/, ""), apiKey, patience };
 }
@@ -85,6 +95,11 @@ function readReady(): { url: string; apiKey: string } {
 
 function host(): Host | undefined {
   return (globalThis as { process?: Host }).process;
+}
+
+/** Test runners imitate a page inside Node.js. */
+function isInBrowser(): boolean {
+  return "document" in globalThis && !host()?.versions?.node;
 }
 
 function variable(name: string): string | undefined {

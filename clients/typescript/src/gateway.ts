@@ -2,6 +2,7 @@
 import { findTarget, type Settings, type Target } from "./configuration.js";
 import { type Problem, Refused, Unavailable } from "./errors.js";
 import { Attempts, Outage, sleep } from "./retries.js";
+import { logBody, logHeader } from "./warnings.js";
 
 /** A request, which is the same in all attempts, apart from `written_at`. */
 export interface Call {
@@ -84,8 +85,10 @@ export class HttpGateway implements Gateway {
     } finally {
       clearTimeout(timer);
     }
-    logWarnings(response);
-    return read(target, call, response, text);
+    logHeader(parse(response.headers.get("tidings-warning") ?? "[]"));
+    const result = read(target, call, response, text);
+    logBody(`${call.method} ${call.path}${call.query}`, result);
+    return result;
   }
 }
 
@@ -107,14 +110,6 @@ function withWrittenAt(call: Call, at: Date): Call {
 /** Extra time for a large request, such as a batch with attachments, on a slow connection. */
 function uploadSeconds({ body = "" }: Call): number {
   return (typeof body === "string" ? body.length : body.size) / 250_000;
-}
-
-/** Log the header `Tidings-Warning`. An unreadable one is ignored, because the call has succeeded. */
-function logWarnings({ headers }: Response): void {
-  const warnings = parse(headers.get("tidings-warning") ?? "[]");
-  for (const { code, field, message } of Array.isArray(warnings) ? warnings.map(Object) : []) {
-    console.warn(`Tidings warns of ${code} at ${field}: ${message}`);
-  }
 }
 
 function isOtherContent(response: Response): boolean {

@@ -1,6 +1,4 @@
 /** Sends notifications through Tidings: `await tidings.send("ada@example.com", "welcome", { name: "Ada" })`. */
-import type { Body } from "./operations.js";
-
 export { type CallbackEvent, type RawCallback, verifyCallback } from "./callbacks.js";
 export {
   type Accepted,
@@ -26,8 +24,6 @@ export type {
   Variables,
 } from "./notifications.js";
 export type { Body, Input, Operation, Query, Result, Schemas } from "./operations.js";
+export { type NewNotification, outboxRequest } from "./outbox.js";
 export type { components, operations, paths } from "./schema.js";
 export type { Erasure, SubscriptionOptions, UserChanges } from "./users.js";
-
-/** A request to the API, such as the `request` of a row in the outbox. */
-export type NewNotification = Body<"POST /v1/notifications">;

@@ -10,7 +10,10 @@ type Optional<T> = { [Name in keyof T]?: T[Name] | undefined };
 
 /** A user's `id` in Tidings, or your own id of the user. */
 export type UserName = Id | { external_id: Id };
-/** An email address, a phone number that begins with `+`, a user's `id` in Tidings, or a user's details. */
+/**
+ * An email address, a phone number that begins with `+`, a user's `id` in Tidings, or a user's details.
+ * For an account, store the details with `identify`, and give only `{ external_id }` here.
+ */
 export type To = string | (Omit<Schemas["Recipient"], "external_id"> & { external_id?: Id | null });
 /** One recipient, up to 1,000, or the followers of the `topic`. A number is your own id, and a string can be. */
 export type Recipients = To | UserName | readonly (To | UserName)[] | { followers: true };
@@ -41,6 +44,7 @@ interface Texts {
   subject: string;
   /** The text of an email or, on the channel `sms`, of a text message. */
   text: string;
+  /** Escape each value that you put into it. Tidings does that only in templates. */
   html: string;
   /** The content for any channel. */
   content: Field<"content">;
@@ -53,7 +57,13 @@ type Content =
     text: string;
   });
 
-/** Your own content instead of a template, with the options. */
+/**
+ * Your own content instead of a template, with the options.
+ *
+ * Give it a `category`: `transactional` for receipts and reminders, `security` for password resets and codes.
+ * Recipients can turn off the default, `general`. If the content lets someone in, as a reset link does, set
+ * `confidential`. Only the recipient can then read it.
+ */
 export type Message = Options & Content;
 
 type Item = Options & Optional<Texts & { to: Recipients; template_id: string; variables: Variables }>;

@@ -1,9 +1,12 @@
 // Decides when a call without a response is retried, and when it fails. All times are seconds.
-import type { Unavailable } from "./errors.js";
+import { Unavailable } from "./errors.js";
+import type { Json } from "./values.js";
 
 const FIRST_PAUSE = 0.1;
 const LONGEST_PAUSE = 2;
 const LONGEST_ATTEMPT = 10;
+/** The fields with which a caller has decided what a second call does. */
+const KEYS = ["request_id", "dedupe_key", "replace_key"];
 
 export function now(): number {
   return performance.now() / 1000;
@@ -76,4 +79,15 @@ export class Attempts {
     if (!isWell) this.outage.giveUp();
     throw trouble;
   }
+}
+
+/** Throw an error again. `Unavailable` then says that another call may send a duplicate, if a request has no key. */
+export function explainDuplicates(error: unknown, requests: unknown[], defaults: Json = {}): never {
+  const hasKey = (one: Json) => KEYS.some((name) => one[name] === undefined ? defaults[name] : one[name]);
+  if (!(error instanceof Unavailable) || error.code === "rate_limited" || requests.map(Object).every(hasKey)) {
+    throw error;
+  }
+  const detail = `${error.problem.detail.replace(/\.$/, "")}. Tidings may have accepted the request, so another call ` +
+    'may send it twice. To prevent that, always give each notification a `request_id`, such as "receipt-17"';
+  throw new Unavailable({ ...error.problem, detail }, error);
 }

@@ -6,6 +6,7 @@
 from tidings_client.aio import AsyncTidings
 from tidings_client.callbacks import Event, verify_callback
 from tidings_client.errors import Refused, TidingsError, Unavailable
+from tidings_client.outbox import outbox_request
 from tidings_client.sync import Tidings, tidings
 
 __all__ = [
@@ -15,6 +16,7 @@ __all__ = [
     "Tidings",
     "TidingsError",
     "Unavailable",
+    "outbox_request",
     "tidings",
     "verify_callback",
 ]

@@ -1,7 +1,7 @@
 """Batches: each notification is merged with the defaults first, and then becomes fields of the API."""
 
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 import msgspec
@@ -29,6 +29,7 @@ class BatchRequest:
     ) -> None:
         shared = _shared(defaults)
         as_json(shared)
+        self._shared = shared
         self._items: list[dict[str, Any]] = []
         self._indexes: list[int] = []
         self._refused: list[Sent] = []
@@ -50,6 +51,11 @@ class BatchRequest:
     def is_all_refused(self) -> bool:
         """Whether the client has refused every notification, so that there is nothing to send."""
         return bool(self._refused) and not self._items
+
+    @property
+    def requests(self) -> Iterator[dict[str, Any]]:
+        """The notifications with their defaults."""
+        return (with_defaults(one, self._shared) for one in self._items)
 
     def add_channels(self, response: Batch) -> bool:
         """Name a channel wherever the gateway has asked for one. Returns whether it has."""

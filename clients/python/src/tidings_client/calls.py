@@ -1,16 +1,13 @@
 """Calls as data: what goes to the gateway, and what its answer means."""
 
-import logging
 import re
 from collections.abc import Mapping
-from contextlib import suppress
 from datetime import UTC, datetime
 from typing import TypeVar, cast
 from uuid import UUID, uuid4
 
 import msgspec
 
-from tidings_client.answers import RequestWarning
 from tidings_client.configuration import Target
 from tidings_client.errors import Problem, Refused, Unavailable, invalid
 from tidings_client.values import as_json
@@ -24,7 +21,6 @@ RELATED = list[UUID]
 """The kind of a result that is in the `Link` header: the ids of users."""
 
 _SENDING = {"/v1/notifications", "/v1/notifications/batch"}
-_log = logging.getLogger("tidings_client")
 
 
 class Upload(msgspec.Struct, frozen=True):
@@ -106,16 +102,6 @@ def _stamped(request: object, defaults: object, at: datetime) -> object:
     return (
         {**request, "written_at": at} if whole.get("replace_key") and not whole.get("written_at") else request
     )
-
-
-def log_warnings(answer: Answer) -> None:
-    """Log the header `Tidings-Warning`. An unreadable one is ignored, because the call has succeeded."""
-    header = answer.headers.get("tidings-warning")
-    if header is None:
-        return
-    with suppress(msgspec.DecodeError):
-        for warning in msgspec.json.decode(header, type=list[RequestWarning]):
-            _log.warning("Tidings warns of %s at %s: %s", warning.code, warning.field, warning.message)
 
 
 def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:

@@ -14,7 +14,10 @@ Channel = Literal["email", "push", "inbox", "sms", "chat"]
 
 
 class Recipient(TypedDict, total=False):
-    """A user, identified by your own id, an email address or a phone number. New users are stored."""
+    """A user, identified by your own id, an email address or a phone number. New users are stored.
+
+    For an account, store the details with `identify`, and give only `external_id` here.
+    """
 
     external_id: str | int | UUID
     email: str
@@ -45,7 +48,7 @@ Frequency = Literal["now", "hour", "day", "week"]
 
 
 class UserDetails(TypedDict, total=False):
-    """The details of a user."""
+    """The details of a user, for the older call `put_user`."""
 
     name: str
     email: str
@@ -145,8 +148,15 @@ class Options(TypedDict, total=False):
     """All options except the recipient, the template and its variables.
 
     `subject`, `text` and `html` are an email without a template. On the channel `sms`, `text` is the text
-    message. `content` contains the content for any channel. If it is `confidential`, only the recipient can
-    read it. `sender` is the same as `sender` in the email options.
+    message. `content` contains the content for any channel. `sender` is the same as `sender` in the email
+    options. For such content of your own:
+
+    - Escape each value that you put into `html`, as with `html.escape`. Tidings does that only in templates.
+    - Give a `category`: `transactional` for receipts and reminders, `security` for password resets and codes.
+      Recipients can turn off the default, `general`.
+    - If it lets someone in, as a reset link does, set `confidential`. Only the recipient can then read it.
+
+    Send password resets and codes with the `priority` `critical`.
 
     Without a `channel`, a template is sent on its `channels`, or in its only form. Otherwise, and with `also`
     or `fallback`, the default is `email`.
@@ -187,7 +197,10 @@ class NewNotification(Options, total=False):
 
 
 class BroadcastOptions(TypedDict, total=False):
-    """All options except the audience, the template and its variables (docs/broadcasts.md)."""
+    """All options except the audience, the template and its variables (docs/broadcasts.md).
+
+    Escape each value that you put into `html`, as with `html.escape`. Tidings does that only in templates.
+    """
 
     channel: Channel
     topic: str

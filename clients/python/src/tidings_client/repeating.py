@@ -2,12 +2,19 @@
 
 import logging
 import random
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from time import monotonic
+
+import msgspec
 
 from tidings_client.errors import Unavailable
 
 FIRST_PAUSE, LONGEST_PAUSE = 0.1, 2.0
 LONGEST_ATTEMPT = 10.0
+
+_KEYS = frozenset({"request_id", "dedupe_key", "replace_key"})
+"""The fields with which a caller has decided what a second call does."""
 
 _log = logging.getLogger("tidings_client")
 _random = random.SystemRandom()
@@ -76,3 +83,20 @@ class Attempts:
             raise trouble
         _log.warning("Tidings cannot take a call (%s); next try in %.1f s", trouble.code, pause)
         return pause
+
+
+@contextmanager
+def explaining_duplicates(requests: Iterable[Mapping[str, object]]) -> Iterator[None]:
+    """Let `Unavailable` say that another call may send a duplicate, if a notification has no key."""
+    try:
+        yield
+    except Unavailable as trouble:
+        if trouble.code == "rate_limited" or all(any(map(one.get, _KEYS)) for one in requests):
+            raise
+        detail = (
+            f"{trouble.problem.detail.rstrip('.')}. Tidings may have accepted the request, so another call "
+            "may send it twice. To prevent that, always give each notification a `request_id`, such as "
+            '"receipt-17"'
+        )
+        problem = msgspec.structs.replace(trouble.problem, detail=detail)
+        raise Unavailable(problem, trouble.retry_after) from trouble.__cause__

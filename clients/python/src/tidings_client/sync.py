@@ -41,7 +41,7 @@ from tidings_client.answers import (
     Users,
 )
 from tidings_client.batches import BatchRequest
-from tidings_client.calls import RELATED, log_warnings, make_call, read_answer
+from tidings_client.calls import RELATED, make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Problem, Refused, Unavailable
 from tidings_client.operations import build_request
@@ -63,9 +63,10 @@ from tidings_client.options import (
     for_followers,
     needs_channel,
 )
-from tidings_client.repeating import Attempts, Outage
+from tidings_client.repeating import Attempts, Outage, explaining_duplicates
 from tidings_client.users import LastNotification, as_erasure, as_identification, as_subscription, as_user_id
 from tidings_client.values import as_filters, as_id, with_numbers
+from tidings_client.warning_log import log_rejected, log_unknown, log_warnings
 
 if TYPE_CHECKING:
     from tidings_client.connections import Connections
@@ -84,6 +85,8 @@ class Tidings:
     `url`, `api_key` and `patience` are those of TIDINGS_URL, TIDINGS_API_KEY and TIDINGS_PATIENCE unless
     given. While the gateway does not answer, every call is repeated for up to `patience` seconds (5 by
     default), and what it does is done once. Each raises `Refused` or `Unavailable`, and nothing else.
+
+    Probable mistakes that do not stop a call are logged as warnings, with the logger `tidings_client`.
     """
 
     def __init__(
@@ -102,9 +105,14 @@ class Tidings:
     ) -> Accepted:
         """Notify one recipient, or a list of them. When this returns, it will not be lost.
 
-        With a `request_id` of your own you may call it again, even after a crash: it is sent once.
-        With a `replace_key`, a call after a cancel or a newer request counts as new, unless its
+        For an account, call `identify` first, and send to `{"external_id": …}`. Name the event in
+        `request_id`, such as "receipt-17". You can then call again, even after a crash: it is sent once.
+
+        For a reminder, give `send_at`, `expires_at`, and a `replace_key` in place of `request_id`. To move
+        it, send it again with that key. A call after a cancel or a newer request counts as new, unless its
         `written_at` is earlier.
+
+        Your own content needs a `category`: see `Options`.
         """
         return self._send({"to": to, "template": template, "variables": variables, **options})
 
@@ -129,17 +137,17 @@ class Tidings:
     ) -> Batch:
         """Send up to 1,000 notifications. Each is accepted or rejected alone: see the `problem` of its item.
 
+        Rejected notifications are logged, and raise no error.
+
         `defaults` apply to each notification that does not give the option. None removes a default, except
         for `category` and `confidential`.
 
         With `all_or_nothing`, up to 100 are accepted together. One rejected notification raises its error.
         """
         batch = BatchRequest(notifications, defaults, all_or_nothing=all_or_nothing)
-        if batch.is_all_refused:
-            return batch.result(Batch(accepted=0, refused=0, items=[]))
-        post = partial(self._call, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
-        response = post()
-        return batch.result(post() if batch.add_channels(response) else response)
+        result = batch.result(self._send_batch(batch))
+        log_rejected(result)
+        return result
 
     def read(self, notification_id: UUID | str) -> Notification:
         """What became of a notification."""
@@ -167,6 +175,8 @@ class Tidings:
     def cancel_many(self, **which: object) -> Cancels:
         """Cancel up to 1,000 notifications: by `request_ids`, by `group_id`, or by `filter={"topic": …}`.
 
+        To cancel a reminder, give `filter={"replace_key": …}`.
+
         While some are `left`, call it again. For a filter, set `before` to the id of the last of the `items`.
         """
         if isinstance(filters := which.get("filter"), Mapping):
@@ -178,10 +188,14 @@ class Tidings:
     ) -> ChangedFollowers:
         """Add followers and remove others, up to 1,000 together, by `id` or `external_id`.
 
+        Store new users with `identify` first: unknown ids are not added, but logged and listed in `unknown`.
         Notifications about the topic that wait for a user in `remove` are cancelled. Mutes stay.
         """
         fields = {"add": _ids(add), "remove": _ids(remove)}
-        return self._call(ChangedFollowers, "POST", f"/v1/topics/{_in_path(topic)}/followers", fields)
+        path = f"/v1/topics/{_in_path(topic)}/followers"
+        changed = self._call(ChangedFollowers, "POST", path, fields)
+        log_unknown(changed, fields["add"], "followers of a topic")
+        return changed
 
     def followers(self, topic: str, *, cursor: str | None = None) -> Followers:
         """A page of the users who follow a topic."""
@@ -229,6 +243,13 @@ class Tidings:
         """A user's choices and opt-outs."""
         return self._call(Preferences, "GET", f"{self._path_of(user_id)}/preferences")
 
+    def choose(self, user: UserName, **changes: Unpack[PreferenceChanges]) -> Preferences:
+        """Save the choices that a user has made on your settings page. Other preferences do not change.
+
+        Turning a switch off stores an opt-out, which stays with the address. Turning it on ends the opt-out.
+        """
+        return self.set_preferences(user, by="recipient", **changes)
+
     def set_preferences(
         self,
         user_id: UserName,
@@ -236,7 +257,10 @@ class Tidings:
         by: Literal["recipient"] | None = None,
         **changes: Unpack[PreferenceChanges],
     ) -> Preferences:
-        """Change the preferences that you name. Only a change `by="recipient"` can remove an opt-out."""
+        """Change preferences as your own decision. For a user's choice, use `choose`.
+
+        Without `by="recipient"`, this stores no opt-out and removes none.
+        """
         path = f"{self._path_of(user_id)}/preferences{_query(by=by)}"
         return self._call(Preferences, "PATCH", path, changes)
 
@@ -256,7 +280,8 @@ class Tidings:
     ) -> Broadcast:
         """Send a notification to everyone in an audience, each recipient once.
 
-        You can repeat the call with the same `request_id` at any time. It then returns the same broadcast.
+        For a newsletter, name a list with a category (`put_audience`). You can repeat the call with the same
+        `request_id` at any time. It then returns the same broadcast.
         """
         fields = as_broadcast({"template": template, "variables": variables, **options})
         body = {"request_id": request_id, "audience": audience, **fields}
@@ -303,7 +328,8 @@ class Tidings:
     ) -> Subscription:
         """Add a person to a list, by address or id, and turn its category on, even after an opt-out.
 
-        This counts as the person's own choice. Any remaining `obstacle` is returned and logged.
+        This counts as the person's own choice. Any remaining `obstacle` is returned and logged. Create the
+        list with `put_audience` first.
         """
         path = f"/v1/audiences/{_in_path(audience)}/subscribe"
         subscription = self._call(Subscription, "POST", path, as_subscription(to, category, channel))
@@ -350,7 +376,7 @@ class Tidings:
         return self._call(ErasureResult, "POST", "/v1/users/erase", body, once=True)
 
     def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
-        """Store or replace a user under your own id. To keep other details, use `identify`."""
+        """Older call: use `identify`. This one stores a user, and clears the details that you leave out."""
         return self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
 
     def find_user(self, external_id: UserName) -> User | None:
@@ -359,10 +385,10 @@ class Tidings:
         return next(iter(found.users), None)
 
     def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
-        """Erase a user's personal data, and with `include_paired` that of the users in `paired_with`.
+        """Older call: use `erase`, which erases a whole person.
 
-        Returns the ids of users who remain and may be the same person, even with `include_paired`
-        (docs/reference/older-user-calls.md#pairs). To erase a whole person in one call, use `erase`.
+        This one erases one user, and with `include_paired` the users in `paired_with`. It returns the ids of
+        users who remain and may be the same person (docs/reference/older-user-calls.md#pairs).
         """
         query = _query(include_paired="true" if include_paired else None)
         return self._call(RELATED, "DELETE", self._path_of(user_id, by_id=True) + query)
@@ -447,11 +473,14 @@ class Tidings:
     ) -> ChangedMembers:
         """Add users to a list and remove others, up to 1,000 together, by `id` or `external_id`.
 
-        Opt-outs do not change. For a person's own choice, use `subscribe` and `unsubscribe`.
+        Opt-outs do not change. For a person's own choice, use `subscribe` and `unsubscribe`. Unknown ids are
+        not added, but logged and listed in `unknown`.
         """
         fields = {"add": _ids(add), "remove": _ids(remove)}
         path = f"/v1/audiences/{_in_path(audience_id)}/members"
-        return self._call(ChangedMembers, "POST", path, fields)
+        changed = self._call(ChangedMembers, "POST", path, fields)
+        log_unknown(changed, fields["add"], "members of a list")
+        return changed
 
     def put_callback_endpoint(
         self, name: str, url: str, *, events: Sequence[str] = ("*",), secret: str | None = None
@@ -511,12 +540,21 @@ class Tidings:
         body = as_notification(fields, {})
         # With a key in the header, the gateway would take `request_id` as a name only.
         post = partial(self._call, Accepted, "POST", "/v1/notifications", once="request_id" not in body)
-        try:
-            return post(body)
-        except Refused as error:
-            if not needs_channel(body, error.problem):
-                raise
-        return post(body | {"channel": "email"})
+        with explaining_duplicates([body]):
+            try:
+                return post(body)
+            except Refused as error:
+                if not needs_channel(body, error.problem):
+                    raise
+            return post(body | {"channel": "email"})
+
+    def _send_batch(self, batch: BatchRequest) -> Batch:
+        if batch.is_all_refused:
+            return Batch(accepted=0, refused=0, items=[])
+        post = partial(self._call, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
+        with explaining_duplicates(batch.requests):
+            response = post()
+            return post() if batch.add_channels(response) else response
 
     def _call(
         self,
@@ -539,7 +577,7 @@ class Tidings:
                 call = call.for_retry()
             else:
                 self._outage.over()
-                log_warnings(answer)
+                log_warnings(method, path, answer)
                 return found
             self._connections.sleep(pause)
 

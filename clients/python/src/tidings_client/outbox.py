@@ -1,0 +1,42 @@
+"""Builds the `request` of a row in the outbox (docs/outbox.md)."""
+
+import re
+from collections.abc import Mapping
+from typing import Any, Unpack
+
+import msgspec
+
+from tidings_client.errors import invalid
+from tidings_client.options import Options, Several, To, as_notification
+from tidings_client.values import as_json
+
+_NUL = re.compile(rb"(\\\\)|\\u0000")
+"""U+0000 in JSON, which `jsonb` rejects. The group keeps an escaped backslash, which `u0000` may follow."""
+
+
+def outbox_request(
+    to: To | Several,
+    template: str | None = None,
+    variables: Mapping[str, Any] | None = None,
+    **options: Unpack[Options],
+) -> dict[str, Any]:
+    """The `request` of a row in the table `tidings_outbox`, from the arguments of `send`. It calls nothing.
+
+    PostgreSQL can store the result as `jsonb`: U+0000 is removed, and half an emoji becomes U+FFFD. For the
+    followers of a `topic`, `to` is `{"followers": True}`.
+
+    Raises:
+        Refused: `invalid_request`: `to` is None, JSON has no form for a value, or the row provides an option.
+    """
+    _require_recipient(to)
+    request = as_notification({"to": to, "template": template, "variables": variables, **options}, {})
+    if "request_id" in request:
+        raise invalid("Leave `request_id` out: the relay makes it from the row's id. Use `dedupe_key`")
+    if "send_at" in request and "replace_key" not in request:
+        raise invalid("`send_at` needs a `replace_key` here. Otherwise, use the row's column `send_at`")
+    return msgspec.json.decode(_NUL.sub(rb"\1", as_json(request)), type=dict[str, Any])
+
+
+def _require_recipient(to: object) -> None:
+    if to is None:
+        raise invalid('`to` is None. For the followers of a topic, use `{"followers": True}`')
