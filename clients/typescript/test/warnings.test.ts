@@ -24,7 +24,7 @@ const newWarning = (code = "unknown_category") => ({ code, field: "$.category", 
 const replying = (body: object) => remote([() => Response.json(body)]).client;
 
 test("A repeated warning of a send, a batch, a broadcast or a cancel is logged once", async () => {
-  const calls = [
+  const calls: ((result: object) => Promise<unknown>)[] = [
     (result: object) => replying(result).send(ADA, "welcome"),
     (result: object) => replying({ items: [result, result] }).sendMany([{ to: ADA, template_id: "welcome" }]),
     (result: object) => replying(result).sendBroadcast("all", "news", {}, { request_id: "r" }),
