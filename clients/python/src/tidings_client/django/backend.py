@@ -12,6 +12,7 @@ from django.core.mail.backends.base import BaseEmailBackend
 
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
+from tidings_client.django.checks import warn_if_readable
 from tidings_client.django.messages import SEPARATE, earlier_form, email_of, options_of
 from tidings_client.errors import TidingsError
 from tidings_client.options import NewNotification, Options
@@ -42,6 +43,11 @@ class TidingsBackend(BaseEmailBackend):
     def client(self, patience: float | None = None) -> Tidings:
         """The client for the mailer's gateway, optionally with another `patience`."""
         return _client(self._url, self._api_key, self._patience if patience is None else patience)
+
+    def _email_of(self, message: EmailMessage) -> NewNotification:
+        email = email_of(message, self.options)
+        warn_if_readable(email, getattr(self, "alias", None))
+        return email
 
     @contextmanager
     def _one_message(self) -> Iterator[None]:
@@ -74,7 +80,7 @@ class EmailBackend(TidingsBackend):
 
     def _send(self, message: EmailMessage, accepted: list[UUID | None]) -> bool:
         """Send a message, and add an id for each of its parts to `accepted`."""
-        email = email_of(message, self.options)
+        email = self._email_of(message)
         waiting, is_sent = parts.parts_of(email), False
         key = str(options_of(message, self.options).get("request_id") or email["request_id"])
         if key != email["request_id"] and parts.is_used(key, self.client()):

@@ -11,7 +11,7 @@ from django.db import connection
 
 from tidings_client.answers import SentCount
 from tidings_client.django.backend import TidingsBackend
-from tidings_client.django.messages import as_row, can_arrive, email_of, options_of
+from tidings_client.django.messages import as_row, can_arrive, options_of
 from tidings_client.django.parts import notifications_of, parts_of
 from tidings_client.django.senders import KEY_FOR_EACH, as_sent
 from tidings_client.options import NewNotification, as_notification
@@ -28,7 +28,7 @@ class RelayEmailBackend(TidingsBackend):
         requests, count = [], 0
         for message in email_messages:
             with self._one_message():
-                email = email_of(message, self.options)
+                email = self._email_of(message)
                 # The relay creates the idempotency keys, and rejects a row that has its own.
                 key = (
                     None
