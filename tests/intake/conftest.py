@@ -10,6 +10,7 @@ from email.message import EmailMessage
 from email.policy import SMTP
 from typing import Any, TypeVar
 
+import httpx
 import pytest
 
 from client.remote import Remote, RemoteServer, Reply, running_server
@@ -65,6 +66,14 @@ class Intake:
     port: int
     tls_port: int
     remote: Remote
+    app: Any
+
+    async def findings(self) -> list[dict[str, Any]]:
+        """Its findings for the doctor."""
+        async with httpx.AsyncClient(
+            transport=httpx.ASGITransport(self.app), base_url="http://intake"
+        ) as http:
+            return (await http.get("/health/findings")).json()
 
     async def talk(self, talk: Callable[[smtplib.SMTP], T], *replies: Reply, login: bool = True) -> T:
         """Do something with a connection, in a thread. The gateway gives the `replies` after the login."""
@@ -117,8 +126,8 @@ def open_intake(remotes: RemoteServer) -> OpenIntake:
         settings = IntakeSettings(
             port=0, gateway_url=remote.url, smtp_port=free_port(), smtp_tls_port=free_port(), **changed
         )
-        async with open_app(settings):
-            yield Intake(settings.smtp_port, settings.smtp_tls_port, remote)
+        async with open_app(settings) as app:
+            yield Intake(settings.smtp_port, settings.smtp_tls_port, remote, app)
 
     return open_it
 

@@ -22,6 +22,7 @@ from tidings.contracts.email import (
 )
 from tidings.contracts.keys import ApiKey
 from tidings.intake.headers import (
+    CONFIDENTIAL_HEADER,
     DEFAULT_CATEGORY,
     FROM_HEADER,
     addresses_in,
@@ -49,7 +50,7 @@ class ReadEmail:
     """An email, ready to be sent. `sender` is its From, and `identity` what a repetition has in common.
 
     `has_key`: the program has chosen an idempotency key. Otherwise, only the same email has this `digest`.
-    `with_crlf` is for `earlier_form`.
+    `with_crlf` is for `earlier_form`. `has_confidential_header` is true for the value `false` too.
     """
 
     sender: Mailbox | None
@@ -60,6 +61,7 @@ class ReadEmail:
     with_crlf: Mapping[int, bytes]
     has_key: bool
     warnings: Sequence[str]
+    has_confidential_header: bool
 
     def batch(self, recipients: Sequence[str], sender: str | None, key: ApiKey | None = None) -> NewBatch:
         """The request to send it to `recipients`. If `sender` is None, its From only gets the replies.
@@ -160,7 +162,8 @@ def _identified(
             defaults = _referring_to(message_id, defaults)
     identity = identity[:_MAX_KEY_CHARS]
     warnings = warnings_about(email, defaults.email or EmailOptions())
-    return ReadEmail(sender, defaults, names, identity, digest, with_crlf, bool(key), warnings)
+    has_header = CONFIDENTIAL_HEADER in email.headers
+    return ReadEmail(sender, defaults, names, identity, digest, with_crlf, bool(key), warnings, has_header)
 
 
 def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:

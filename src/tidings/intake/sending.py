@@ -13,6 +13,7 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.batches import BatchItem
 from tidings.contracts.keys import ApiKey
 from tidings.intake.mime.parts import UnreadableEmail
+from tidings.intake.readable_secrets import ReadableSecrets
 from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
 from tidings.intake.upgrades import REUSED, send_in_either_form
@@ -33,9 +34,10 @@ log = structlog.get_logger(__name__)
 class EmailSubmitter:
     """Sends emails with the API keys of their programs."""
 
-    def __init__(self, session: aiohttp.ClientSession, gateway_url: str) -> None:
+    def __init__(self, session: aiohttp.ClientSession, gateway_url: str, secrets: ReadableSecrets) -> None:
         self._session = session
         self._url = gateway_url
+        self._secrets = secrets
         self._reading = FairSemaphore(READ_AT_ONCE)
         self._keys: TTLCache[str, ApiKey] = TTLCache(1_000, KEY_SECONDS)
 
@@ -58,29 +60,32 @@ class EmailSubmitter:
             correlation_id, _ = continue_trace({})
             add_log_ids(recipients=len(recipients), size=len(raw))
             try:
-                email, items = await self._send(key, recipients, raw)
+                email, own_key, items = await self._send(key, recipients, raw)
             except Rejected as rejected:
                 EMAILS.labels("rejected" if rejected.code >= 500 else "later").inc()  # noqa: PLR2004 - SMTP's classes
                 log.info("email_not_accepted", code=rejected.code, reason=str(rejected.__cause__ or rejected))
                 raise
             EMAILS.labels("accepted").inc()
             log.info("email_accepted", notifications=[str(item.id) for item in items])
-            for warning in (one for item in items for one in item.warnings):
+            found = [one for item in items for one in item.warnings]
+            found = self._secrets.review(found, own_key, is_chosen=email.has_confidential_header)
+            for warning in found:
                 log_request_warning(warning.code, warning.message)
         accepted = f"as {items[0].id}" if items else "before"
-        warnings = dict.fromkeys(f"{one.message} ({one.code})" for item in items for one in item.warnings)
+        warnings = dict.fromkeys(f"{one.message} ({one.code})" for one in found)
         texts = [f"Ok: accepted {accepted} ({correlation_id})", *email.warnings, *warnings]
         return reply(250, "2.0.0", ". Warning: ".join(texts))
 
     async def _send(
         self, key: str, recipients: Sequence[str], raw: bytes
-    ) -> tuple[ReadEmail, list[BatchItem]]:
+    ) -> tuple[ReadEmail, ApiKey, list[BatchItem]]:
         # API keys are served round robin. The priority is not known yet.
         current_traffic_class.set(TrafficClass(source=str(hash(key))))
         try:
             async with self._reading:
                 email = await asyncio.to_thread(read_email, raw)
-            return email, await self._send_once(email, key, recipients)
+            own_key = await self._own_key(key)
+            return email, own_key, await self._send_once(email, key, own_key, recipients)
         except UnreadableEmail as error:
             raise unreadable(error) from error
         except RemoteProblem as error:
@@ -88,10 +93,11 @@ class EmailSubmitter:
         except RemoteUnavailable as error:
             raise later(error) from error
 
-    async def _send_once(self, email: ReadEmail, key: str, recipients: Sequence[str]) -> list[BatchItem]:
+    async def _send_once(
+        self, email: ReadEmail, key: str, own_key: ApiKey, recipients: Sequence[str]
+    ) -> list[BatchItem]:
         """Send an email. Returns the results, except for those that were sent before from another sender."""
         sender = await self._sender_of(email, key)
-        own_key = await self._own_key(key)
         while recipients:
             batch = email.batch(recipients, sender, own_key)
             try:
@@ -111,7 +117,7 @@ class EmailSubmitter:
         return []
 
     async def _own_key(self, key: str) -> ApiKey:
-        """The API key with its options for emails over SMTP, which never change."""
+        """The API key with its options for emails over SMTP. A change applies within `KEY_SECONDS`."""
         known = self._keys.get(key)
         if known is None:
             known = self._keys[key] = await self.api(key).api_keys.current()

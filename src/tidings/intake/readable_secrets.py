@@ -1,0 +1,58 @@
+"""Reports programs whose password resets are not confidential. The gateway recognises such emails."""
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+import msgspec
+
+from tidings.contracts.keys import ApiKey
+from tidings.contracts.warnings import RequestWarning
+from tidings.intake.headers import CONFIDENTIAL_HEADER
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
+from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.diagnosis.incidents import ENDS, Incidents
+
+UNMARKED: Final = "unmarked_secret"
+
+_SUBJECT: Final = Subject(Area.SETTINGS, "password resets over SMTP")
+
+
+class ReadableSecrets:
+    """The API keys whose emails have got the warning `unmarked_secret` in this process within a day."""
+
+    def __init__(self) -> None:
+        self._by_key = Incidents()
+        self.diagnostic_check = DiagnosticCheck(_SUBJECT, self._examine, quick=True)
+
+    def review(
+        self, warnings: Sequence[RequestWarning], key: ApiKey, *, is_chosen: bool
+    ) -> list[RequestWarning]:
+        """Count an email that has this warning. Returns its warnings, with the remedy that works over SMTP.
+
+        With `is_chosen`, a header leaves the email readable, so the warning is dropped. The gateway does not
+        know that, because `false` in the request would change its fingerprint.
+        """
+        others = [one for one in warnings if one.code != UNMARKED]
+        unmarked = next((one for one in warnings if one.code == UNMARKED), None)
+        if unmarked is None or is_chosen:
+            return others
+        self._by_key.note(str(key.id), key.name)
+        message = f"This email seems to let someone sign in, and colleagues can read it. {_remedy(key.id)}"
+        return [*others, msgspec.structs.replace(unmarked, message=message)]
+
+    async def _examine(self) -> Iterable[Finding]:
+        return [
+            _SUBJECT.warning(
+                f"The API key {one.detail} sends emails that seem to let someone sign in ({one.summary}). "
+                "Everyone who may read notifications can read their links and codes",
+                f"{_remedy(one.kind)}. {ENDS}",
+            )
+            for one in self._by_key.recent()
+        ]
+
+
+def _remedy(key_id: object) -> str:
+    return (
+        f'Send {{"smtp_confidential": true}} to PATCH /v1/api-keys/{key_id}. If the email contains no '
+        f"secret, give it the header `{CONFIDENTIAL_HEADER}: false`"
+    )
