@@ -42,3 +42,17 @@ async def test_row_confirms_an_address(outbox, installation):
     assert await is_sent_once(outbox, installation, row)
     user = (await installation.api.get(f"/v1/users/{account['external_id']}")).json()
     assert (user["confirmed"], user["merged_ids"]) == ({"email": True}, [guest["id"]])
+
+
+async def test_row_of_an_erased_user(outbox, installation):
+    """A waiting row that names its user only by their id is not sent after the erasure."""
+    to = {"external_id": secrets.token_hex(6)}
+    account = to | {"email": fresh_address(), "confirmed": True}
+    (await installation.api.post("/v1/users/identify", json=account)).raise_for_status()
+    before = await outbox.add(welcome(to=to))
+    await outbox.run("send")
+    assert await is_sent_once(outbox, installation, before)
+    row = await outbox.add(welcome(to=to))
+    (await installation.api.post("/v1/users/erase", json=to)).raise_for_status()
+    await outbox.run("send")
+    assert await outbox.state(row) == ("rejected", "unknown_user")

@@ -14,9 +14,11 @@ from tidings.outbox.database import TableUnusable
 from tidings.outbox.inspection import TableDefects, TableInspection
 from tidings.outbox.refusals import Step
 from tidings.outbox.store import OldestDue, OutboxStore
+from tidings.outbox.table import quoted
 
 SLOW_SECONDS: Final = 60
 STUCK_SECONDS: Final = 600
+MAX_NAMED: Final = 20
 
 OLDEST_DUE = Gauge(
     "tidings_outbox_oldest_due_seconds",
@@ -27,6 +29,7 @@ USABLE = Gauge("tidings_outbox_usable", "Whether the relay can read and change i
 
 _TABLE: Final = Subject(Area.SERVICES, "outbox table")
 _KEY: Final = Subject(Area.SERVICES, "outbox API key")
+_ACCESS: Final = Subject(Area.SERVICES, "outbox access")
 _CHECK_TABLE: Final = (
     "Check TIDINGS_OUTBOX_DATABASE_URL and TIDINGS_OUTBOX_TABLE. `tidings outbox sql` prints the table and "
     "its grant"
@@ -65,6 +68,7 @@ class OutboxChecks:
         self.diagnostic_checks = [
             DiagnosticCheck(_TABLE, self._check_table),
             DiagnosticCheck(_KEY, self._check_key),
+            DiagnosticCheck(_ACCESS, self._check_roles),
         ]
         self.reading = GaugeRefresher(self._read_gauges, self._forget_gauges)
 
@@ -125,6 +129,27 @@ class OutboxChecks:
                 message += f": {cause}"
                 remedy = f"Give the key that permission, or edit the rows whose `reason` is {oldest.reason}"
         return [(_TABLE.warning if oldest.seconds < STUCK_SECONDS else _TABLE.error)(message, remedy)]
+
+    async def _check_roles(self) -> Iterable[Finding]:
+        """This is not part of `/health/ready`, which needs no login."""
+        try:
+            exposed = await self._inspection.exposed_roles()
+            inserting = await self._inspection.inserting_roles()
+        except TableUnusable:
+            return []  # the finding about the table says why
+        if exposed:
+            message = (
+                f"{self._table} is open to {' and '.join(exposed)}. Through a public API, as in Supabase, "
+                "strangers can read its rows or send with the relay's API key"
+            )
+            remedy = (
+                f"Run `revoke all on {quoted(self._table)} from public, {', '.join(exposed)}`. If a trigger "
+                "or a function inserts the rows, make it `security definer` first"
+            )
+            return [_ACCESS.warning(message, remedy)]
+        more = len(inserting) - MAX_NAMED
+        named = ", ".join(["superusers", *inserting[:MAX_NAMED]]) + (f" and {more} more" if more > 0 else "")
+        return [_ACCESS.ok(f"Roles that may insert into {self._table}, and so send notifications: {named}")]
 
     async def _check_key(self) -> Iterable[Finding]:
         try:

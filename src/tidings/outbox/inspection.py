@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from tidings.outbox.database import ApplicationDatabase
-from tidings.outbox.table import COLUMNS, INDEXES, UNSENT, quoted
+from tidings.outbox.table import COLUMNS, INDEXES, PUBLIC_API_ROLES, UNSENT, quoted
 
 _EQUIVALENT: Final = {"varchar": "text", "int4": "integer", "int8": "integer"}
 
@@ -30,6 +30,32 @@ select array(
 ) as columns, array(
     select pg_get_indexdef(indexrelid) from pg_index where indrelid = $1::text::regclass and indisvalid
 ) as indexes
+"""
+_INSERTING: Final = """
+select rolname::text from pg_roles, pg_class
+where pg_class.oid = $1::text::regclass and not rolsuper and rolname !~ '^pg_'
+    and has_any_column_privilege(pg_roles.oid, pg_class.oid, 'insert')
+order by rolname
+"""
+# A policy with a condition is the owner's choice. So is a right of `authenticated` outside `public`: that
+# schema is usually not exposed, and the application's triggers run as this role.
+_EXPOSED: Final = """
+select distinct rolname::text
+from pg_roles, pg_class, (values ('select', 'r'), ('insert', 'a'), ('update', 'w')) as use (name, command)
+where pg_class.oid = $1::text::regclass and rolname = any($2::text[])
+    and (rolname = 'anon' or relnamespace::regnamespace::text = 'public')
+    and has_schema_privilege(pg_roles.oid, relnamespace, 'usage')
+    and has_any_column_privilege(pg_roles.oid, pg_class.oid, name)
+    and (not relrowsecurity or (
+        select bool_or(polpermissive and is_plain) and bool_and(polpermissive or is_plain)
+        from pg_policy, lateral (select coalesce(pg_get_expr(polqual, polrelid), 'true') = 'true'
+            and coalesce(pg_get_expr(polwithcheck, polrelid), 'true') = 'true' as is_plain) as plain
+        where polrelid = pg_class.oid and polcmd::text in ('*', command) and exists (
+            select from unnest(polroles) as role
+            where case when role = 0 then true else pg_has_role(pg_roles.oid, role, 'usage') end
+        )
+    ))
+order by 1
 """
 # There is no index on `created_at`, so this reads the rows that are due next and those that finished last.
 _AHEAD: Final = f"""
@@ -69,6 +95,14 @@ class TableInspection:
             [f"`{name} {kind}`" for name, kind in COLUMNS.items() if types.get(name) != kind],
             [keys for keys in INDEXES if not any(f"btree {keys}" in one for one in indexes)],
         )
+
+    async def inserting_roles(self) -> list[str]:
+        """The roles with the right to insert, except superusers and PostgreSQL's own."""
+        return [name for (name,) in await self._database.fetch(_INSERTING, self._table)]
+
+    async def exposed_roles(self) -> list[str]:
+        """The roles of a public API that can read, insert or change any row."""
+        return [name for (name,) in await self._database.fetch(_EXPOSED, self._table, PUBLIC_API_ROLES)]
 
     async def has_rows_from_the_future(self) -> bool:
         [(found,)] = await self._database.fetch(_AHEAD.format(table=self._table))

@@ -10,6 +10,9 @@ TABLE_PATTERN: Final = r"^([A-Za-z_][A-Za-z0-9_]{0,62}\.)?[A-Za-z_][A-Za-z0-9_]{
 UNSENT: Final = "status in ('waiting', 'sending')"
 ANSWERED: Final = "status not in ('waiting', 'sending')"
 
+PUBLIC_API_ROLES: Final = ("anon", "authenticated")
+"""Supabase runs the requests of browsers as these roles, and gives them all rights on new tables."""
+
 _TABLE: Final = """\
 create table {table} (
     request jsonb not null,  -- the body of POST /v1/notifications
@@ -31,6 +34,10 @@ create index {name}_unsent on {table} (check_at, send_at) where {unsent};
 create index {name}_followed on {table} (check_at) where {answered} and check_at is not null;
 create index {name}_finished on {table} (finished_at) where finished_at is not null;
 """
+# Each block is one line, because some migration tools end a statement at a semicolon that ends a line.
+_REVOKE: Final = (
+    "do $$ begin revoke all on {table} from {role}; exception when undefined_object then null; end $$;\n"
+)
 COLUMNS: Final[dict[str, str]] = dict(re.findall(r"^    (\w+) (\w+)", _TABLE, re.MULTILINE))
 """The type of each column."""
 INDEXES: Final[list[str]] = re.findall(r"on {table} (\([a-z_, ]+\))", _TABLE)
@@ -46,6 +53,8 @@ def table_sql(table: str = DEFAULT_TABLE, role: str | None = None) -> str:
     """The SQL that creates the table, and gives the relay's `role` its rights if there is one."""
     schema, _, name = table.rpartition(".")
     sql = _TABLE.format(table=quoted(table), name=name, unsent=UNSENT, answered=ANSWERED)
+    sql += "-- In Supabase, the public API must not use this table. Elsewhere, these lines have no effect.\n"
+    sql += "".join(_REVOKE.format(table=quoted(table), role=one) for one in PUBLIC_API_ROLES)
     if role and schema:
         sql += f"grant usage on schema {_identifier(schema)} to {_identifier(role)};\n"
     grant = f"grant select, update, delete on {quoted(table)} to"

@@ -26,6 +26,7 @@ async def test_relays_are_told_apart(open_gateway, gateway_app, postgres_admin_u
         f"outbox at 127.0.0.1:{stuck}": "ok",
         f"outbox table at 127.0.0.1:{stuck}": "error",
         f"outbox API key at 127.0.0.1:{stuck}": "error",
+        f"outbox access at 127.0.0.1:{stuck}": "ok",
         f"outbox at 127.0.0.1:{dead}": "error",
     }
     async with open_gateway(outbox_url=urls) as gateway:
