@@ -92,3 +92,45 @@ async def test_reset_in_an_optional_category(templates, fresh_id, email):
     response = await templates.put(f"/templates/password-reset-{fresh_id()}", json=email(text="{{ href }}"))
 
     assert [one["code"] for one in response.json()["warnings"]] == ["optional_category"]
+
+
+@pytest.mark.parametrize(
+    ("name", "subject", "category", "warns"),
+    [
+        ("receipt", "Hello", "general", True),
+        ("order-confirmation", "Hello", "general", True),
+        ("paid", "Your receipt from Acme", "general", True),
+        ("paid", "Thank you for your order", "general", True),
+        ("receipt", "Your receipt", "transactional", False),
+        ("receipt", "Your receipt", "billing", False),
+        ("comment", "New comment on your invoice", "general", False),
+    ],
+)
+async def test_receipt_in_the_default_category(templates, fresh_id, name, subject, *, category, warns):
+    """The id or the subject shows that an email is a receipt. Any other category ends the warning."""
+    content = {"en": {"email": {"subject": subject, "text": "{{ preferences_url }}"}}}
+    response = await templates.put(
+        f"/templates/{name}-{fresh_id()}", json={"category": category, "content": content}
+    )
+
+    warnings = response.raise_for_status().json()["warnings"]
+    assert ["`category: transactional`" in one["message"] for one in warnings] == [True] * warns
+
+
+@pytest.mark.parametrize(
+    ("category", "text", "warns"),
+    [
+        ("marketing", "Hello", True),
+        ("comments", "Hello", True),
+        ("marketing", "{{ unsubscribe_url }}", False),
+        ("general", "Hello", False),
+        ("transactional", "Hello", False),
+    ],
+)
+async def test_email_without_a_link_to_unsubscribe(publish, category, text, warns):
+    """Publishing names the body that lacks the link, with the same rule as a preview."""
+    content = {"en": {"email": {"subject": "News", "text": text}, "push": {"title": "News"}}}
+    warnings = await publish({"category": category, "content": content})
+
+    expected = ("missing_unsubscribe_link", "$.content.en.email.text")
+    assert [(one["code"], one["field"]) for one in warnings] == [expected] * warns

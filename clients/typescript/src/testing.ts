@@ -1,6 +1,7 @@
 /** A test double for your unit tests: `fakeTidings()` replaces the gateway for all clients. */
 import { Refused, type TidingsError, Unavailable } from "./errors.js";
 import { type Compared, FakeReplacements, hasFutureTime } from "./fake-replacements.js";
+import { FakeTemplates, type TemplatesFile } from "./fake-templates.js";
 import { FakeUsers } from "./fake-users.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
 import type { Operation, Schemas } from "./operations.js";
@@ -24,6 +25,15 @@ export type SentNotification = Fields & { id: string };
 /** The fields of a request for a broadcast, and its `id`. */
 export type SentBroadcast = Schemas["BroadcastRequest"] & { id: string };
 
+/** The settings of the test double. */
+export interface FakeSettings {
+  /**
+   * The folder of `tidings templates pull`, usually `"templates"`, or its imported `test-double.json`. With it, the
+   * double rejects an unknown template and a missing variable, as the gateway does. Without it, both pass.
+   */
+  templates?: string | TemplatesFile;
+}
+
 /** The defaults of a batch that do not apply to a notification with one of these fields. */
 const INSTEAD: Record<string, string[]> = {
   template_id: ["content", "category", "confidential"],
@@ -43,7 +53,7 @@ const PREFERENCES = {
   frequency_caps: [],
 };
 
-/** A gateway in memory. It does not check whether templates and recipients exist. */
+/** A gateway in memory. It does not check recipients, and templates only if it has their folder. */
 class FakeTidings {
   readonly sent: SentNotification[] = [];
   readonly broadcasts: SentBroadcast[] = [];
@@ -58,9 +68,11 @@ class FakeTidings {
   readonly #replacements = new FakeReplacements();
   readonly #users = new FakeUsers();
   readonly #mutes = new Map<unknown, Set<string>>();
+  readonly #templates: FakeTemplates | undefined;
   #failure: TidingsError | undefined;
 
-  constructor() {
+  constructor({ templates }: FakeSettings) {
+    this.#templates = templates === undefined ? undefined : new FakeTemplates(templates);
     replaced.__tidingsFake = { ask: (call) => Promise.resolve(this.#answer(call)) };
   }
 
@@ -194,6 +206,7 @@ class FakeTidings {
     checkContent(request);
     checkTime(request);
     if (request.request_id) this.#earlier(`notification ${request.request_id}`, request);
+    this.#templates?.check(request);
     return request;
   }
 
@@ -279,6 +292,7 @@ class FakeTidings {
 
   #broadcast(request: Schemas["BroadcastRequest"], headers: Call["headers"]): Json {
     checkContent(request.notification);
+    this.#templates?.check(request.notification);
     const name = headers["idempotency-key"] ?? request.request_id;
     if (!name) {
       throw new Refused({ code: "missing_request_id", status: 422, detail: "A broadcast needs a `request_id`" });
@@ -357,6 +371,6 @@ function sorted(request: object): string {
 export type { FakeTidings };
 
 /** Replace the gateway for all clients, until `restore`. The fake needs no settings. */
-export function fakeTidings(): FakeTidings {
-  return new FakeTidings();
+export function fakeTidings(settings: FakeSettings = {}): FakeTidings {
+  return new FakeTidings(settings);
 }

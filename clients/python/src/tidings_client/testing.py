@@ -4,6 +4,7 @@ import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from os import PathLike
 from threading import Lock
 from typing import Annotated, Any, TypeVar, get_args, get_origin
 from unittest.mock import patch
@@ -18,6 +19,7 @@ from tidings_client.calls import RELATED, Upload, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Fault, Problem, Refused, Unavailable
 from tidings_client.fake_replacements import FakeReplacements
+from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
 from tidings_client.known_fields import unknown_fields
 from tidings_client.options import Channel, Priority, UserChanges, with_defaults
@@ -62,9 +64,9 @@ class _Typed(msgspec.Struct):
 
 
 class FakeTidings:
-    """A gateway in memory. It does not check whether templates and recipients exist."""
+    """A gateway in memory. It does not check recipients, and templates only if it has their folder."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, templates: str | PathLike[str] | None = None) -> None:
         self.sent: list[dict[str, Any]] = []
         """The accepted notifications, each with the fields of its request to the API and its `id`."""
         self.calls: list[RecordedCall] = []
@@ -76,6 +78,7 @@ class FakeTidings:
         self._requests: dict[str | None, dict[str, Any]] = {}
         self._keys: list[tuple[str, str, datetime, dict[str, Any]]] = []
         self._replacements = FakeReplacements()
+        self._templates = None if templates is None else FakeTemplates(templates)
         self._users = FakeUsers()
         self._lock = Lock()
 
@@ -198,6 +201,8 @@ class FakeTidings:
         if self._requests.get(request.get("request_id")) not in (None, _compared(request)):
             message = "This `request_id` was used for another request"
             raise Refused(Problem(code="idempotency_key_reused", status=422, detail=message))
+        if self._templates:
+            self._templates.check(request)
 
     def _accept(self, request: dict[str, Any], *, for_each: bool = False) -> dict[str, Any]:
         self._check(request)
@@ -258,9 +263,13 @@ class FakeTidings:
 
 
 @contextmanager
-def fake_tidings() -> Iterator[FakeTidings]:
-    """Replace the gateway until the block ends, for all clients and threads. It needs no settings."""
-    fake = FakeTidings()
+def fake_tidings(*, templates: str | PathLike[str] | None = None) -> Iterator[FakeTidings]:
+    """Replace the gateway until the block ends, for all clients and threads. It needs no settings.
+
+    `templates` is the folder of `tidings templates pull`, usually `"templates"`. With it, the double rejects
+    an unknown template and a missing variable, as the gateway does. Without it, both pass.
+    """
+    fake = FakeTidings(templates=templates)
 
     def call(_: Tidings, kind: type[T], method: str, path: str, body: object = None, **__: object) -> T:
         return fake.answer(kind, method, path, body)

@@ -1,14 +1,16 @@
 """`tidings templates lint`: finds errors that a server would reject, and probable mistakes."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import click
 
+from tidings.cli.errors import CannotContinue
 from tidings.cli.output import counted, exit_unless
 from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.cli.templates.files.folder import Contents, Folder, folder_option, only_argument
 from tidings.cli.templates.files.names import ABOUT
+from tidings.cli.templates.files.requirements import FILE, Requirements, requirements_of, save_requirements
 from tidings.cli.templates.local_template import LocalTemplate, fault_of
 from tidings.cli.templates.printer import Printer
 from tidings.contracts.codes import Channel
@@ -27,17 +29,20 @@ from tidings.templates.publishing.advice import delivery_warnings
 def lint(*, only: tuple[str, ...], folder: Path) -> None:
     """Check the files, and render each template with its sample.
 
-    This needs no server. Exits with code 1 if a file has errors.
+    This needs no server. Exits with code 1 if a file has errors. If the folder has a test-double.json, it is
+    brought up to date, so that your unit tests see your changes.
     """
     printer = Printer(folder)
     contents = Folder(folder).read(only)
     faults = dict.fromkeys([*contents.faults, *_broken_partials(contents)])
     broken = {fault.path for fault in faults}
     warnings = list[FileFault]()
+    requirements = dict[str, Requirements]()
     with printer.progress("checking", len(contents.templates)) as advance:
         for template_id in contents.templates:
             try:
                 template = LocalTemplate.compile(template_id, contents)
+                requirements[template_id] = requirements_of(template.compiled)
                 warnings += dict.fromkeys([*_missing(template), *_tried(template)])
             except InvalidFiles as found:
                 # A broken partial is one error, however many templates use the partial.
@@ -46,9 +51,18 @@ def lint(*, only: tuple[str, ...], folder: Path) -> None:
     printer.faults(faults)
     for warning in warnings:
         printer.warning(warning)
+    _update_requirements(Folder(folder), requirements, printer)
     counts = ((len(contents.files), "template"), (len(faults), "error"), (len(warnings), "warning"))
     printer.print(", ".join(counted(count, noun) for count, noun in counts))
     exit_unless(not faults)
+
+
+def _update_requirements(folder: Folder, found: Mapping[str, Requirements], printer: Printer) -> None:
+    try:
+        if (folder.root / FILE).exists() and save_requirements(folder, found):
+            printer.print(f"changed  {FILE}")
+    except CannotContinue as error:  # a read-only folder can still be checked
+        printer.remark(f"{FILE} is out of date. {error}")
 
 
 def _broken_partials(contents: Contents) -> Iterator[FileFault]:

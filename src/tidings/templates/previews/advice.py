@@ -55,15 +55,23 @@ def _forms(
                 field=field_path(locale, channel, "text"),
                 message=f"the {channel} ({locale}) has no text, so it was generated from the html",
             )
-        for field in () if required else reader.without_unsubscribe_link(form):
-            yield RenderWarning(
-                code="missing_unsubscribe_link",
-                field=field_path(locale, channel, field),
-                message=(
-                    f"the {field} ({locale}) has no unsubscribe link, but recipients can turn "
-                    "its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"
-                ),
-            )
+        if not required:
+            yield from missing_links(reader, form, locale, channel)
+
+
+def missing_links(
+    reader: TemplateReader, form: Form, locale: str, channel: Channel
+) -> Iterator[RenderWarning]:
+    """Warnings about the bodies of a form that have no link to unsubscribe."""
+    for field in reader.without_unsubscribe_link(form):
+        yield RenderWarning(
+            code="missing_unsubscribe_link",
+            field=field_path(locale, channel, field),
+            message=(
+                f"the {field} ({locale}) has no unsubscribe link, but recipients can turn "
+                "its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"
+            ),
+        )
 
 
 def size_warnings(rendered: Any, locale: str, channel: Channel) -> Iterator[RenderWarning]:  # noqa: ANN401 - any channel's

@@ -7,24 +7,33 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
 from tidings.contracts.expiry import UNITS, UnusableExpiry
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
-from tidings.rendering import Renderer, RenderError
+from tidings.rendering import Renderer, RenderError, TemplateReader
 from tidings.rendering.lint.source import field_path, iter_forms
 from tidings.rendering.schemas.secrets import has_secrets
 from tidings.templates.compiling.content import Compiled, declared_variables
 from tidings.templates.compiling.rules import compile_checked
-from tidings.templates.previews.advice import size_warnings
-from tidings.templates.previews.rendered import PLACEHOLDERS, with_provided
+from tidings.templates.previews.advice import missing_links, size_warnings
+from tidings.templates.previews.rendered import NO_LINK_EXPECTED, PLACEHOLDERS, with_provided
 from tidings.templates.previews.variables import variable_warnings
 
 
 def compile_with_advice(template_id: str, content: TemplateContent, partials: Mapping[str, str]) -> Compiled:
-    """Compile like `compile_checked`, and add warnings about variables and the length of short messages."""
+    """Compile like `compile_checked`, and add warnings about variables, links and the length of messages."""
     compiled = compile_checked(content, partials)
     template = compiled.template(template_id, 0, content)
     lengths = _too_long(template, content) if content.sample else ()
-    return replace(
-        compiled, warnings=[*compiled.warnings, *variable_warnings(template, content.sample), *lengths]
-    )
+    advice = variable_warnings(template, content.sample)
+    # A template that belongs in a required category needs that category, and no link.
+    links = () if any(one.code == "optional_category" for one in advice) else _link_warnings(template)
+    return replace(compiled, warnings=[*compiled.warnings, *advice, *links, *lengths])
+
+
+def _link_warnings(template: CompiledTemplate) -> Iterator[RenderWarning]:
+    """Warnings about emails without a link to unsubscribe. The gateway drops them if none is needed."""
+    if template.category not in NO_LINK_EXPECTED:
+        reader = TemplateReader(template.forms, template.partials)
+        for locale, channel, form in iter_forms(template.forms):
+            yield from missing_links(reader, form, locale, channel)
 
 
 def delivery_warnings(content: TemplateContent) -> Iterator[RenderWarning]:

@@ -1,6 +1,5 @@
 """Chooses the category and the secrets of a converted template, which the providers' exports do not have."""
 
-import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
@@ -19,8 +18,8 @@ from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.schemas.marks import dotted, is_within, schema_marking
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path
 from tidings.templates.compiling.rules import compile_checked
+from tidings.templates.previews.receipts import is_receipt
 
-_RECEIPT: Final = re.compile("dunning|invoice|receipt|refund")
 _AUDIENCES: Final = {
     "security": "Users who have unsubscribed still get it",
     "transactional": "Users who have unsubscribed still get it",
@@ -141,7 +140,7 @@ def purpose_of(
         category, reason = "marketing", "because it has a link to unsubscribe"
     elif service:
         category, reason = "marketing", f"because it has tags of {service}"
-    elif _RECEIPT.search(export.id):
+    elif is_receipt(export.id):
         category, reason = "transactional", "because it seems to be about a payment"
     else:
         category, reason = DEFAULT_CATEGORY, _UNKNOWN

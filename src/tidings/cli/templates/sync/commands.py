@@ -11,6 +11,7 @@ from tidings.cli.options import run_async
 from tidings.cli.output import counted, exit_unless
 from tidings.cli.target import Target, target_options
 from tidings.cli.templates.files.folder import Contents, Folder, folder_option, only_argument
+from tidings.cli.templates.files.requirements import save_requirements
 from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import show_change
 from tidings.cli.templates.sync.pull import TemplatePull
@@ -28,6 +29,7 @@ async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
     """Write the published templates to files.
 
     Files with the same content do not change, nor do templates and partials that exist only in the folder.
+    It also writes test-double.json, with which the clients' test doubles check ids and variables.
     """
     printer = Printer(folder)
     async with target.open(AuthoringClient.open) as authoring:
@@ -39,6 +41,7 @@ async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
     for line in run.run(server):
         printer.print(line)
         written += 1
+    save_requirements(Folder(folder), server.requirements())
     printer.faults(run.faults)
     files = counted(written, "file")
     printer.remark(f"{counted(len(server.templates), 'template')}, {files} written or removed in {folder}")
@@ -77,6 +80,7 @@ async def push(
             overwritten = [change.path for change in plan if run.replaced_edit(change)]
         else:
             pushed = await run.run(plan)
+            save_requirements(Folder(folder), pushed.requirements)
             faults, summary, overwritten = pushed.faults, f"{pushed.done} changed", pushed.overwritten
     printer.faults([*contents.faults, *faults])
     summary += f", {counted(len(contents.faults) + len(faults), 'error')}"

@@ -9,6 +9,7 @@ from tidings.cli.templates.files.content import files_of
 from tidings.cli.templates.files.faults import FileFault
 from tidings.cli.templates.files.folder import PARTIALS, Contents
 from tidings.cli.templates.files.locations import fault_at
+from tidings.cli.templates.files.requirements import Requirements, requirements_of
 from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import Change, Kind, changes, show_change, template_change
 from tidings.cli.templates.sync.hashes import hash_of, save_hashes, with_working_copy
@@ -52,6 +53,8 @@ class Pushed:
     done: int = 0
     overwritten: list[str] = field(default_factory=list)
     faults: list[FileFault] = field(default_factory=list)
+    requirements: dict[str, Requirements] = field(default_factory=dict)
+    """The requirements of the folder's templates, as the server has them after the push."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False, kw_only=True)
@@ -83,14 +86,14 @@ class TemplatePush:
 
     async def run(self, plan: Sequence[Change]) -> Pushed:
         """Print and push each change. If one is rejected, the others continue."""
-        pushed = Pushed()
+        pushed = Pushed(requirements=self.server.requirements())
         differing = {change.path for change in plan if change.kind is not Kind.OUTDATED}
         try:
             for change in plan:
                 self.announce(change)
                 if change.kind is Kind.EDITED:
                     continue
-                faults = await self._try(change)
+                faults = await self._try(change, pushed)
                 pushed.faults += faults
                 pushed.done += not faults
                 if not faults and self.replaced_edit(change):
@@ -173,13 +176,13 @@ class TemplatePush:
         except (RemoteProblem, RemoteUnavailable) as error:
             self.printer.remark(f"The server cannot remember this push, so push again later: {error}")
 
-    async def _try(self, change: Change) -> list[FileFault]:
+    async def _try(self, change: Change, pushed: Pushed) -> list[FileFault]:
         if change.kind is Kind.ARCHIVED:
             return [FileFault(change.path, _ARCHIVED.format(change.path))]
         if overwritten := self.overwrites(change):
             return [overwritten]
         try:
-            etag, result = await self._make(change)
+            etag, result = await self._make(change, pushed)
         except RemoteProblem as refused:
             if refused.problem.code == _CHANGED_MEANWHILE:
                 return [FileFault(change.path, _PULL_FIRST)]
@@ -196,7 +199,7 @@ class TemplatePush:
             template_id, self.contents.templates[template_id], self.server.templates[template_id], None
         )
 
-    async def _make(self, change: Change) -> tuple[str | None, str]:
+    async def _make(self, change: Change, pushed: Pushed) -> tuple[str | None, str]:
         condition = None if self.force else change.etag
         if change.partial is not None:
             source = self.contents.partials[change.partial]
@@ -208,6 +211,7 @@ class TemplatePush:
             made = await self.authoring.create(new)
         else:
             made = await self.authoring.publish(change.path, content, note=self.note, if_match=condition)
+        pushed.requirements[change.path] = requirements_of(made.value)
         for warning in made.value.warnings:
             self.printer.warning(fault_at(self.contents, change.path, warning.field, warning.message))
         return made.etag, f"published as version {made.value.version}"

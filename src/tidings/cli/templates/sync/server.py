@@ -5,6 +5,7 @@ Their state at the last sync is stored, so that no later change is overwritten.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeVar
@@ -12,11 +13,12 @@ from typing import TypeVar
 import msgspec
 
 from tidings.cli.templates.files.folder import Folder
+from tidings.cli.templates.files.requirements import Requirements, requirements_of
 from tidings.cli.templates.sync.hashes import read_hashes
 from tidings.client.api.authoring import AuthoringClient, WithEtag
 from tidings.contracts.base import Locale
 from tidings.contracts.contents import LocalContent
-from tidings.contracts.templates import Partial, Template, TemplateContent, TemplateSource, TemplateSummary
+from tidings.contracts.templates import Partial, Template, TemplateContent, TemplateSummary
 from tidings.kit.formats.compressed_etags import uncompressed_tag
 
 T = TypeVar("T")
@@ -28,6 +30,7 @@ FEW = 20
 """Up to this number, templates are read one by one, because an installation may have many others."""
 
 FILE = ".synced.json"
+_IGNORED = ".gitignore"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +40,8 @@ class Published:
     content: TemplateContent
     etag: str | None
     partials: dict[str, str]
-    published_by: str | None = None
+    published_by: str | None
+    requirements: Requirements
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +57,10 @@ class ServerTemplates:
     drafts: frozenset[str] = frozenset()
     hashes: dict[str, str] | None = None
     archived: frozenset[str] = frozenset()
+
+    def requirements(self) -> dict[str, Requirements]:
+        """The requirements of each template, by id."""
+        return {name: one.requirements for name, one in self.templates.items()}
 
 
 async def read_server(
@@ -71,9 +79,10 @@ async def read_server(
         advance()
         if found is None or compiled is None:
             return None
-        return Published(_as_written(found.value), found.etag, compiled.partials, found.value.published_by)
+        return _published(found.value, found.etag, compiled.partials)
 
-    templates = {line.id: _published(line.source) for line in lines if line.source}
+    sources = {line.id: line.source for line in lines if line.source}
+    templates = {name: _published(one.template, one.etag, one.partials) for name, one in sources.items()}
     templates |= await _each(published, (line.id for line in lines if line.version and not line.source))
     partials = await _each(authoring.partial, [partial.name for partial in await authoring.partials()])
     drafts = frozenset(line.id for line in lines if line.draft)
@@ -97,8 +106,8 @@ async def _lines(
     return lines
 
 
-def _published(source: TemplateSource) -> Published:
-    return Published(_as_written(source.template), source.etag, source.partials, source.template.published_by)
+def _published(template: Template, etag: str | None, partials: dict[str, str]) -> Published:
+    return Published(_as_written(template), etag, partials, template.published_by, requirements_of(template))
 
 
 async def _each(read: Callable[[str], Awaitable[T | None]], names: Iterable[str]) -> dict[str, T]:
@@ -156,6 +165,18 @@ class SyncState:
 
     def save(self) -> None:
         """Write the file, if there is anything to store."""
-        if self._tags:
-            text = msgspec.json.format(msgspec.json.encode(self._all, order="sorted")).decode()
-            Folder(self._file.parent).write(FILE, f"{text}\n")
+        if not self._tags:
+            return
+        is_new = not self._file.exists()
+        text = msgspec.json.format(msgspec.json.encode(self._all, order="sorted")).decode()
+        Folder(self._file.parent).write(FILE, f"{text}\n")
+        if is_new:  # only then, so that a line that was deleted does not come back
+            self._keep_out_of_git()
+
+    def _keep_out_of_git(self) -> None:
+        file = self._file.with_name(_IGNORED)
+        with suppress(OSError):  # the templates are in sync, so the command must not fail
+            before = file.read_bytes() if file.exists() else b""
+            if FILE.encode() not in before:
+                line_end = b"\n" if before and not before.endswith(b"\n") else b""
+                file.write_bytes(before + line_end + f"{FILE}\n".encode())

@@ -11,7 +11,11 @@ from tidings.gateway.front.diagnosis.buffering import stream_buffering_check
 from tidings.gateway.front.diagnosis.callbacks import outbox_callbacks_check
 from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, DiagnosisCollector
 from tidings.gateway.front.diagnosis.lost import lost_messages_check
-from tidings.gateway.front.diagnosis.stored_settings import digest_templates_check, sender_domains_check
+from tidings.gateway.front.diagnosis.stored_settings import (
+    activity_digest_check,
+    digest_templates_check,
+    sender_domains_check,
+)
 from tidings.gateway.notifications.dispatch.losses import QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import OverdueStore
 from tidings.gateway.parts import Connections
@@ -40,6 +44,7 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
         broadcasts_check(database),
         outbox_callbacks_check(database),
         digest_templates_check(services["users"], TemplatesClient(services["templates"])),
+        activity_digest_check(services["users"], services["templates"]),
         broker_connection_check(broker),
         queues_check(broker, queues),
         lost_messages_check(OverdueStore(database), QueueInspector(broker, settings.cache_url)),

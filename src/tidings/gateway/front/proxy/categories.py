@@ -1,4 +1,4 @@
-"""Warns if a template is stored with an unknown category. The template service cannot see categories."""
+"""Corrects the warnings about a stored template by its category, which the template service cannot see."""
 
 import re
 from http import HTTPStatus
@@ -19,6 +19,8 @@ _STORES: Final = re.compile(r"(POST|PUT) /v1/templates(/[^/]+(/(draft|publish|ro
 class TemplateCategories:
     """Adds a warning to the response if a template is saved with an unknown category.
 
+    If the category is required, it removes the warnings about a missing link to unsubscribe.
+
     Give it its own user service client (`users`), because clients cache that a category is unknown. With a
     shared cache, new notifications would miss a category that is created right after its template.
     """
@@ -27,21 +29,25 @@ class TemplateCategories:
         self._users = users
 
     async def warn(self, request: Request[Any, Any, Any], response: ASGIResponse) -> ASGIResponse:
-        """The response, with a further warning if it contains a stored template with an unknown category."""
+        """The response, with corrected warnings if it contains a stored template."""
         is_stored = response.status_code in {HTTPStatus.OK, HTTPStatus.CREATED}
         if not is_stored or not _STORES.fullmatch(f"{request.method} {request.scope['path']}"):
             return response
         try:
             template = msgspec.json.decode(response.body, type=dict[str, msgspec.Raw])
             category = msgspec.json.decode(template["category"], type=str)
-            if category == DEFAULT_CATEGORY or await self._users.stored_category(category):
+            if category == DEFAULT_CATEGORY:
                 return response
+            stored = await self._users.stored_category(category)
         except (KeyError, ValueError, RemoteUnavailable, RemoteProblem):
             return response  # the template is stored, so the request must not fail
-        warnings = [
-            *msgspec.json.decode(template["warnings"]),
-            unknown_category_warning(category, "$.category"),
-        ]
+        warnings = msgspec.json.decode(template["warnings"])
+        if stored is None:
+            warnings.append(unknown_category_warning(category, "$.category"))
+        elif stored.required:
+            warnings = [one for one in warnings if one["code"] != "missing_unsubscribe_link"]
+        else:
+            return response
         headers = {name: value for name, value in response.headers.items() if name != "content-length"}
         body = msgspec.json.encode({**template, "warnings": warnings})
         return ASGIResponse(body=body, status_code=response.status_code, headers=headers)
