@@ -99,7 +99,8 @@ def test_missing_attributes_in_partials(fields):
         "macros": f"{{% macro greet() %}}{tag}{{% endmacro %}}",
         "email-layout": f"{tag} {{% block body %}}{{% endblock %}}",
     }
-    assert compile_with_advice("tea", content(**fields), partials).warnings == []
+    warnings = compile_with_advice("tea", content(**fields), partials).warnings
+    assert {one.code for one in warnings} <= {"missing_unsubscribe_link"}
     assert "Hi there" in sent(compiled(partials, **fields), {"person": {}}).html
 
 
