@@ -51,3 +51,23 @@ async def test_name_of_the_file(
         "users", "import", str(file), *words, "--dry-run", "--home", str(stack.home)
     )
     assert (code, "By its name" in shown) == (0, warns)
+
+
+async def test_new_list_without_a_category(stack: Stack, tmp_path: Path) -> None:
+    """The command says that a new list has no category, and its advice gives the list one."""
+    name = f"list-{uuid4().hex}"
+    file = tmp_path / "readers.csv"
+    file.write_text(f"email\n{uuid4().hex}@example.com\n")
+
+    async def run(*words: str) -> str:
+        code, shown = await run_command(
+            "users", "import", str(file), "--audience", name, *words, "--home", str(stack.home)
+        )
+        assert code == 0, shown
+        return " ".join(shown.split())
+
+    assert "has no category" not in await run("--category", "marketing", "--dry-run")
+    assert f"The new list {name} has no category" in await run("--dry-run")
+    assert f"The new list {name} has no category" in await run()
+    assert "has no category" not in await run()
+    assert "has the category marketing" in await run("--category", "marketing")

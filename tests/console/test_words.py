@@ -40,7 +40,7 @@ async def test_waiting_email_shows_the_address(stack, plain_page):
 
 
 async def test_suppressed_email_of_a_broadcast(stack, page):
-    """A recipient has the outcome that the chip counts. Below it stands the state of the email's own page."""
+    """The chip, the recipient and the email's own page all say that it was skipped."""
     name = f"list-{uuid4().hex[:8]}"
 
     async def api(method, path, body):
@@ -57,8 +57,8 @@ async def test_suppressed_email_of_a_broadcast(stack, page):
     await page.goto(f"/broadcasts/{sent['id']}")
     await page.get_by_role("link", name="Skipped 1").wait_for()
     await expect(page.locator("tbody")).to_contain_text("Skipped")
-    await page.locator("tbody").get_by_role("link", name="Suppressed").click()
-    await expect(page).to_have_title("Without a template, suppressed · Tidings")
+    await page.locator("tbody").get_by_role("link", name="Skipped").click()
+    await expect(page).to_have_title("Without a template, skipped · Tidings")
 
 
 async def test_ready_made_digest_is_a_newsletter(plain_page):

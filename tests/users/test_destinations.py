@@ -326,3 +326,24 @@ async def test_a_refusal_names_the_cause_and_not_the_address(users, add_user, fi
     assert answer.status_code == 422
     assert cause in answer.text.replace(",", "")
     assert "hidden" not in answer.text
+
+
+async def test_replace_changes_a_url(users, add_user):
+    """Only this user's other destinations of the provider are removed, even at the limit."""
+    ada, bo = await add_user(), await add_user()
+    old, new, group = fresh_url(), fresh_url(), fresh_group()
+    await add(users, bo, old)
+    await add(users, ada, group, "telegram")
+    for url in (old, *(fresh_url() for _ in range(MAX_DESTINATIONS - 2))):
+        (await add(users, ada, url)).raise_for_status()
+
+    async def replace(address):
+        body = {"provider": "webhook", "address": address}
+        return await users.post(f"/users/{ada}/destinations", params={"replace": True}, json=body)
+
+    assert (await replace("not a URL")).status_code == 422
+    assert len(await opened(users, ada)) == MAX_DESTINATIONS
+    first, again = await replace(new), await replace(new)
+    assert (first.status_code, again.status_code, again.json()["id"]) == (201, 200, first.json()["id"])
+    assert {address for address, _ in await opened(users, ada)} == {str(group), new}
+    assert [address for address, _ in await opened(users, bo)] == [old]

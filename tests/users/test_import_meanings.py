@@ -373,3 +373,39 @@ async def test_long_json_list(users: httpx.AsyncClient) -> None:
     file = postmark_file("json", rows)
     assert (await imported(users, *file, means="bounces"))["suppressed"] == len(rows)
     assert "means=bounces" in (await send(users, *file)).json()["detail"]
+
+
+@pytest.mark.parametrize(
+    ("column", "query"),
+    [
+        ("unsubscribed", {}),
+        ("unsubscribed", {"category": "newsletter"}),
+        ("other", {"means": "unsubscribes"}),
+        ("other", {"means": "unsubscribes", "category": "newsletter"}),
+    ],
+)
+async def test_old_export_names_subscribers(users: httpx.AsyncClient, column: str, query: Any) -> None:
+    """An import names the lines of users who have subscribed again, and no others."""
+    ada, bo = fresh_address(), fresh_address()
+    await users.put("/audiences/returning", json={"name": "Returning", "category": "newsletter"})
+    await imported(users, f"email\n{ada}\n{bo}\n")
+    file = f"email,{column}\n{ada},yes\n{bo},yes\n"
+    assert "adjustments" not in await imported(users, file, **query)
+    for _ in range(2):
+        (await users.post("/audiences/returning/subscribe", json={"to": ada})).raise_for_status()
+        assert "newsletter" in await arriving(users, ada)
+        for dry_run in (True, False):
+            result = await imported(users, file, dry_run=dry_run, **query)
+            assert result["adjustments"] == {"ended_subscriptions": 1}
+            assert "subscribed to newsletter by email" in result["warnings"]
+        assert "newsletter" not in await arriving(users, ada)
+        assert "adjustments" not in await imported(users, file, **query)
+
+
+async def test_opt_out_from_another_category_ends_no_subscription(users: httpx.AsyncClient) -> None:
+    """A subscriber who leaves another category causes no warning."""
+    ada = fresh_address()
+    await users.put("/audiences/returning", json={"name": "Returning", "category": "newsletter"})
+    (await users.post("/audiences/returning/subscribe", json={"to": ada})).raise_for_status()
+    result = await imported(users, f"email\n{ada}\n", means="unsubscribes", category="updates")
+    assert (result["updated"], result["warnings"]) == (1, "")

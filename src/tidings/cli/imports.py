@@ -8,6 +8,7 @@ from time import monotonic
 from typing import IO, Unpack
 
 import click
+from msgspec.structs import replace
 
 from tidings.cli.confirmations import confirm
 from tidings.cli.errors import CannotContinue
@@ -27,6 +28,10 @@ PROGRESS_SECONDS = 1.0
 
 MAX_SHOWN = 20
 NO_HEADER = "The file has no header"
+WITHOUT_CATEGORY = (
+    "The new list {} has no category. If it is a newsletter, import the file with --category <id>, so that "
+    "its broadcasts skip the people who have left it."
+)
 
 _MEANINGS = r"attribute|confirmed|external_id|ignore|(?:un)?subscribed|subscription status|category\.\S*\w"
 _OPTIONS = {
@@ -131,7 +136,10 @@ async def import_(
         raise CannotContinue(f"--audience needs the id of a list, such as {example}, and not its title.")
     means = options.get("means")
     adds_users = means in {None, ImportMeaning.SUBSCRIBERS}
+    advice = []
     if audience and adds_users and await _is_missing(client, audience):
+        if not options.get("category"):
+            advice.append(WITHOUT_CATEGORY.format(audience))
         if dry_run:
             options["audience"] = None
         else:
@@ -148,6 +156,7 @@ async def import_(
     # With an explicit --means subscribers and no list, a file of people who left is imported for its names.
     if audience or means is not ImportMeaning.SUBSCRIBERS:
         result = with_name_warning(result, Path(getattr(file, "name", "")).name, means)
+    result = replace(result, effects=[*result.effects, *advice])
     print_result(result, partial(show_result, dry_run=dry_run), as_json=as_json)
     if rejected and result.rejected:
         _write(rejected, result)

@@ -254,15 +254,19 @@ class PeopleClient(HttpClient):
         path = path_of(user_id, "tokens", quote(str(token_id), safe=""))
         await self._http.call("DELETE", path, params=query(reason=reason), attempts=REPEATS)
 
-    async def add_destination(self, user_id: UserName, destination: NewDestination) -> AddedDestination:
+    async def add_destination(
+        self, user_id: UserName, destination: NewDestination, *, replace: bool = False
+    ) -> AddedDestination:
         """Add a room or a webhook. The same address again keeps its id.
 
+        With `replace`, the user loses their other destinations of this provider.
         The call is not retried if it generates a `secret`, because only the first response contains that.
         """
         generates = destination.provider == "webhook" and destination.secret is None
         path = path_of(user_id, "destinations")
         attempts = 1 if generates else REPEATS
-        answer = await self._http.call("POST", path, body=destination, attempts=attempts)
+        params = query(replace=replace or None)
+        answer = await self._http.call("POST", path, params=params, body=destination, attempts=attempts)
         return answer.read(AddedDestination)
 
     def destinations(self, user_id: UserName) -> Listing[Destination, Destinations]:

@@ -74,7 +74,7 @@ MARKS: Final[Mapping[str, StateLabel]] = {
     DIGESTED: StateLabel("Digested", "≡", "open"),
     Status.FAILED: StateLabel("Failed", "✕", "bad"),
     Status.BOUNCED: StateLabel("Bounced", "↩", "late"),
-    Status.SUPPRESSED: StateLabel("Suppressed", "⊘", "off"),
+    Status.SUPPRESSED: StateLabel("Skipped", "⊘", "off"),
     Status.EXPIRED: StateLabel("Expired", "⌛︎", "off"),
     Status.CANCELLED: StateLabel("Cancelled", "■", "off"),
     Status.DEAD_LETTERED: StateLabel("Dead-lettered", "✕", "bad"),

@@ -32,6 +32,9 @@ People = NamedDependency[UserStore]
 Reason = Annotated[
     str | None, QueryParameter(description="Reason for the removal. The first 200 characters are stored")
 ]
+Replace = Annotated[
+    bool, QueryParameter(description="Remove the user's other destinations of this provider, to change a URL")
+]
 
 
 routes = Routes(
@@ -49,18 +52,22 @@ routes = Routes(
     errors={404: UNKNOWN_USER, 409: "`too_many_destinations`", 410: ERASED_USER, 422: INVALID},
 )
 async def add_destination(
+    *,
     user_id: UserInPath,
     data: JSONBody[NewDestination],
     destination_store: Store,
     store: People,
     request: AuthenticatedRequest,
+    replace: Replace = False,
 ) -> Response[AddedDestination]:
     """Adds a room or a webhook to a user, who can have up to 20. No response ever shows its address.
 
     If the user already has the address, it keeps its id, and its name and secret unless you give new ones.
     """
     new = checked_destination(data)
-    added, is_new = await destination_store.add(await store.id_of(user_id), new, actor=request.user.owner)
+    added, is_new = await destination_store.add(
+        await store.id_of(user_id), new, actor=request.user.owner, replace=replace
+    )
     headers = {"Cache-Control": "no-store"} if added.secret else {}
     return Response(added, status_code=201 if is_new else 200, headers=headers)
 

@@ -32,6 +32,7 @@ from tidings.users.validation import normal_field
 BATCH: Final = 500
 MOVED: Final = "moved"
 """The reason for removing a destination that has moved to an address which its user already has."""
+REPLACED: Final = "replaced"
 
 _PAGE = "select * from destinations where user_id = $1 and ($2::uuid is null or id > $2) order by id limit $3"
 _OF_USERS = "select * from destinations where user_id = any($1)"
@@ -55,6 +56,7 @@ _REMOVE = """
     insert into removed_destinations (id, user_id, provider, name, shown, reason)
     select id, user_id, provider, name, shown, $2 from gone
 """
+_LOCK_OWN = "select * from destinations where user_id = $1 order by id for update"
 _OWNERS = "select user_id from destinations where key = $1"
 _CHANGE = "update destinations set shown = $2, key = $3, sealed = $4, sealed_with = $5 where id = $1"
 _OUTDATED = "select * from destinations where sealed_with = any($1) limit $2 for update skip locked"
@@ -78,9 +80,11 @@ class DestinationStore:
         return [msgspec.convert(dict(row), Destination) for row in rows]
 
     async def add(
-        self, user_id: UUID, new: CheckedDestination, *, actor: str
+        self, user_id: UUID, new: CheckedDestination, *, actor: str, replace: bool = False
     ) -> tuple[AddedDestination, bool]:
         """Add a destination, or update the user's one with this address; returns whether it is new.
+
+        With `replace`, the user loses their other destinations of this provider.
 
         Raises:
             NotFound: there is no such user.
@@ -91,6 +95,8 @@ class DestinationStore:
             # Before the transaction, because other requests lock a placeholder before its user.
             await end_placeholders(connection, [user_id])
         async with self._database.transaction() as connection:
+            if replace:
+                await self._remove_others(connection, user_id, new, actor)
             return await self.register(connection, user_id, new, actor=actor)
 
     async def register(
@@ -182,6 +188,15 @@ class DestinationStore:
             await connection.executemany(_CHANGE, changes)
             await self._forget(connection, {row["user_id"] for row in rows})
         return len(rows) == BATCH
+
+    async def _remove_others(
+        self, connection: Connection, user_id: UUID, new: CheckedDestination, actor: str
+    ) -> None:
+        user_id = (await lock_user(connection, user_id))["id"]
+        key = await destination_key(connection, new.address)
+        rows = await connection.fetch(_LOCK_OWN, user_id)
+        if others := [row for row in rows if row["provider"] == new.provider and row["key"] != key]:
+            await self._remove(connection, others, REPLACED, actor)
 
     async def _remove(
         self, connection: Connection, rows: Sequence[asyncpg.Record], reason: str | None, actor: str

@@ -70,10 +70,21 @@ async def add_token(
     device = checked_device(data)
     # A time in the future would block all sign-ins until then.
     written_at = data.written_at and min(storable_time("written_at", data.written_at), now())
+    owner = await store.id_of(user_id)
     token, is_new = await device_store.add_device(
-        await store.id_of(user_id), device, actor=request.user.owner, written_at=written_at
+        owner, device, actor=request.user.owner, written_at=written_at
     )
-    return Response(token, status_code=201 if is_new else 200)
+    # Apps register at every start, so only the first registration warns.
+    unused = await device_store.find_unused_fields(owner, device) if is_new else []
+    headers = warning_headers(map(_warn_of_unused_field, unused))
+    return Response(token, status_code=201 if is_new else 200, headers=headers)
+
+
+def _warn_of_unused_field(name: str) -> RequestWarning:
+    message = (
+        f"Notifications do not use a device's `{name}`, and this user has none. Store it with `identify`"
+    )
+    return RequestWarning(code="device_field_unused", field=f"$.{name}", message=message)
 
 
 @routes.delete(

@@ -114,8 +114,8 @@ class Effects:
             return f"{stopped}, except for password resets and other security emails."
         if self._subject.means is ImportMeaning.COMPLAINTS:
             return (
-                f"{nothing} To allow those, say which emails they complained about: add category=<id>. This "
-                "only works for addresses that are not on the suppression list yet."
+                f"{nothing} To allow those, say which emails they complained about: add category=<id>. If "
+                "you have imported the file already, first remove these addresses from the suppression list."
             )
         return nothing
 

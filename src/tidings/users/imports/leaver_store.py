@@ -15,6 +15,7 @@ from tidings.users.imports.overlaps import at_former_addresses
 from tidings.users.imports.rows import Row
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.subjects import Subject
+from tidings.users.imports.subscribers import warn_of_ended_subscriptions
 from tidings.users.imports.user_store import ImportedUser
 from tidings.users.people.identities import find_ids
 from tidings.users.suppressions.causes_store import CauseStore
@@ -60,7 +61,9 @@ class LeaverStore:
         """Store a batch as a whole, with one entry in the audit log."""
         async with self.imports.transaction() as connection:
             misread = await _find_misread(connection, rows)
-            stored = await _forecast(connection, rows, misread, self._cause, set())
+            stored = await _forecast(
+                connection, rows, misread, self._cause, set(), keys=self.imports.opt_out_keys
+            )
             refusing = [
                 ImportedUser(row.line, row.person, row.consent, {})
                 for row in rows
@@ -80,7 +83,9 @@ class LeaverStore:
         """The result that `store` would have. `new_ids` collects the users of earlier batches."""
         async with self.imports.transaction() as connection:
             misread = await _find_misread(connection, rows)
-            return await _forecast(connection, rows, misread, self._cause, new_ids)
+            return await _forecast(
+                connection, rows, misread, self._cause, new_ids, keys=self.imports.opt_out_keys
+            )
 
 
 async def _find_misread(connection: Connection, rows: Sequence[Row]) -> dict[UUID, int]:
@@ -96,6 +101,8 @@ async def _forecast(
     misread: Mapping[UUID, int],
     cause: SuppressionCause,
     new_ids: set[str],
+    *,
+    keys: Sequence[bytes],
 ) -> Stored:
     """The counts of users, and the warnings. Only an unknown id without an email address becomes a user."""
     named = [(row, row.person) for row in rows if row.person]
@@ -115,6 +122,7 @@ async def _forecast(
     notes += [
         note(Adjustment.CORRECTED_SUPPRESSIONS, line, _CORRECTED, "$.email") for line in misread.values()
     ]
+    notes += await warn_of_ended_subscriptions(connection, rows, ids, keys)
     notes += await _warn_of_stricter_entries(connection, rows, cause)
     return Stored(created, updated, notes)
 

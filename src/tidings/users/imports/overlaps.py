@@ -25,6 +25,7 @@ from tidings.users.imports.gaps import (
     without_former_addresses,
 )
 from tidings.users.imports.rows import Row
+from tidings.users.imports.subscribers import warn_of_ended_subscriptions
 from tidings.users.people.confirmations import GuestMatch
 from tidings.users.people.identities import find_ids
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, outgrows_limit
@@ -173,6 +174,7 @@ async def compare_with_stored(
     repeated = {one.line for one in notes if one.kind in _REPEATS}
     clearings, about_cells = overlaps.empty_cells.decide(rows, stored, replacing=replacing, repeated=repeated)
     notes += await at_former_addresses(connection, rows, ids)
+    notes += await warn_of_ended_subscriptions(connection, rows, ids, keys)
     notes += await replaced_details(connection, people, replacing)
     new = {line: person for line, person in people.items() if line not in stored}
     notes += await _warn_of_erased_addresses(connection, new, keys)

@@ -63,6 +63,11 @@ class ImportStore:
         self._confirmer = confirmer
         self._writer = LineWriter(opt_outs, confirmer)
 
+    @property
+    def opt_out_keys(self) -> Sequence[bytes]:
+        """The `keys` of `OptOuts`."""
+        return self._opt_outs.keys
+
     async def check_audience(self, audience_id: str) -> None:
         """Check that an import can add users to an audience.
 
