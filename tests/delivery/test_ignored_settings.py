@@ -51,3 +51,18 @@ def test_replaced_push_settings_are_named(tmp_path):
     concern = settings.concerns()["ignored_settings"]
     assert "TIDINGS_PUSH_FCM_CREDENTIALS_FILE" in concern
     assert "VAPID" not in concern
+
+
+@pytest.mark.parametrize(
+    ("fields", "is_missing"),
+    [
+        ("", True),
+        ("expect_reports = false", False),
+        ('preset = "brevo"\nreports = {secret = "a secret that is long enough"}', False),
+    ],
+)
+def test_bounce_domain_is_only_asked_for_where_it_helps(tmp_path, fields, is_missing):
+    """A relay with a webhook needs no bounce domain, and neither does one whose reports are not expected."""
+    file = tmp_path / "providers.toml"
+    file.write_text(f'[providers.relay]\nkind = "smtp"\nhost = "smtp.example.com"\n{fields}')
+    assert ("return_path" in EmailSettings(**EMAIL, providers_file=str(file)).concerns()) is is_missing

@@ -38,6 +38,7 @@ class ProviderConfig(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"
     """The fields that every provider has. `seconds` limits one command or request.
 
     `per_second` and `per_day` are budgets for all worker processes together. Messages beyond them wait.
+    With `expect_reports` off, Tidings does not warn that the provider's delivery reports cannot arrive.
     """
 
     status_page: ClassVar[str | None] = None
@@ -46,6 +47,7 @@ class ProviderConfig(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind"
     seconds: Annotated[float, Meta(gt=0, le=600)] = 30.0
     per_second: Annotated[float, Meta(gt=0, le=100_000)] | None = None
     per_day: Annotated[int, Meta(ge=1)] | None = None
+    expect_reports: bool = True
 
     @classmethod
     def add_defaults(cls, table: dict[str, Any]) -> dict[str, Any]:

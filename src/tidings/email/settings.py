@@ -138,10 +138,12 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
             concerns |= ignored_settings_concern(providers, replaceable)
         if is_reserved(domain):
             concerns["sender"] = f"{domain} is an example. Set TIDINGS_EMAIL_SENDER to an address of yours"
-        through_smtp = any(
-            isinstance(one, SmtpConfig) and one.accepts_return_path for one in providers.configs.values()
+        bounces_by_email = any(
+            one.expect_reports and one.accepts_return_path and not one.reports_by_webhook
+            for one in providers.configs.values()
+            if isinstance(one, SmtpConfig)
         )
-        if through_smtp and self.bounce_domain is None:
+        if bounces_by_email and self.bounce_domain is None:
             concerns["return_path"] = (
                 "bounces are not noticed, and addresses that do not exist are written to again. "
                 "Set TIDINGS_EMAIL_BOUNCE_DOMAIN and TIDINGS_EMAIL_BOUNCE_PORT"

@@ -1,6 +1,7 @@
 """The diagnosis of a channel's providers."""
 
 import msgspec
+import pytest
 
 from delivery.outside import misbehave
 from support.email_providers import KEY
@@ -72,3 +73,27 @@ async def test_diagnosis_after_pause(settings, simulator, service_token):
             return [one["severity"] for one in found if "pause" in one["detail"]] == ["warning"]
 
         await eventually(is_warning)
+
+
+@pytest.mark.parametrize("environment", ["production", "development"])
+async def test_diagnosis_of_missing_webhooks(settings, simulator, service_token, tmp_path, environment):
+    """In production, a provider that could report to a webhook is a warning, unless no reports are wanted."""
+    url = str(simulator.http.base_url).rstrip("/")
+    api = f'kind = "resend"\napi_key = "{KEY}"\nurl = "{url}/resend"'
+    smtp = f'kind = "smtp"\nhost = "127.0.0.1"\nport = {simulator.smtp_port}\ntls = "none"'
+    tables = {
+        "api": api,
+        "reporting": f'{api}\nwebhook_secret = "whsec_dGhlIHNlY3JldCBvZiB0aGUgZW5kcG9pbnQ="',
+        "silent": f"{api}\nexpect_reports = false",
+        "relay": f'{smtp}\npreset = "brevo"',
+        "own": smtp,
+        "printing": 'kind = "console"',
+    }
+    file = tmp_path / "providers.toml"
+    file.write_text("".join(f"[providers.{name}]\n{fields}\n" for name, fields in tables.items()))
+    settings = msgspec.structs.replace(settings, providers_file=str(file), environment=environment)
+    async with open_app(settings) as app, client_of(app, service_token("email")) as http:
+        found = [one for one in (await http.get("/diagnosis")).json() if "has no webhook" in one["detail"]]
+    expected = {"reports of api", "reports of relay"} if environment == "production" else set()
+    assert {one["subject"] for one in found} == expected
+    assert all(one["severity"] == "warning" and "expect_reports = false" in one["remedy"] for one in found)

@@ -1,9 +1,9 @@
-"""Describes a provider's settings and tests its login, for `tidings providers verify`."""
+"""Describes a provider's settings and tests its login, for `tidings providers verify` and the doctor."""
 
 import asyncio
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 from tidings.contracts.codes import Channel
@@ -11,10 +11,17 @@ from tidings.contracts.provider_tests import LOGIN_TIMEOUT, ProviderSetup
 from tidings.delivery.health.diagnosis import CredentialsCheck
 from tidings.delivery.providers_file import ProviderConfig, Providers
 from tidings.delivery.routing.routes import Routes
+from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.errors import NotFound
 from tidings.kit.ids import now
 from tidings.kit.production import is_internet_host
+
+_WITHOUT_WEBHOOK: Final = {
+    Channel.EMAIL: ("later bounces and complaints", "docs/email.md#delivery-reports"),
+    Channel.SMS: ("failed deliveries and replies such as STOP", "docs/reference/sms.md#stop-and-start"),
+}
+"""The events that a channel misses without a webhook, and the page that explains its set-up."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,6 +70,24 @@ class ProviderSetups:
             and not getattr(config, "missing_report_field", None)
         }
 
+    def missing_webhooks_check(self) -> DiagnosticCheck:
+        """A check that warns about each provider that could report to a webhook, but has none."""
+        return DiagnosticCheck(Subject(Area.PROVIDERS, "reports"), self._find_missing_webhooks, quick=True)
+
+    async def _find_missing_webhooks(self) -> Iterable[Finding]:
+        if self.channel not in _WITHOUT_WEBHOOK:
+            return []
+        events, page = _WITHOUT_WEBHOOK[self.channel]
+        return [
+            Subject(Area.PROVIDERS, f"reports of {name}").warning(
+                f"The providers file has no webhook for {name}, so Tidings does not learn of {events}",
+                f"Set up the webhook ({page}), and test it with `tidings providers verify {name}`. "
+                f"To send without reports, add `expect_reports = false` to `[providers.{name}]`",
+            )
+            for name, config in self.file.configs.items()
+            if name not in self.with_webhook and _needs_webhook(config)
+        ]
+
     def _can_reach_webhook(self, config: ProviderConfig) -> bool:
         return _is_local(config) or is_internet_host(urlsplit(self.public_url).hostname or "")
 
@@ -77,6 +102,11 @@ class ProviderSetups:
                 "Check its address and port, and that this machine may connect to it",
             )
         return login
+
+
+def _needs_webhook(config: ProviderConfig) -> bool:
+    is_console = config.__struct_config__.tag == "console"
+    return config.expect_reports and not is_console and getattr(config, "reports_by_webhook", True)
 
 
 def _is_local(config: ProviderConfig) -> bool:

@@ -48,6 +48,11 @@ class SmtpConfig(ProviderConfig, frozen=True, kw_only=True, tag="smtp"):
         return find_preset(self.preset).accepts_return_path
 
     @property
+    def reports_by_webhook(self) -> bool:
+        """Whether this is a hosted relay, which calls a webhook instead of sending bounces by email."""
+        return self.reports is not None or "reports" in find_preset(self.preset).defaults
+
+    @property
     def adds_feedback_id(self) -> bool:
         """Amazon SES adds its own `Feedback-ID`, and Gmail wants only one."""
         is_ses = self.preset == "ses" or (self.host or "").lower().endswith(".amazonaws.com")
