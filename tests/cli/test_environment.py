@@ -91,3 +91,12 @@ def test_database_url_is_not_passed_on(tmp_path: Path) -> None:
     """A database URL for `up` itself does not replace the services' roles."""
     environment = _environment(tmp_path, TIDINGS_DATABASE_URL="postgresql://admin:secret@db/app")
     assert "TIDINGS_DATABASE_URL" not in environment
+
+
+@pytest.mark.parametrize(("line", "countries"), [('countries = ["FR"]', None), ("", "GB,US")])
+def test_countries_of_own_sms_providers_file(tmp_path: Path, line: str, countries: str | None) -> None:
+    """The default countries do not replace those of the user's providers file."""
+    file = tmp_path / "sms.toml"
+    file.write_text(f'{line}\n[providers.own]\nkind = "console"')
+    environment = _environment(tmp_path, TIDINGS_SMS_PROVIDERS_FILE=str(file))
+    assert environment.get("TIDINGS_SMS_COUNTRIES") == countries

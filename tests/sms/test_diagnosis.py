@@ -57,7 +57,7 @@ async def test_warning_about_names_of_named_senders(countries, subjects):
 
 async def test_finding_about_unlisted_countries():
     """Suppressed text messages are a warning that names their countries, and an error with many codes."""
-    countries = UnlistedCountries()
+    countries = UnlistedCountries("TIDINGS_SMS_COUNTRIES")
     countries.turned_away(None, Priority.CRITICAL)
     assert await countries.check.examine() == []
     countries.turned_away("FR", Priority.BULK)

@@ -18,7 +18,7 @@ from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.sms.composed_sms import ComposedSms
-from tidings.sms.limits import HOUR, WITHOUT_REDIS, SmsGuard, SmsLimits
+from tidings.sms.limits import COUNTRIES_IN_FILE, HOUR, WITHOUT_REDIS, SmsGuard, SmsLimits
 
 _numbers = count()
 LIMITS = SmsLimits({"GB"}, other_countries_per_day=100, number_per_hour=2)
@@ -48,6 +48,13 @@ async def reason_of(guard, outbound, **options):
     """The reason for a refusal."""
     refusal = await guard.refusal(outbound, **{"at": now(), "counts": True, **options})
     return refusal and refusal.reason
+
+
+async def test_remedy_names_the_list_in_use(redis):
+    """If the providers file lists the countries, the remedy names that list instead of the variable."""
+    guard = SmsGuard(redis, SmsLimits({"GB"}, 0, number_per_hour=5, listed_in=COUNTRIES_IN_FILE))
+    refusal = await guard.refusal(sms("+2348031234567"), at=now(), counts=True)
+    assert "add NG to `countries` in the providers file" in refusal.detail
 
 
 async def test_number_limit(redis):

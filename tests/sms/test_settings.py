@@ -57,8 +57,24 @@ def test_countries_in_the_providers_file(settings_with, written):
     """The providers file may list the countries, and the variable takes precedence."""
     file = f'countries = {written}\n[providers.own]\nkind = "console"\nfrom = "Shop"'
     settings = settings_with(file, TIDINGS_SMS_COUNTRIES="")
-    assert (settings.countries, list(settings.providers().configs)) == (("GB", "IE"), ["own"])
-    assert settings_with(file, TIDINGS_SMS_COUNTRIES="FR").countries == ("FR",)
+    assert (settings.limits().countries, list(settings.providers().configs)) == (("GB", "IE"), ["own"])
+    assert settings_with(file, TIDINGS_SMS_COUNTRIES="FR").limits().countries == ("FR",)
+
+
+@pytest.mark.parametrize(
+    ("variable", "place", "ignored"),
+    [
+        ("", "`countries` in the providers file", False),
+        ("IE,GB,FR", "TIDINGS_SMS_COUNTRIES", False),
+        ("FR", "TIDINGS_SMS_COUNTRIES", True),
+    ],
+)
+def test_place_of_the_countries(settings_with, variable, place, ignored):
+    """Remedies name the list that is in use. Countries of the file that the variable drops are a concern."""
+    file = 'countries = ["GB", "IE"]\n[providers.own]\nkind = "console"\nfrom = "Shop"'
+    settings = settings_with(file, TIDINGS_SMS_COUNTRIES=variable)
+    assert settings.limits().listed_in == place
+    assert ("lacks GB, IE" in settings.concerns().get("ignored_settings", "")) is ignored
 
 
 @pytest.mark.parametrize(
@@ -77,8 +93,8 @@ def test_wrong_countries_in_the_providers_file(settings_with, file, message):
 
 def test_countries_are_optional_in_development(settings_with):
     """Text messages to all countries then share the daily limit."""
-    limits = settings_with("", TIDINGS_SMS_COUNTRIES="", TIDINGS_ENVIRONMENT="development").limits
-    assert (limits.countries, limits.other_countries_per_day) == (frozenset(), 100)
+    limits = settings_with("", TIDINGS_SMS_COUNTRIES="", TIDINGS_ENVIRONMENT="development").limits()
+    assert (limits.countries, limits.other_countries_per_day) == ((), 100)
 
 
 @pytest.mark.parametrize(

@@ -41,27 +41,26 @@ SMS_RECEIPTS: Final = ReceiptRules(
 async def open_app(settings: SmsSettings) -> AsyncIterator[Litestar]:
     """The application, which sends text messages and accepts their receipts for as long as the block runs."""
     providers = settings.providers()
-    countries = UnlistedCountries()
+    limits = settings.limits()
+    countries = UnlistedCountries(limits.listed_in)
     tokens = ServiceTokens("sms", *settings.service_secrets)
     async with (
         open_outbound(allow=simulated_hosts(providers.configs.values())) as outbound,
         open_collaborators(Channel.SMS, settings) as given,
     ):
-        resources = SmsResources(
-            given.session, settings.public_url, outbound, settings.countries, given.redis
-        )
+        resources = SmsResources(given.session, settings.public_url, outbound, limits.countries, given.redis)
         channel = SmsChannel(
             SMS_KINDS.providers(providers.configs, resources),
             SmsSandboxProvider(receipts_publisher(given.broker, Channel.SMS)),
             given.renderer,
             given.users,
-            SmsGuard(given.redis, settings.limits, countries.turned_away),
+            SmsGuard(given.redis, limits, countries.turned_away),
             providers.configs,
         )
         users = ServiceHttp(given.session, settings.users_url, partial(tokens.sign, "users"))
         checks = [
-            *origin_checks(providers, settings.countries),
-            *sender_checks(users, settings.countries),
+            *origin_checks(providers, limits.countries),
+            *sender_checks(users, limits.countries),
             countries.check,
         ]
         webhooks = SMS_KINDS.webhooks(providers.configs, resources)

@@ -25,7 +25,8 @@ MAX_NAMED: Final = 5
 class UnlistedCountries:
     """The text messages that this process has suppressed within a day because of their country."""
 
-    def __init__(self) -> None:
+    def __init__(self, listed_in: str) -> None:
+        self._listed_in = listed_in
         self._every = Incidents()
         self._critical = Incidents()
         self.check = DiagnosticCheck(Subject(Area.SETTINGS, "SMS countries"), self._examine, quick=True)
@@ -48,7 +49,7 @@ class UnlistedCountries:
             detail += f". Critical ones, such as one-time codes: {critical:,}"
         names = ", ".join(one.kind for one in countries)
         remedy = (
-            f"If you have users there, add {names} to TIDINGS_SMS_COUNTRIES and restart the SMS service. "
+            f"If you have users there, add {names} to {self._listed_in} and restart the SMS service. "
             f"Otherwise check your forms for abuse. {ENDS}"
         )
         subject = self.check.subject

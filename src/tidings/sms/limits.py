@@ -87,16 +87,20 @@ end
 return {'', neighbours, 0}
 """
 
+COUNTRIES_VARIABLE: Final = "TIDINGS_SMS_COUNTRIES"
+COUNTRIES_IN_FILE: Final = "`countries` in the providers file"
+
 log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class SmsLimits:
-    """The limits in the settings. The `countries` have no daily limit."""
+    """The limits in the settings. The `countries` have no daily limit, and `listed_in` names their place."""
 
     countries: Collection[str]
     other_countries_per_day: int
     number_per_hour: int
+    listed_in: str = COUNTRIES_VARIABLE
 
 
 @dataclass(eq=False, repr=False)
@@ -137,7 +141,7 @@ class SmsGuard:
         limits = self.limits
         is_listed = country in limits.countries
         if not is_listed and not limits.other_countries_per_day:
-            detail = f"Text messages are not sent to {country or 'satellite phones'}. {_remedy(country)}"
+            detail = f"Text messages are not sent to {country or 'satellite phones'}. {self._remedy(country)}"
             return Suppressed(Reason.COUNTRY_NOT_ALLOWED, detail)
         message = outbound.message
         priority = message.priority
@@ -164,9 +168,9 @@ class SmsGuard:
             return self._number_limit(priority, seconds) if reached == b"number" else None
         maximum = limits.other_countries_per_day
         detail = (
-            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their "
+            f"The countries that {limits.listed_in} does not list have together used up their "
             f"{maximum} text messages within a day{reserve_note(maximum, share_of(maximum, priority))}. "
-            f"{_remedy(country)}"
+            f"{self._remedy(country)}"
         )
         return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
 
@@ -184,9 +188,8 @@ class SmsGuard:
             return []
         ranked = sorted(others, key=lambda one: (-others[one], one))
         named = ", ".join(f"{one or 'satellite phones'}: {others[one]:,}" for one in ranked[:MAX_NAMED])
-        detail = (
-            f"TIDINGS_SMS_COUNTRIES does not list the country of {recipients:,} of the recipients ({named})."
-        )
+        listed_in = self.limits.listed_in
+        detail = f"{listed_in} does not list the country of {recipients:,} of the recipients ({named})."
         if share:
             code = "waits_for_country_limit"
             detail += f" The limit for other countries has room for {left:,}. "
@@ -194,7 +197,7 @@ class SmsGuard:
         else:
             code = "country_not_allowed"
             detail += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
-        return [RequestWarning(code=code, field=AUDIENCE, message=f"{detail} {_remedy(ranked[0])}")]
+        return [RequestWarning(code=code, field=AUDIENCE, message=f"{detail} {self._remedy(ranked[0])}")]
 
     async def release(self, outbound: OutboundSms) -> None:
         """Forget a message that was permitted, but not sent. Its next attempt is checked again."""
@@ -223,8 +226,8 @@ class SmsGuard:
         if not is_listed or len(sent) >= share_of(WITHOUT_REDIS, priority):
             detail = (
                 "Redis is not responding, so the limits on text messages cannot be checked. Until it is "
-                f"back, each process sends at most {WITHOUT_REDIS} an hour, and only to the countries in "
-                "TIDINGS_SMS_COUNTRIES"
+                f"back, each process sends at most {WITHOUT_REDIS} an hour, and only to the countries that "
+                f"{self.limits.listed_in} lists"
             )
             return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=WITHOUT_REDIS_SECONDS, counted=False)
         to_number = sum(phone == outbound.target for _, _, phone in sent)
@@ -233,6 +236,10 @@ class SmsGuard:
         if counts:
             sent.append((at, notification_id, outbound.target))
         return None
+
+    def _remedy(self, country: str | None) -> str:
+        listing = f"add {country} to {self.limits.listed_in}, or " if country else ""
+        return f"To allow it, {listing}raise TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY"
 
     def _number_limit(self, priority: Priority, seconds: float) -> Suppressed | Retry:
         maximum = self.limits.number_per_hour
@@ -249,11 +256,6 @@ def _at_limit(reason: Reason, detail: str, priority: Priority, seconds: float) -
     if priority is not Priority.BULK:
         return Suppressed(reason, detail)
     return Retry(reason, detail, after=min(max(seconds, SHORTEST_WAIT), LONGEST_WAIT), counted=False)
-
-
-def _remedy(country: str | None) -> str:
-    listing = f"To allow it, add {country} to TIDINGS_SMS_COUNTRIES, or" if country else "To allow it,"
-    return f"{listing} raise TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY"
 
 
 def _digest(phone: str) -> str:

@@ -5,13 +5,12 @@ from pathlib import Path
 from typing import Annotated
 
 from msgspec import Meta, ValidationError, convert
-from msgspec.structs import force_setattr
 
 from tidings.delivery.providers_file import Providers, read_file_setting, read_providers, simulator_concerns
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.settings import Port, SettingsError, about
-from tidings.sms.limits import SmsLimits
+from tidings.sms.limits import COUNTRIES_IN_FILE, COUNTRIES_VARIABLE, SmsLimits
 from tidings.sms.providers.config import DEFAULT, SmsProviderFields
 from tidings.sms.providers.registry import SMS_KINDS
 
@@ -47,16 +46,15 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
     ] = 5
 
     def __post_init__(self) -> None:
-        """Check the countries. Without the setting, they are those of the providers file.
+        """Check the countries, in the setting and in the providers file.
 
         Raises:
             SettingsError: one of them does not exist, or none are listed in production.
         """
-        if not self.countries and os.path.isfile(self.providers_file):  # noqa: PTH113 - that may raise errors
-            force_setattr(self, "countries", self._countries_of_file())
+        in_file = self._countries_of_file()
         if unknown := unknown_country(self.countries):
             fault = f"TIDINGS_SMS_COUNTRIES is malformed: {unknown}"
-        elif self.environment == "production" and not self.countries:
+        elif self.environment == "production" and not (self.countries or in_file):
             fault = (
                 "TIDINGS_SMS_COUNTRIES is not set. List the countries of your users, for example GB,IE, "
                 f'or begin {self.providers_file} with countries = ["GB", "IE"]'
@@ -66,6 +64,8 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         raise SettingsError(f"The SMS service cannot start.\n  {fault}")
 
     def _countries_of_file(self) -> tuple[str, ...]:
+        if not os.path.isfile(self.providers_file):  # noqa: PTH113 - that may raise errors
+            return ()
         written = read_file_setting(Path(self.providers_file), "countries") or ()
         try:
             codes = convert(written.split(",") if isinstance(written, str) else written, list[str])
@@ -79,13 +79,21 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
             )
         return countries
 
-    @property
     def limits(self) -> SmsLimits:
-        """The limits for each country and number."""
-        return SmsLimits(frozenset(self.countries), self.other_countries_per_day, self.number_per_hour)
+        """The limits for each country and number. Without the setting, the providers file lists countries."""
+        countries = self.countries or self._countries_of_file()
+        listed_in = COUNTRIES_VARIABLE if self.countries else COUNTRIES_IN_FILE
+        return SmsLimits(countries, self.other_countries_per_day, self.number_per_hour, listed_in)
 
     def concerns(self) -> dict[str, str]:
-        return {**super().concerns(), **simulator_concerns(self.providers())}
+        concerns = {**super().concerns(), **simulator_concerns(self.providers())}
+        ignored = [one for one in self._countries_of_file() if one not in self.countries]
+        if self.countries and ignored:
+            concerns["ignored_settings"] = (
+                f"{COUNTRIES_VARIABLE} replaces {COUNTRIES_IN_FILE}, and lacks {', '.join(ignored)}. "
+                "List all countries in one of the two places, and remove the other list"
+            )
+        return concerns
 
     def providers(self) -> Providers:
         """The providers from the providers file.

@@ -71,7 +71,6 @@ def service_environment(
         "TIDINGS_PUSH_VAPID_SUBJECT": "mailto:hello@tidings.example",
         "TIDINGS_PUSH_WEBPUSH_HOSTS": ",".join(_hosts(ports.url("simulator"))),
         "SIMULATOR_URL": ports.url("simulator"),
-        "TIDINGS_SMS_COUNTRIES": "GB,US",
         "TIDINGS_SMS_PROVIDERS_FILE": str(Path(__file__).with_name("sms-providers.toml")),
         "TIDINGS_CONSOLE_URL": ports.url("console"),
         "TIDINGS_GATEWAY_CONSOLE_SERVICE_URL": ports.url("console"),
@@ -86,6 +85,8 @@ def service_environment(
             "TIDINGS_EMAIL_SMTP_TLS": "none",
             "TIDINGS_CONSOLE_INBOX_URL": ports.url("simulator"),
         }
+    if "countries" not in _top_level_names(environ.get("TIDINGS_SMS_PROVIDERS_FILE")):
+        ours["TIDINGS_SMS_COUNTRIES"] = "GB,US"
     if not is_set("TIDINGS_CHAT_TELEGRAM_TOKEN", environ):
         ours |= {
             "TIDINGS_CHAT_TELEGRAM_TOKEN": "123456:simulator-key",
@@ -109,14 +110,17 @@ def service_environment(
 def email_server(environ: Mapping[str, str]) -> str | None:
     """The mail server or providers file that the user has set, or None if emails go to the simulator."""
     file = environ.get("TIDINGS_EMAIL_PROVIDERS_FILE")
-    return file if file and not _has_only_domains(file) else environ.get("TIDINGS_EMAIL_SMTP_HOST") or None
+    has_providers = file and _top_level_names(file) != {"domains"}
+    return file if has_providers else environ.get("TIDINGS_EMAIL_SMTP_HOST") or None
 
 
-def _has_only_domains(file: str) -> bool:
+def _top_level_names(providers_file: str | None) -> set[str]:
+    if not providers_file:
+        return set()
     try:
-        return set(tomllib.loads(decode_text(Path(file).read_bytes()))) == {"domains"}
+        return set(tomllib.loads(decode_text(Path(providers_file).read_bytes())))
     except (OSError, ValueError):
-        return False  # the email service explains the error
+        return set()  # the channel's service explains the error
 
 
 def _sender(environ: Mapping[str, str]) -> str:

@@ -28,7 +28,7 @@ _REMEDIES: Final[dict[Reason | None, str]] = {
     Reason.PROVIDER_UNAVAILABLE: "See the provider's status page, and try again later",
     Reason.OUTCOME_UNKNOWN: "The response was lost. Check the connection to the provider, and try again",
     Reason.ADDRESS_SUPPRESSED: "Remove the address from the suppression list, or use another one",
-    Reason.COUNTRY_NOT_ALLOWED: "Add the country to TIDINGS_SMS_COUNTRIES, or use another number",
+    Reason.COUNTRY_NOT_ALLOWED: "Add the country to the SMS service's countries, or use another number",
 }
 _SANDBOX_REMEDIES: Final = {
     Channel.EMAIL: "At the provider, verify your own domain or sender, and ask for production access",

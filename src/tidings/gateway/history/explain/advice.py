@@ -16,7 +16,8 @@ _ALL_LEFT_OUT: Final = (
     "Nothing, unless you expected other recipients. The response to the request names who was left out."
 )
 _ALLOW_COUNTRY: Final = (
-    "If you have users in this country, add it to `TIDINGS_SMS_COUNTRIES`. Then send the notification again."
+    "If you have users in this country, add it to `countries` in the SMS providers file, or to "
+    "`TIDINGS_SMS_COUNTRIES` if that is set. Then send the notification again."
 )
 _ASK_FOR_START: Final = (
     "Ask the recipient to reply START. Then send the notification again. Only delete the suppression if the "
