@@ -490,6 +490,13 @@ async def test_interrupted_trial(production: Site, backup: Path, tmp_path: Path,
     assert await production.state() == before
 
 
+async def test_backup_names_the_next_steps(production: Site, tmp_path: Path) -> None:
+    """The command says that the file is not encrypted, and when to back up again."""
+    shown = await production.do("backup", tmp_path / "file")
+    assert "not encrypted" in shown
+    assert "after you change a secret" in shown
+
+
 async def test_backup_replaces_only_its_predecessor(production: Site, new: Site, tmp_path: Path) -> None:
     """A nightly backup keeps the last one if it fails or the data is new, and keeps all other files."""
     path = new.root / "nightly.backup"

@@ -79,3 +79,13 @@ async def test_unusable_secret_file(tmp_path: Path, name: str) -> None:
     _, shown = await run_command("init", "secrets", "--folder", str(tmp_path))
     assert re.search(rf"{name} (is empty|was kept, but does not contain a usable private key)", shown)
     assert (tmp_path / name).read_text() in {"", "no key"}
+
+
+async def test_new_admin_key_is_announced(tmp_path: Path) -> None:
+    """The command says so if it adds an admin key to an existing installation, and only then."""
+    for _ in range(2):
+        _, shown = await run_command("init", "secrets", "--folder", str(tmp_path))
+        assert "admin key" not in " ".join(shown.split())
+    (tmp_path / "gateway_bootstrap_api_key").unlink()
+    code, shown = await run_command("init", "secrets", "--folder", str(tmp_path))
+    assert (code, "contains a new admin key" in " ".join(shown.split())) == (0, True)

@@ -53,7 +53,9 @@ async def save_backup(
             manifest = await saver.save(path, included)
     saved = "not saved" if without_secrets else f"{len(files.contents)} files, in {secrets_file or path}"
     _show(path, manifest, saved)
+    out("\nThe backup is not encrypted. Copy it to a safe place on another machine.")
     if not without_secrets:
+        out("Back up again after you change a secret.")
         warn_about_files_elsewhere(files)
 
 

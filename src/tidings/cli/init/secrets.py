@@ -27,6 +27,7 @@ DKIM_BITS = 2048
 """Recommended in RFC 8301, section 3.2. With longer keys, the DNS response may not fit into a packet."""
 TXT_BYTES = 255
 """Maximum length of one string in a TXT record (RFC 1035, section 3.3.14)."""
+FIRST_KEY = "gateway_bootstrap_api_key"
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +84,7 @@ GENERATED = (
     GeneratedSecret("service_secret", "all services: signs their requests to each other", _hex),
     GeneratedSecret("metrics_token", "all services and Prometheus: opens /metrics", _hex),
     GeneratedSecret(
-        "gateway_bootstrap_api_key",
+        FIRST_KEY,
         "the gateway: the first API key, with every scope",
         lambda: f"tdg_live_{generate_secret(40)}",
     ),
@@ -105,6 +106,7 @@ def secrets(*, root: Path) -> None:
     """
     folder = SecretsFolder(root)
     folder.make()
+    adds_admin_key = folder.read("service_secret") is not None and folder.read(FIRST_KEY) is None
     rows: list[tuple[str, ...]] = []
     publications: list[str] = []
     for one in GENERATED:
@@ -115,6 +117,12 @@ def secrets(*, root: Path) -> None:
     table(rows)
     for text in publications:
         out(f"\n{text}")
+    if adds_admin_key:
+        out(
+            f"\n{folder.root / FIRST_KEY} was missing, and now contains a new admin key. It works once the "
+            "gateway has started with it. If you do not need the key, revoke it then "
+            "(docs/operating.md#the-first-key). Keep the file, so that no further key is generated."
+        )
 
 
 def _publication(folder: SecretsFolder, one: GeneratedSecret) -> Iterator[str]:
