@@ -217,7 +217,8 @@ nav:
           - Metrics: reference/metrics.md
           - Retention: reference/retention.md
           - Restoring: reference/restore.md
-          - Builds before 1.0: reference/before-1-0.md
+          - Upgrading a build before 1.0: reference/before-1-0.md
+          - What was tested: reference/tested.md
           - Proof: reference/proof.md
           - Benchmarks: reference/benchmarks.md
   - Project:

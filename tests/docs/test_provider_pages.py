@@ -3,6 +3,7 @@
 import re
 import tomllib
 from pathlib import Path
+from typing import get_args
 
 import msgspec
 import pytest
@@ -128,3 +129,12 @@ def test_example_file_is_accepted(channel: str, second_critical: list[str] | Non
 def test_file_of_the_guide_is_accepted(channel: str, tmp_path: Path) -> None:
     """The shorter example in a channel's guide is a valid providers file too."""
     assert read_example(channel, ROOT / "docs" / f"{channel}.md", tmp_path).configs
+
+
+@pytest.mark.parametrize("channel", CONFIGS)
+def test_each_kind_says_how_it_was_tested(channel: str) -> None:
+    """The table of what was tested has a row for each kind of provider, except the console."""
+    lines = page_of("tested").read_text(encoding="utf-8").lower().splitlines()
+    names = [line.split("|")[1] for line in lines if line.startswith(f"| {channel}:")]
+    kinds = {kind_of(config) for config in get_args(CONFIGS[channel][0])} - {"console"}
+    assert set(re.findall(r"`(\w+)`", "".join(names))) == kinds
