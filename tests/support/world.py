@@ -85,7 +85,9 @@ class World:
 
 
 @asynccontextmanager
-async def open_world(admin_url: str, sign: SignToken, *, database: str | None = None) -> AsyncIterator[World]:
+async def open_world(
+    admin_url: str, sign: SignToken, *, database: str | None = None, **users_settings: Any
+) -> AsyncIterator[World]:
     """Surroundings with a new cache, a new or existing database, and the template `welcome`."""
     database = database or await create_migrated_database(admin_url)
     valkey = ValkeyNode()
@@ -102,7 +104,7 @@ async def open_world(admin_url: str, sign: SignToken, *, database: str | None = 
 
     try:
         async with (
-            open_users(UsersSettings(**await settings_of("users")), background=False) as users_app,
+            open_users(UsersSettings(**await settings_of("users"), **users_settings), background=False) as users_app,
             open_templates(
                 TemplatesSettings(**await settings_of("templates")), background=False
             ) as templates_app,

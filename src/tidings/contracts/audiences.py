@@ -239,8 +239,14 @@ class AudienceReach(Outgoing, frozen=True, kw_only=True):
 
 
 class AudienceSummary(Outgoing, frozen=True, kw_only=True):
-    """The facts about an audience that a broadcast warns of. Unless `exact`, there may be more `one_off`."""
+    """The facts about an audience that a broadcast warns of. Unless `exact`, there may be more `one_off`.
+
+    `default_time_zone` is that of the installation. If it has none, and the request has `local_time`,
+    `lacks_time_zones` says whether a short count has found users without their own.
+    """
 
     category: str | None = None
     one_off: int = 0
     exact: bool = True
+    default_time_zone: str | None = None
+    lacks_time_zones: bool = False

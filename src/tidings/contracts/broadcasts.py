@@ -152,7 +152,13 @@ class NewBroadcast(Incoming, frozen=True, kw_only=True):
     per_second: PerSecond | None = None
     warm_up: WarmUp | None = None
     time_zone: (
-        Annotated[TimeZone, Meta(description="With `send_at_local`: for users without one. By default, UTC")]
+        Annotated[
+            TimeZone,
+            Meta(
+                description="With `send_at_local`: for users without one. By default, that of the "
+                "installation, or UTC"
+            ),
+        ]
         | None
     ) = None
     once_per: OncePer = OncePer.ADDRESS

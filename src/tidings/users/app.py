@@ -83,7 +83,9 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         preferences = PreferencesStore(database, forget, opt_outs, stop_security=stop_security)
         categories = CategoryStore(database, contact_cache.forget_all)
         senders = SenderStore(database, upgrade_gate, settings.sender_name)
-        contacts = ContactStore(database, opt_outs, stop_security=stop_security)
+        contacts = ContactStore(
+            database, opt_outs, stop_security=stop_security, default_time_zone=settings.default_zone_name
+        )
         audiences = AudienceStore(database)
         suppressions = SuppressionStore(database, forget, stop_security=stop_security)
         devices = DeviceStore(database, forget, most=settings.max_devices)

@@ -5,7 +5,8 @@ from msgspec import Meta
 
 from tidings.contracts.channels import OptionalChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
-from tidings.kit.settings import CacheUrl, GatewayUrl, Port, SettingsError, about
+from tidings.kit.formats.wall_clock import zone_named
+from tidings.kit.settings import SHARED, CacheUrl, GatewayUrl, Port, SettingsError, about
 
 
 class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
@@ -30,6 +31,15 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "country of phone numbers without a country code (ISO 3166-1); if it is not set, "
             "such numbers are rejected",
             "GB",
+        ),
+    ] = None
+    default_time_zone: Annotated[
+        str | None,
+        about(
+            "time zone of users without one, for local times, schedules, quiet hours, digests and "
+            "templates; if it is not set, UTC is assumed",
+            "Europe/Lisbon",
+            extra=SHARED,
         ),
     ] = None
     take_over_guests: Annotated[
@@ -69,14 +79,24 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
     ] = 90
 
     def __post_init__(self) -> None:
-        """Check the country of phone numbers.
+        """Check the country of phone numbers, and the default time zone.
 
         Raises:
-            SettingsError: it does not exist.
+            SettingsError: one of them does not exist.
         """
         if unknown := unknown_country([self.phone_country] if self.phone_country else []):
             fault = f"TIDINGS_USERS_PHONE_COUNTRY is malformed: {unknown}"
             raise SettingsError(f"The user service cannot start.\n  {fault}")
+        try:
+            zone_named(self.default_time_zone or "UTC")
+        except ValueError as error:
+            fault = f"TIDINGS_DEFAULT_TIME_ZONE is malformed: {error}"
+            raise SettingsError(f"The user service cannot start.\n  {fault}") from error
+
+    @property
+    def default_zone_name(self) -> str | None:
+        """The IANA name of the default time zone, however the setting spells it."""
+        return self.default_time_zone and zone_named(self.default_time_zone).key
 
     @property
     def sender_name(self) -> str | None:

@@ -103,7 +103,8 @@ _OPTIONS: Final = [
     click.option(
         "--time-zone",
         metavar="ZONE",
-        help="Time zone of --send-at-local for users without one, such as Europe/Lisbon. [default: UTC]",
+        help="Time zone of --send-at-local for users without one, such as Europe/Lisbon. "
+        "[default: that of the installation, or UTC]",
     ),
     click.option(
         "--per-second",

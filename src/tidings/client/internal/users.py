@@ -388,13 +388,14 @@ class UsersClient:
             AudienceReach, "POST", path, body=query, params={"live": str(live)}
         )
 
-    async def audience_summary(self, audience_id: str, channel: Channel, *, live: bool) -> AudienceSummary:
+    async def audience_summary(
+        self, audience_id: str, channel: Channel, *, live: bool, local_time: bool = False
+    ) -> AudienceSummary:
         """The facts that a broadcast warns of; none if there is no such audience, or in release 1.0."""
         path = f"/audience-summaries/{quote(audience_id, safe='')}"
+        params = {"channel": channel, "live": str(live), "local_time": str(local_time)}
         try:
-            return await self._http.read(
-                AudienceSummary, path, params={"channel": channel, "live": str(live)}
-            )
+            return await self._http.read(AudienceSummary, path, params=params)
         except RemoteProblem as refused:
             if refused.problem.status != HTTPStatus.NOT_FOUND:
                 raise

@@ -1,15 +1,43 @@
 """The time zone in which a recipient's local times count."""
 
+from typing import Final
 from zoneinfo import ZoneInfo
 
 import structlog
 
 from tidings.contracts.users import Contact
+from tidings.contracts.warnings import RequestWarning
 from tidings.kit.formats.wall_clock import zone_named
 
-DEFAULT_ZONE = ZoneInfo("UTC")
+DEFAULT_ZONE = ZoneInfo.no_cache("UTC")
+"""UTC where no time zone is known. It is not the cached object, so that it differs from a chosen UTC."""
+
+_SETTING: Final = "or set TIDINGS_DEFAULT_TIME_ZONE for all users without one"
+LOCAL_TIME_IN_UTC: Final = RequestWarning(
+    code="time_zone_assumed",
+    field="$.send_at_local",
+    message="A recipient has no time zone, so `send_at_local` counts as UTC for them. Store the user's "
+    f"`time_zone`, {_SETTING}",
+)
+SCHEDULE_IN_UTC: Final = RequestWarning(
+    code="time_zone_assumed",
+    field="$.time_zone",
+    message="The recipient has no time zone, so the schedule runs in UTC. Give the schedule or the user a "
+    f"`time_zone`, {_SETTING}",
+)
+BROADCAST_IN_UTC: Final = RequestWarning(
+    code="time_zone_assumed",
+    field="$.time_zone",
+    message="Some recipients have no time zone, so `send_at_local` counts as UTC for them. Give the "
+    f"broadcast a `time_zone`, {_SETTING}",
+)
 
 log = structlog.get_logger(__name__)
+
+
+def is_assumed(zone: ZoneInfo) -> bool:
+    """Whether a time zone is UTC only because neither the user nor the installation has one."""
+    return zone is DEFAULT_ZONE
 
 
 def zone_in(contact: Contact) -> ZoneInfo:

@@ -149,11 +149,13 @@ class AudienceSlices:
             part = await self._read(selection, Span(start=after or FIRST, end=end), everyone)
             contacts = await self.contacts.contacts([person.user_id for person in part.people])
             details = {person.user_id: person.details or {} for person in part.people}
+            # A contact may have the installation's time zone, but that of a broadcast takes precedence.
+            own_zones = {person.user_id: person.time_zone for person in part.people}
             for user_id, contact in contacts.items():
                 fate = _fate_of(contact, category, sender, query.channel, query.topic)
                 fates[fate] += 1
                 if fate == "reachable":
-                    zones[contact.time_zone or ""] += 1
+                    zones[own_zones[user_id] or ""] += 1
                     lacking.update(name for name in query.details if lacks(details[user_id], name))
                 if by_phone and contact.phone and fate == "reachable":
                     countries[country_of(contact.phone) or ""] += 1
@@ -170,7 +172,9 @@ class AudienceSlices:
                     up_to=end,
                 )
 
-    async def summarise(self, audience_id: str, channel: Channel, *, live: bool) -> AudienceSummary:
+    async def summarise(
+        self, audience_id: str, channel: Channel, *, live: bool, local_time: bool
+    ) -> AudienceSummary:
         """The category of an audience, and as many of its one-off recipients as a short count finds.
 
         Raises:
@@ -181,7 +185,22 @@ class AudienceSlices:
         span = Span(start=LAST, end=FIRST, newest_first=True)
         one_off = await self._count_one_off(selection, span, channel, seconds=SLICE_SECONDS)
         category = await self._find_category(audience_id)
-        return AudienceSummary(category=category, one_off=one_off.count, exact=one_off.exact)
+        zone = self.contacts.default_time_zone
+        return AudienceSummary(
+            category=category,
+            one_off=one_off.count,
+            exact=one_off.exact,
+            default_time_zone=zone,
+            lacks_time_zones=local_time and not zone and await self._lacks_time_zones(selection, channel),
+        )
+
+    async def _lacks_time_zones(self, selection: Selection, channel: Channel) -> bool:
+        """Whether a short count finds users without a time zone. One-off recipients have their own warning."""
+        selection = _narrow_selection(selection, skip_one_off=True)
+        condition = f"users.time_zone is null and {has_address(channel)} and {selection.condition}"
+        without_zone = replace(selection, condition=condition, whole=False)
+        span = Span(start=FIRST, end=LAST)
+        return (await count_users(self.database, without_zone, span, seconds=SLICE_SECONDS)).count > 0
 
     async def _find_category(self, audience_id: str) -> str | None:
         """The audience's own category, or else the first among the lists that its filter requires."""
@@ -292,9 +311,10 @@ async def read_summary(
     slices: NamedDependency[AudienceSlices],
     *,
     live: Live = False,
+    local_time: FromQuery[bool] = False,
 ) -> AudienceSummary:
     """Returns the facts about an audience that a broadcast warns of."""
-    return await slices.summarise(audience_id, channel, live=live)
+    return await slices.summarise(audience_id, channel, live=live, local_time=local_time)
 
 
 @routes.post("/reachable-users", status_code=200, opt=READS_ONLY)

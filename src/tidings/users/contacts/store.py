@@ -110,13 +110,22 @@ _DETAILS = f"select asked_id::text, {DETAILS} from {_ASKED}, lateral (select * {
 class ContactStore:
     """Reads contacts. Under the id of a merged user, it returns the contact of the remaining user.
 
-    With `stop_security`, suppressions allow no security emails, whatever their cause.
+    With `stop_security`, suppressions allow no security emails, whatever their cause. The contact of a user
+    without a time zone has the `default_time_zone`, so the gateway and all workers agree on it.
     """
 
-    def __init__(self, database: Database, opt_outs: OptOuts, *, stop_security: bool = False) -> None:
+    def __init__(
+        self,
+        database: Database,
+        opt_outs: OptOuts,
+        *,
+        stop_security: bool = False,
+        default_time_zone: str | None = None,
+    ) -> None:
         self._database = database
         self._opt_outs = opt_outs
         self._stop_security = stop_security
+        self.default_time_zone = default_time_zone
 
     async def contacts(self, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of those users that exist and are not erased, in one statement."""
@@ -147,7 +156,7 @@ class ContactStore:
         self, connection: Connection, rows: Sequence[asyncpg.Record]
     ) -> dict[UUID, Contact]:
         """The contacts by the requested ids. Only suppressed email addresses cost a further statement."""
-        contacts = {row["asked_id"]: _contact(row) for row in rows}
+        contacts = {row["asked_id"]: _contact(row, self.default_time_zone) for row in rows}
         suppressed = {key: one.email for key, one in contacts.items() if one.email and one.email_suppressed}
         if self._stop_security or not suppressed:
             return contacts
@@ -158,8 +167,9 @@ class ContactStore:
         return contacts
 
 
-def _contact(row: asyncpg.Record) -> Contact:
+def _contact(row: asyncpg.Record, default_time_zone: str | None) -> Contact:
     fields = dict(row)
+    fields["time_zone"] = row["time_zone"] or default_time_zone
     if fields["last_notifications"] is None:
         del fields["last_notifications"]
     contact = convert(fields, Contact)

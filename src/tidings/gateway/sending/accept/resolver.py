@@ -53,7 +53,7 @@ from tidings.gateway.sending.accept.warnings import (
     content_warnings,
 )
 from tidings.gateway.sending.digests.holding import DigestPolicy, DigestScheduler, has_only_sender
-from tidings.gateway.sending.time_zones import zone_in
+from tidings.gateway.sending.time_zones import LOCAL_TIME_IN_UTC, is_assumed, zone_in
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_OF_1_1
 from tidings.kit.errors import Unprocessable, invalid_field
@@ -173,13 +173,15 @@ class RequestResolver:
         # Look up the recipients after the content, so that a rejected request stores no user.
         origin = _RequestOrigin(caller, key, batch_keys, schedule_id, occurs_at)
         if not request.is_event:
-            recipients, policy = await self._resolve_single_recipient(
+            recipients, policy, assumes_utc = await self._resolve_single_recipient(
                 request, content, origin, dry_run=dry_run
             )
             rows = recipients[0].rows
             delivery_warnings = await self._find_delivery_warnings(
                 request, content, policy, recipients, caller
             )
+            if assumes_utc:
+                delivery_warnings.append(LOCAL_TIME_IN_UTC)
             return ResolvedRequest(
                 owner=caller.owner,
                 key=key,
@@ -204,6 +206,8 @@ class RequestResolver:
             await event.reserve_quota(quota)
         policy = await self._find_digest_policy(request, content, origin)
         recipients = await self._resolve_event_recipients(request, origin, event, policy)
+        if event.assumes_utc:
+            warnings.append(LOCAL_TIME_IN_UTC)
         return ResolvedRequest(
             owner=caller.owner,
             key=key,
@@ -224,13 +228,20 @@ class RequestResolver:
 
     async def _resolve_single_recipient(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin, *, dry_run: bool
-    ) -> tuple[Sequence[ResolvedRecipient], DigestPolicy | None]:
-        """Find a request's only recipient and build their notifications; also returns any digest policy."""
+    ) -> tuple[Sequence[ResolvedRecipient], DigestPolicy | None, bool]:
+        """Find a request's only recipient and build their notifications.
+
+        Also returns any digest policy, and whether a local time was read as UTC for lack of a time zone.
+        """
         user_id, found = await self.recipients.find(request, origin.caller, dry_run=dry_run)
         contact = found.contact
+        assumes_utc = False
 
         async def find_zone() -> ZoneInfo:
-            return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
+            nonlocal assumes_utc
+            zone = await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
+            assumes_utc = is_assumed(zone)
+            return zone
 
         has_times = request.send_at or request.send_at_local or request.expires_at or request.fallback
         send_at = await resolve_send_time(request, find_zone) if has_times else None
@@ -244,11 +255,10 @@ class RequestResolver:
         )
         contacts = {} if contact is None else {user_id: contact}
         policy = await self._find_digest_policy(request, content, origin)
-        return (
-            await self._digest_scheduler.hold_for_digest((recipient,), policy, contacts)
-            if policy
-            else (recipient,)
-        ), policy
+        recipients: Sequence[ResolvedRecipient] = (recipient,)
+        if policy:
+            recipients = await self._digest_scheduler.hold_for_digest(recipients, policy, contacts)
+        return recipients, policy, assumes_utc
 
     async def _find_digest_policy(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin

@@ -105,8 +105,9 @@ class BroadcastPlanner:
         await await_audience_response(self._users.audience_slice(new.audience, wanted))
         warnings += audience_warnings(new, category, audience)
         requested = message.email.sender if message.email else None
+        time_zone = (new.time_zone or audience.default_time_zone) if new.send_at_local else None
         return PlannedBroadcast(
-            request=msgspec.structs.replace(new, notification=notification),
+            request=msgspec.structs.replace(new, notification=notification, time_zone=time_zone),
             key=key,
             fingerprint=fingerprint_of(new),
             message=message,
@@ -169,8 +170,9 @@ class BroadcastPlanner:
         await self._resolver.senders.check_resend(message, category, caller.senders)
 
     async def _fetch_audience_summary(self, new: NewBroadcast, creator: Principal) -> AudienceSummary:
+        local_time = new.send_at_local is not None and new.time_zone is None
         response = self._users.audience_summary(
-            new.audience, new.notification.channel, live=not creator.sandbox
+            new.audience, new.notification.channel, live=not creator.sandbox, local_time=local_time
         )
         return await await_audience_response(response)
 

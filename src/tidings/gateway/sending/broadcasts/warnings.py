@@ -22,6 +22,7 @@ from tidings.gateway.sending.accept.brands import brand_in, example_brand_warnin
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.unset_variables import unset_variable_warnings
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
+from tidings.gateway.sending.time_zones import BROADCAST_IN_UTC
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
@@ -102,7 +103,9 @@ def missing_postal_address_warning(sender_id: str) -> RequestWarning:
 def audience_warnings(
     new: NewBroadcast, category: Category, audience: AudienceSummary
 ) -> Iterator[RequestWarning]:
-    """Warn about recipients who have not subscribed to the category of a broadcast."""
+    """Warn about recipients who have not subscribed to the category of a broadcast, or have no time zone."""
+    if audience.lacks_time_zones:
+        yield BROADCAST_IN_UTC
     if audience.category not in {None, category.id}:
         message = (
             f"The audience {new.audience} has the category {audience.category}, but the broadcast is in "

@@ -18,9 +18,10 @@ from tidings.gateway.sending.accept.timing import LONGEST_AHEAD, too_far_ahead_e
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.schedules.due import first_after
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence
-from tidings.gateway.sending.schedules.rule import parse_rule
+from tidings.gateway.sending.schedules.rule import RuleFrequency, parse_rule
 from tidings.gateway.sending.schedules.store import StoredSchedule
 from tidings.gateway.sending.schedules.worker import as_request
+from tidings.gateway.sending.time_zones import SCHEDULE_IN_UTC, is_assumed
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import new_id, now
@@ -68,6 +69,8 @@ class SchedulePlanner:
         new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
         zone = await self._resolve_time_zone(new.time_zone, user_id)
         warnings = [replace(one, field=nested_field_path(one.field)) for one in resolved.warnings]
+        if is_assumed(zone) and (rule.frequency is not RuleFrequency.HOURLY or rule.hours):
+            warnings.append(SCHEDULE_IN_UTC)
         return new, zone, _require_next_occurrence(Recurrence(rule, new.start_at_local), zone), warnings
 
     async def find_next_occurrence(self, stored: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
