@@ -104,7 +104,9 @@ async def open_world(
 
     try:
         async with (
-            open_users(UsersSettings(**await settings_of("users"), **users_settings), background=False) as users_app,
+            open_users(
+                UsersSettings(**await settings_of("users"), **users_settings), background=False
+            ) as users_app,
             open_templates(
                 TemplatesSettings(**await settings_of("templates")), background=False
             ) as templates_app,

@@ -193,7 +193,8 @@ class RenderedEmail(RenderedMessage, frozen=True, kw_only=True):
 class InlineEmail(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """An email that is sent unchanged. Give `html`, `text`, or both.
 
-    If you leave out `text`, it is generated from the HTML. Line breaks in the subject become spaces.
+    If you leave out `text`, it is generated from the HTML. Line breaks in the subject become spaces. Escape
+    the values that you put into `html`.
     """
 
     subject: Annotated[

@@ -121,10 +121,17 @@ RequestId = Annotated[
 ]
 ContentCategory = Annotated[
     Slug,
-    Meta(description="Category of the `content`, which recipients can turn off. The default is `general`"),
+    Meta(
+        description="Category of the `content`. Recipients can turn off the default, `general`. Use"
+        " `transactional` for receipts, and `security` for password resets and codes"
+    ),
 ]
 Confidential = Annotated[
-    bool, Meta(description="Only the recipient can read the `content`. It is deleted after sending")
+    bool,
+    Meta(
+        description="Only the recipient can read the `content`. It is deleted after sending. Set it for"
+        " sign-in links and codes"
+    ),
 ]
 DedupeKey = Annotated[
     str,

@@ -44,7 +44,7 @@ class Recipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
     New users are stored, and stored ones are updated with the details that you give. With more than one
     field, you also need the scope `users:write`. `destinations` are added to those of the user, and need an
-    `external_id`.
+    `external_id`. With both an `external_id` and an address, also give `confirmed`.
     """
 
     external_id: users.ExternalId | None = None
@@ -111,6 +111,10 @@ class FoundRecipient(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """Only with `skip_locked`: nothing was stored, because another transaction has locked the user."""
     shares_address: bool = False
     """The user was chosen by an address that other users have too."""
+    takes_over_guest: bool = False
+    """Without `confirmed`, the new `external_id` has taken over the guest at the address."""
+    keeps_address: bool = False
+    """Without `confirmed`, the address was not stored, because the account has another, confirmed one."""
     unreadable: dict[str, ColumnKind] = {}
     """The imported attributes whose new text is not of their kind."""
 

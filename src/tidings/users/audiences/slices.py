@@ -195,7 +195,7 @@ class AudienceSlices:
         )
 
     async def _lacks_time_zones(self, selection: Selection, channel: Channel) -> bool:
-        """Whether a short count finds users without a time zone. One-off recipients have their own warning."""
+        """Whether a short count finds users without a time zone, apart from one-off recipients."""
         selection = _narrow_selection(selection, skip_one_off=True)
         condition = f"users.time_zone is null and {has_address(channel)} and {selection.condition}"
         without_zone = replace(selection, condition=condition, whole=False)

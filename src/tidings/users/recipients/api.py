@@ -21,7 +21,12 @@ from tidings.kit.security.auth import only_services, requires
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
 from tidings.users.phone_numbers import PhoneNumbers
-from tidings.users.recipients.rules import NamedUser, read_recipient
+from tidings.users.recipients.rules import (
+    NamedUser,
+    keeps_confirmed_address,
+    read_recipient,
+    takes_over_by_address,
+)
 from tidings.users.recipients.store import LOCKED, NotStored, RecipientStore
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
@@ -85,11 +90,14 @@ async def _find(
             errors = [RecipientFault(field=fault.field, message=fault.message) for fault in faults]
             return FoundRecipient(errors=errors, locked=LOCKED in faults)
         user_id = look_up.found[one.key]
+        before = look_up.before.get(one.key)
         return FoundRecipient(
             user_id=user_id,
             contact=look_up.contacts.get(user_id) if user_id else None,
             placeholder=user_id in look_up.placeholders,
-            shares_address=one.key in look_up.shared,
+            shares_address=bool(before and before["shares_address"]),
+            takes_over_guest=before is not None and takes_over_by_address(before, one),
+            keeps_address=before is not None and keeps_confirmed_address(before, one),
             unreadable=look_up.unreadable.get(one.key, {}),
             **{name: getattr(one.person, name) for name in SINGLE_FIELDS},
         )

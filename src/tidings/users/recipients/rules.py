@@ -138,6 +138,19 @@ def takes_over(stored: Mapping[str, Any], named: NamedUser) -> bool:
     return is_new_id and stored["external_id"] is None
 
 
+def takes_over_by_address(stored: Mapping[str, Any], named: NamedUser) -> bool:
+    """Whether a new external id takes over a guest by their address, and not only by their device."""
+    return takes_over(stored, named) and len(_other_addresses(stored, named)) < len(named.person.addresses)
+
+
+def keeps_confirmed_address(stored: Mapping[str, Any], named: NamedUser) -> bool:
+    """Whether a request without `confirmed` names an account with another address than its confirmed one."""
+    if named.statements or named.person.external_id is None:
+        return False
+    others = _other_addresses(stored, named)
+    return bool(others and others & _protected_fields(stored, named))
+
+
 def is_up_to_date(stored: Mapping[str, Any], named: NamedUser) -> bool:
     """Whether nothing has to be stored for a request."""
     if is_first_live_send(stored, named):
@@ -224,6 +237,14 @@ def _may_change(stored: Mapping[str, Any], named: NamedUser) -> bool:
     if is_merged_id(named.person.external_id, stored):
         return False
     return named.person.external_id is not None or stored["external_id"] is None
+
+
+def _other_addresses(stored: Mapping[str, Any], named: NamedUser) -> set[str]:
+    """The fields in which a request has another address than the stored user."""
+    addresses = named.person.addresses.items()
+    return {
+        kind.name for kind, address in addresses if kind.key(address) != kind.key(stored[kind.name] or "")
+    }
 
 
 def _protected_fields(stored: Mapping[str, Any], named: NamedUser) -> set[str]:

@@ -77,12 +77,12 @@ class NotStored(Exception):
 class LookUp:
     """The users who were `found` for recipients, and what else is known about them.
 
-    `shared` are the recipients who were chosen by an address that other users have too. Nothing was stored
+    `before` has the rows of the recipients who were stored already, as they were found. Nothing was stored
     for the users in `unchanged`. `contacts` and `refused` come from dry runs, and `placeholders` from tokens.
     """
 
     found: Found
-    shared: Collection[Key] = ()
+    before: Mapping[Key, Row] = field(default_factory=dict)
     unchanged: set[UUID] = field(default_factory=set)
     contacts: Mapping[UUID, Contact] = field(default_factory=dict)
     refused: Refused = field(default_factory=dict)
@@ -112,14 +112,14 @@ class RecipientStore:
         A new recipient without an address or a device is not stored, and gets None.
         """
         async with self.database.connection(by_key=True) as connection:
-            found, left, shared = await _known(connection, named)
+            found, left, before = await _known(connection, named)
         stored: Found = {}
         unreadable: Unreadable = {}
         if left:
             async with self.database.transaction(by_key=True) as connection:
                 stored = await self._store(connection, left, unreadable)
         unchanged = {one for key, one in found.items() if one and key not in stored}
-        return LookUp(found | stored, shared, unchanged, unreadable=unreadable)
+        return LookUp(found | stored, before, unchanged, unreadable=unreadable)
 
     async def add_destinations(self, named: Sequence[NamedUser], found: Found) -> Refused:
         """Give users who were found their destinations; returns the errors of recipients."""
@@ -141,12 +141,12 @@ class RecipientStore:
         """The result that `find` would have, with the contacts of users that it would store or update."""
         unreadable: Unreadable = {}
         async with self.database.dry_run(by_key=True) as connection:
-            found, left, shared = await _known(connection, named)
+            found, left, before = await _known(connection, named)
             stored = await self._store(connection, left, unreadable) if left else {}
             found |= stored
             changed, refused = await _add_destinations(connection, self.destinations, named, found)
             contacts = await self.contacts.read(connection, changed.union(filter(None, stored.values())))
-        return LookUp(found, shared, contacts=contacts, refused=refused, unreadable=unreadable)
+        return LookUp(found, before, contacts=contacts, refused=refused, unreadable=unreadable)
 
     async def _store(
         self, connection: Connection, named: Sequence[NamedUser], unreadable: Unreadable
@@ -302,10 +302,10 @@ class RecipientStore:
 
 async def _known(
     connection: Connection, named: Sequence[NamedUser], *, for_token: bool = False
-) -> tuple[Found, list[NamedUser], set[Key]]:
+) -> tuple[Found, list[NamedUser], dict[Key, Row]]:
     """Separate the recipients that are already stored with the same details from all others.
 
-    The set contains those who were chosen by an address that other users have too.
+    Also returns the rows of all recipients who are stored.
     """
     wanted = each_once(named)
     known = await _find_rows(connection, wanted)
@@ -326,7 +326,7 @@ async def _known(
         (kind.name, kind.key(address)) for one in confirming for kind, address in one.person.addresses.items()
     )
     left = [one for one in named if one.key not in found or one.key in lacking]
-    return found, left, {key for key, row in known.items() if row["shares_address"]}
+    return found, left, known
 
 
 def _statements_by_user(wanted: Mapping[Key, NamedUser], found: Found) -> Statements:

@@ -39,3 +39,41 @@ async def test_gateway_reaches_users_named_like_operations(gateway, name):
     for path in ("", "/export", "/preferences"):
         assert (await gateway.get(f"/v1/users/{name}{path}")).status_code == 200
     assert (await gateway.delete(f"/v1/users/{name}")).status_code == 204
+
+
+def warnings_in(response):
+    return [(one["code"], one["field"]) for one in response.raise_for_status().json().get("warnings", [])]
+
+
+@pytest.mark.parametrize("stated", [{}, {"confirmed": True}, {"confirmed": False}])
+async def test_takeover_warns(gateway, stated):
+    """Only the request that takes over a guest warns, also as a dry run and when it is repeated."""
+    name = uuid4().hex
+    to = {"external_id": name, "email": f"{name}@example.com", **stated}
+    assert warnings_in(await send(gateway, to["email"])) == []
+    body = {"request_id": name, "to": to, "content": CONTENT}
+    for dry_run in (True, False, False):
+        response = await gateway.post("/v1/notifications", json=body, params={"dry_run": dry_run})
+        assert warnings_in(response) == ([] if stated else [("guest_taken_over", "$.to.confirmed")])
+    assert warnings_in(await send(gateway, to)) == []
+
+
+async def test_sign_in_on_a_device_is_no_doubtful_takeover(gateway):
+    """A new id gets the user of its device without a warning, although it has a new address."""
+    name = uuid4().hex
+    device = {"provider": "fcm", "token": name}
+    (await send(gateway, {"device": device})).raise_for_status()
+    to = {"external_id": name, "email": f"{name}@example.com", "device": device}
+    assert warnings_in(await send(gateway, to)) == []
+
+
+async def test_address_that_is_not_stored_warns(gateway):
+    """An account keeps its confirmed address, which only a request without `confirmed` is told."""
+    name = uuid4().hex
+    account = {"external_id": name, "email": f"{name}@example.com"}
+    assert warnings_in(await send(gateway, account | {"confirmed": True})) == []
+    assert warnings_in(await send(gateway, account | {"email": account["email"].upper()})) == []
+    moved = account | {"email": f"new-{name}@example.com"}
+    assert warnings_in(await send(gateway, moved | {"confirmed": False})) == []
+    assert warnings_in(await send(gateway, [moved])) == [("address_not_stored", "$.to[0].confirmed")]
+    assert (await gateway.get(f"/v1/users/{name}")).json()["email"] == account["email"]

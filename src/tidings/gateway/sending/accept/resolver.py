@@ -44,6 +44,7 @@ from tidings.gateway.sending.accept.timing import (
     resolve_send_time,
     with_template_expiry,
 )
+from tidings.gateway.sending.accept.unstated_addresses import unstated_address_warnings
 from tidings.gateway.sending.accept.variable_times import warn_of_naive_times
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
@@ -148,10 +149,7 @@ class RequestResolver:
             Forbidden: the caller may not store the recipient, or not use the sender.
             Unavailable: only the user service or the template service has the data, and it is not responding.
         """
-        if request.written_at:
-            self.recipients.gate.require("`written_at`", since=FORMAT_OF_1_0)
-        if isinstance(request, ToFollowers):
-            self.recipients.gate.require("`followers` in `to`", since=FORMAT_OF_1_0)
+        self._require_release_1_0(request)
         replacement = None
         if request.replace_key is not None:
             replacement = await resolve_replacement(
@@ -225,6 +223,13 @@ class RequestResolver:
             if recipients
             else _build_rows(request, origin, [await event.build_unsent_message()], None, event.group_id),
         )
+
+    def _require_release_1_0(self, request: NewNotification) -> None:
+        """Reject the fields that processes from before release 1.0 would misread, while any of them runs."""
+        if request.written_at:
+            self.recipients.gate.require("`written_at`", since=FORMAT_OF_1_0)
+        if isinstance(request, ToFollowers):
+            self.recipients.gate.require("`followers` in `to`", since=FORMAT_OF_1_0)
 
     async def _resolve_single_recipient(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin, *, dry_run: bool
@@ -339,7 +344,7 @@ class RequestResolver:
     ) -> list[RequestWarning]:
         named = None if category == DEFAULT_CATEGORY else category
         unknown = named if named and await self.senders.lacks_category(named, cached=cached) else None
-        return content_warnings(request, unknown) if unknown or request.content else []
+        return content_warnings(request, unknown)
 
     async def _find_delivery_warnings(
         self,
@@ -365,6 +370,7 @@ class RequestResolver:
         if request.to is not None:
             delivery_warnings += shared_address_warnings(request.channels, recipients)
             delivery_warnings += attribute_warnings(recipients)
+            delivery_warnings += unstated_address_warnings(recipients)
         if request.fallback is not None:
             delivery_warnings += late_fallback_warnings(recipients, by_template=content.by_template)
         if content.template.secrets:

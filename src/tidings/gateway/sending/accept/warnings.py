@@ -13,7 +13,9 @@ from tidings.contracts.unsubscribe_tag import tag_warnings
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
+from tidings.gateway.sending.accept.exposed_addresses import exposed_address_warnings
 from tidings.gateway.sending.accept.recipients import RecipientFinder
+from tidings.gateway.sending.accept.sensitive_content import sensitive_content_warnings
 
 MAX_CHECKED: Final = 100
 """How many entries of a list are checked for an address or a browser."""
@@ -23,7 +25,8 @@ OTHER_RECIPIENT: Final = RequestWarning(
     code="deduplicated_for_other_recipient",
     field="$.dedupe_key",
     message="This recipient gets nothing, because a notification to another user or address has the "
-    "`dedupe_key`. Add the recipient or the address to the key. Different users can share a key in one batch",
+    "`dedupe_key`. Add your id of the user, or a hash of the address, to the key. Different users can share "
+    "a key in one batch",
 )
 
 UNKNOWN_ACTOR: Final = RequestWarning(
@@ -41,8 +44,13 @@ SKIPS_DIGEST: Final = RequestWarning(
 
 
 def content_warnings(request: NewNotification, unknown: str | None) -> list[RequestWarning]:
-    """The warnings about the content of a request, and about its category if that is `unknown`."""
-    warnings = list(tag_warnings(request.content)) if request.content else []
+    """The warnings that follow from a request alone, and about its category if that is `unknown`.
+
+    A repeated request gets them again, so its response does not have to be stored.
+    """
+    warnings = list(exposed_address_warnings(request))
+    if request.content:
+        warnings += [*tag_warnings(request.content), *sensitive_content_warnings(request)]
     if unknown is not None:
         warnings.append(
             unknown_category_warning(unknown, "$.category" if request.content else "$.template_id")
