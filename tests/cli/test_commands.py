@@ -196,7 +196,8 @@ async def test_send_later(stack: Stack) -> None:
         late = ("--priority", "bulk", "--expires-at", (moment + timedelta(days=2)).isoformat())
         code, shown = await run_command(*_send(stack, "email", *VALUES, *when, *late))
         assert code == 0, shown
-        command = ("status", shown.strip(), "--home", str(stack.home), "--json")
+        (notification_id,) = (line for line in shown.splitlines() if "(time_zone_assumed)" not in line)
+        command = ("status", notification_id, "--home", str(stack.home), "--json")
         found = json.loads((await run_command(*command))[1])
         assert (found["status"], found["priority"]) == ("scheduled", "bulk")
         assert abs(datetime.fromisoformat(found["send_at"]) - moment) < timedelta(days=1)

@@ -130,6 +130,7 @@ async def test_fallback_in_batch_and_schedule(gateway, world, new_body):
     schedule = {
         "rrule": "FREQ=DAILY",
         "start_at_local": in_a_while(days=2)[:19],
+        "time_zone": "UTC",
         "notification": notification,
     }
     scheduled = await gateway.post("/v1/schedules", json=schedule)

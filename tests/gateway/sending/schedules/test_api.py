@@ -29,7 +29,7 @@ async def actions(admin: asyncpg.Connection, schedule_id: str) -> list[str]:
 
 async def test_adding_a_schedule(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> None:
     """The response contains the next time, and equals what is read later."""
-    body = new_schedule(name="Report", rrule="FREQ=DAILY", start_at_local=wall(days=2))
+    body = new_schedule(name="Report", rrule="FREQ=DAILY", start_at_local=wall(days=2), time_zone="UTC")
     response = await gateway.post("/v1/schedules", json=body)
     schedule = response.json()
     assert (response.status_code, schedule["status"], schedule["name"]) == (201, "active", "Report")
