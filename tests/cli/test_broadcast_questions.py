@@ -1,15 +1,12 @@
 """The questions that `tidings broadcasts` asks at a terminal."""
 
-import asyncio
-import os
-import sys
 from datetime import timedelta
 from uuid import uuid4
 
 import pytest
 
+from cli.terminal import at_terminal
 from support.stack import Stack
-from support.timeouts import TIMEOUT
 from tidings.client import Tidings
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.broadcasts import Broadcast
@@ -21,33 +18,14 @@ from tidings.kit.ids import now
 pytestmark = pytest.mark.journey
 
 
-async def at_terminal(stack: Stack, answers: str, *words: str) -> str:
-    """Run the command at a terminal at which the answers are typed; returns its standard output."""
-    keyboard, terminal = os.openpty()
-    try:
-        os.write(keyboard, answers.encode())
-        process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "tidings.cli", "broadcasts", *words, "--home", str(stack.home)),
-            env={name: value for name, value in os.environ.items() if not name.startswith("TIDINGS_")},
-            stdin=terminal,
-            stderr=terminal,
-            stdout=asyncio.subprocess.PIPE,
-        )
-        async with asyncio.timeout(TIMEOUT):
-            shown, _ = await process.communicate()
-        assert process.returncode == 0, os.read(keyboard, 10_000)
-    finally:
-        os.close(keyboard)
-        os.close(terminal)
-    return shown.decode()
-
-
 async def start(stack: Stack, tidings: Tidings, answers: str, *words: str) -> Broadcast:
     """Schedule a broadcast to a new audience for tomorrow."""
     audience = f"asked-{uuid4().hex[:8]}"
     await tidings.audiences.put(audience, NewAudience(name="Asked"))
     tomorrow = (now() + timedelta(days=1)).isoformat()
-    await at_terminal(stack, answers, "start", "--audience", audience, "--send-at", tomorrow, *words)
+    await at_terminal(
+        stack, answers, "broadcasts", "start", "--audience", audience, "--send-at", tomorrow, *words
+    )
     return await anext(one async for one in tidings.broadcasts.find() if one.audience == audience)
 
 
@@ -71,5 +49,20 @@ async def test_question_about_the_newest_version(stack: Stack) -> None:
         started = await start(stack, tidings, "y\n", "--template", template_id)
         await tidings.broadcasts.pause(started.id)
         await tidings.authoring.publish(template_id, saying("News"))
-        assert "(version 2)" in await at_terminal(stack, "\n", "resume", str(started.id))
+        assert "(version 2)" in await at_terminal(stack, "\n", "broadcasts", "resume", str(started.id))
         await tidings.broadcasts.stop(started.id)
+
+
+async def test_question_about_one_off_recipients(stack: Stack) -> None:
+    """One-off recipients are left out if the person accepts the suggestion."""
+    domain = f"{uuid4().hex}.example.com"
+    receipt = {
+        "request_id": domain,
+        "to": f"buyer@{domain}",
+        "content": {"email": {"subject": "A", "text": "B"}},
+    }
+    (await stack.http.post(f"{stack.gateway}/v1/notifications", json=receipt)).raise_for_status()
+    audience = {"name": "Asked", "filter": {"field": "domain", "is": domain}}
+    (await stack.http.put(f"{stack.gateway}/v1/audiences/{domain}", json=audience)).raise_for_status()
+    words = ("--audience", domain, "--category", "marketing", "--subject", "News", "--text", "Hi", "--json")
+    assert '"skip_one_off": true' in await at_terminal(stack, "\ny\n", "broadcasts", "start", *words)

@@ -5,6 +5,7 @@ import pytest
 from playwright.async_api import expect
 
 from console.conftest import tab_to
+from journeys.test_address_of_record import Mover
 from support.polling import eventually
 from support.timeouts import TIMEOUT
 from tidings.client.sdk import Tidings
@@ -135,6 +136,27 @@ async def test_replaying_all_dead_letters(tidings, die, page, check):
     assert [job.replayed for job in jobs] == [2]
     found = [one async for one in tidings.notifications.find(template_id="outage")]
     assert len([one for one in found if one.replay_of]) == 3
+
+
+async def test_replay_offers_the_current_addresses(stack, tidings, page):
+    """After an address was corrected, the preview of a replay offers to send there."""
+    mover = Mover(stack, "email")
+    await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1, "match": mover.old})
+    failed = await mover.settled("notifications", mover.request(mover.old))
+    await mover.move(mover.new)
+
+    async def is_recorded():
+        return (await tidings.dead_letters.page(DeadLetterFilter(user_id=mover.id))).dead_letters
+
+    async def has_arrived():
+        return await mover.arrivals() == [0, 1]
+
+    await eventually(is_recorded)
+    (letter,) = await is_recorded()
+    await page.goto(f"/dead-letters?group={letter.group}&user_id={failed['user_id']}")
+    await page.get_by_label("current addresses").check()
+    await page.get_by_role("button", name="Replay 1").click()
+    await eventually(has_arrived)
 
 
 async def test_stopping_a_replay(tidings, die, page):

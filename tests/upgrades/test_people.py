@@ -60,6 +60,7 @@ NEW_FOR_GATEWAY = [
     ("DELETE", "users/ada/tokens/11111111-2222-4333-8444-555555555555", None),
     ("POST", "broadcasts/dry-run", BROADCAST | {"skip_one_off": True}),
     ("POST", "broadcasts", BROADCAST | {"request_id": "skipping", "skip_one_off": True}),
+    ("POST", "dead-letters/replays", {"filter": {}, "to_current_address": True}),
 ]
 WITH_NULL = [("PATCH", "users/ada", {"confirmed": None}), ("POST", "users", {"merge": None})]
 """Both releases reject these, so a retry would not help."""
@@ -170,6 +171,7 @@ async def test_rollback_counts_what_release_1_0_would_misread(settings, users, p
     for kind in (
         "unfinished broadcasts with `skip_one_off`",
         "waiting fallbacks and schedules with `unless: reached`",
+        "running replay jobs with `to_current_address`",
         "merged accounts",
         "senders whose postal address or default brand is stored",
         "erasures that wait for a notification",

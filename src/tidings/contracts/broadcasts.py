@@ -23,6 +23,7 @@ from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 
 MAX_PER_SECOND: Final = 10_000
+ONE_OFF_RECIPIENTS: Final = "one_off_recipients"
 
 # U+0000 cannot be stored.
 BroadcastName = Annotated[

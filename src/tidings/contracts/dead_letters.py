@@ -2,7 +2,7 @@
 
 from datetime import datetime
 from enum import StrEnum
-from typing import Annotated, Any, ClassVar, Self
+from typing import Annotated, Any, ClassVar, Final, Self
 from uuid import UUID
 
 import msgspec
@@ -15,9 +15,11 @@ from tidings.contracts.key_order import KEY_ORDER, in_order
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import TimelineEvent, ToCurrentAddress
 from tidings.contracts.users.fields import OR_NUMBER
+from tidings.contracts.warnings import RequestWarning
 
 DEFAULT_RATE = 50.0
 MAX_RATE = 1_000.0
+MAY_HAVE_ARRIVED: Final = "may_have_arrived"
 
 # Python's `$` lets a line end pass, hence the look-ahead.
 GroupId = Annotated[
@@ -184,14 +186,15 @@ class NewReplay(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """
 
     again: bool = False
-    to_current_address: ToCurrentAddress = False
+    to_current_address: ToCurrentAddress | UnsetType = UNSET
 
 
-class Replayed(Outgoing, frozen=True, kw_only=True):
+class Replayed(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The response to a replay: a new notification was created."""
 
     dead_letter_id: UUID
     notification_id: UUID
+    warnings: list[RequestWarning] = []
 
 
 class NewReplayJob(Incoming, frozen=True, kw_only=True):
@@ -207,6 +210,7 @@ class NewReplayJob(Incoming, frozen=True, kw_only=True):
     dry_run: bool = False
     skip_expired: bool = True
     again: bool = False
+    to_current_address: bool | UnsetType = UNSET
 
 
 class ReplayState(StrEnum):
@@ -235,6 +239,8 @@ class ReplayJob(Outgoing, frozen=True, kw_only=True):
     remaining: int
     created_at: datetime
     finished_at: datetime | None = None
+    to_current_address: bool | UnsetType = UNSET
+    warnings: list[RequestWarning] | UnsetType = UNSET
 
 
 class ReplayJobs(Outgoing, frozen=True, kw_only=True):
@@ -277,6 +283,7 @@ class ReplayPlan(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     replayable: int
     skipped: dict[str, int]
     broadcast_ids: list[UUID] = []
+    warnings: list[RequestWarning] = []
 
 
 class Discarded(Outgoing, frozen=True, kw_only=True):

@@ -158,9 +158,11 @@ ToCurrentAddress = Annotated[
     bool,
     Meta(
         description="Send to the user's current email address or phone number, even if the request named "
-        "another one. Not allowed for notifications with secret values"
+        "another one. Not allowed for notifications with secret values. If you leave it out, the request's "
+        "address is used, and you get a warning if the user has another one now"
     ),
 ]
+OUTDATED_ADDRESS: Final = "outdated_address"
 
 MAIN_FIELDS: Final = ("to", "channel", "template_id", "variables", "content", "request_id")
 """The fields that most requests need: the API description shows them first."""
@@ -485,11 +487,12 @@ class NewRepeat(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     again: bool = False
     variables: dict[str, Any] = {}
     content: InlineContent | None = None
-    to_current_address: ToCurrentAddress = False
+    to_current_address: ToCurrentAddress | UnsetType = UNSET
 
 
-class Repeated(Outgoing, frozen=True, kw_only=True):
+class Repeated(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The response to sending a notification again: `id` is the new one, `replay_of` the original."""
 
     id: UUID
     replay_of: UUID
+    warnings: list[RequestWarning] = []

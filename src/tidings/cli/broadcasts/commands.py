@@ -20,7 +20,12 @@ from tidings.cli.broadcasts.options import (
     confirm_option,
     warm_up_of,
 )
-from tidings.cli.broadcasts.questions import ask_for_category, ask_for_newest_template, is_at_terminal
+from tidings.cli.broadcasts.questions import (
+    ask_about_one_off,
+    ask_for_category,
+    ask_for_newest_template,
+    is_at_terminal,
+)
 from tidings.cli.broadcasts.tables import plan_words, retry_words, show_broadcast, show_list, show_plan
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE
 from tidings.cli.notifications.options import parse_variables, variable_options
@@ -103,7 +108,8 @@ def start(
     """Send a notification to everyone in an audience.
 
     The command first shows how many users would get it and any warnings, and asks for confirmation. At a
-    terminal, it also asks for the category if your own text has none.
+    terminal, it also asks for the category if your own text has none, and offers to leave out one-off
+    recipients.
     """
     if dry_run or not yes:
         count = _count_all if complete else BroadcastsClient.plan
@@ -111,7 +117,8 @@ def start(
         if dry_run:
             print_result(plan, show_plan, as_json=as_json)
             return
-        if is_at_terminal() and (answered := ask_for_category(wanted, plan)) != wanted:
+        answered = ask_about_one_off(ask_for_category(wanted, plan), plan) if is_at_terminal() else wanted
+        if answered != wanted:
             wanted = answered
             plan = target.call(Tidings, lambda client: count(client.broadcasts, wanted))
         show_warnings(plan.warnings)

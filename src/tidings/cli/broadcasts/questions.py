@@ -8,7 +8,7 @@ import click
 from msgspec.structs import replace
 
 from tidings.contracts.broadcast_changes import OUTDATED_TEMPLATE
-from tidings.contracts.broadcasts import BroadcastPlan, NewBroadcast
+from tidings.contracts.broadcasts import ONE_OFF_RECIPIENTS, BroadcastPlan, NewBroadcast
 from tidings.contracts.warnings import RequestWarning
 
 USUAL_CATEGORY: Final = "marketing"
@@ -28,6 +28,17 @@ def ask_for_category(wanted: NewBroadcast, plan: BroadcastPlan) -> NewBroadcast:
     question = "Users who unsubscribe turn off the whole category of this broadcast. Which category is it in?"
     category = click.prompt(question, default=USUAL_CATEGORY, err=True)
     return replace(wanted, notification=replace(notification, category=category))
+
+
+def ask_about_one_off(wanted: NewBroadcast, plan: BroadcastPlan) -> NewBroadcast:
+    """The broadcast without one-off recipients, if its audience has any and the person agrees."""
+    if not any(one.code == ONE_OFF_RECIPIENTS for one in plan.warnings):
+        return wanted
+    question = (
+        "The audience includes one-off recipients, who only got a message such as a receipt, and never "
+        "subscribed. Leave them out?"
+    )
+    return replace(wanted, skip_one_off=True) if click.confirm(question, default=True, err=True) else wanted
 
 
 def ask_for_newest_template(warnings: Sequence[RequestWarning]) -> bool:

@@ -1,24 +1,29 @@
 """`tidings dead-letters …`."""
 
 import asyncio
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 from uuid import UUID
 
 import click
+from msgspec import UnsetType
 from msgspec.structs import replace
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
+from tidings.cli.broadcasts.questions import is_at_terminal
 from tidings.cli.dead_letters import tables
 from tidings.cli.dead_letters.options import filter_options, patch_of
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.options import current_address_option
+from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import Option, json_option
 from tidings.cli.output import counted, out, print_result
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.dead_letters import DeadLettersClient
 from tidings.contracts.dead_letters import (
+    MAY_HAVE_ARRIVED,
     DeadLetter,
     DeadLetterFilter,
     NewReplayJob,
@@ -26,6 +31,8 @@ from tidings.contracts.dead_letters import (
     ReplayState,
     is_narrow,
 )
+from tidings.contracts.notifications import OUTDATED_ADDRESS
+from tidings.contracts.warnings import RequestWarning
 
 POLL_SECONDS = 0.5
 PAGE = 200
@@ -132,8 +139,8 @@ async def edit(*, letter_id: UUID, as_json: bool, client: DeadLettersClient, **c
 @click.option("--everything", is_flag=True, help="Replay all, if you give no ids and no filter.")
 @click.option("--no-wait", is_flag=True, help="Print the id of the replay job and exit.")
 @json_option
-@with_client(DeadLettersClient.open)
-async def replay(
+@target_options
+def replay(
     *,
     ids: tuple[UUID, ...],
     wanted: DeadLetterFilter,
@@ -141,37 +148,66 @@ async def replay(
     dry_run: bool,
     again: bool,
     expired: bool,
-    to_current_address: bool,
+    to_current_address: bool | UnsetType,
     everything: bool,
     no_wait: bool,
     as_json: bool,
-    client: DeadLettersClient,
+    target: Target,
 ) -> None:
     """Replay dead letters as new notifications.
 
     Each new notification is linked to the original. Ctrl-C cancels the rest of the replay permanently. With a
-    single ID, this prints the id of the new notification.
+    single ID, this prints the id of the new notification. At a terminal, the command asks first if addresses
+    have changed, or if notifications may have arrived.
     """
     if not (ids or is_narrow(wanted) or everything):
         raise click.UsageError("Add ids, a filter or --everything.")
-    if len(ids) == 1 and not (is_narrow(wanted) or dry_run or expired):
-        replayed = await client.replay(ids[0], again=again, to_current_address=to_current_address)
-        print_result(replayed, lambda one: out(str(one.notification_id)), as_json=as_json)
-        return
-    if to_current_address:
-        raise click.UsageError(
-            "--to-current-address needs a single ID, and no filter, --dry-run or --expired."
-        )
     new_job = NewReplayJob(
-        filter=replace(wanted, ids=list(ids) or None), rate=rate, skip_expired=not expired, again=again
+        filter=replace(wanted, ids=list(ids) or None),
+        rate=rate,
+        skip_expired=not expired,
+        again=again,
+        to_current_address=to_current_address,
     )
     if dry_run:
-        print_result(await client.plan(new_job), tables.show_plan, as_json=as_json)
+        plan = target.call(DeadLettersClient.open, lambda client: client.plan(new_job))
+        print_result(plan, tables.show_plan, as_json=as_json)
         return
-    started = await client.start(new_job)
-    if not as_json:
-        click.echo(f"replay job {started.id}", err=True)
-    print_result(started if no_wait else await _follow(client, started), tables.show_job, as_json=as_json)
+    asked: list[RequestWarning] = []
+    if is_at_terminal():
+        asked = target.call(DeadLettersClient.open, lambda client: client.plan(new_job)).warnings
+        new_job = _ask_about(asked, new_job)
+    if len(ids) == 1 and not (is_narrow(wanted) or expired):
+        replayed = target.call(
+            DeadLettersClient.open,
+            lambda client: client.replay(ids[0], again=again, to_current_address=new_job.to_current_address),
+        )
+        print_result(replayed, lambda one: out(str(one.notification_id)), as_json=as_json)
+        show_warnings(replayed.warnings)
+        return
+
+    async def run(client: DeadLettersClient) -> ReplayJob:
+        started = await client.start(new_job)
+        if not as_json:
+            click.echo(f"replay job {started.id}", err=True)
+            show_warnings([one for one in started.warnings or () if one not in asked])
+        if no_wait:
+            return started
+        return replace(await _follow(client, started), warnings=started.warnings)
+
+    print_result(target.call(DeadLettersClient.open, run), tables.show_job, as_json=as_json)
+
+
+def _ask_about(warnings: Sequence[RequestWarning], new_job: NewReplayJob) -> NewReplayJob:
+    """Show each warning of a plan with its question; returns the job with the answers."""
+    for one in warnings:
+        show_warnings([one])
+        if one.code == MAY_HAVE_ARRIVED:
+            click.confirm("Replay anyway?", abort=True, err=True)
+        elif one.code == OUTDATED_ADDRESS:
+            to_current = click.confirm("Send to the current addresses?", default=None, err=True)
+            new_job = replace(new_job, to_current_address=to_current)
+    return new_job
 
 
 @dead_letters.command()
@@ -215,7 +251,7 @@ async def _follow(client: DeadLettersClient, job: ReplayJob) -> ReplayJob:
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     try:
         with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
-            task = bar.add_task("replaying", total=job.matched)
+            task = bar.add_task("replaying (Ctrl-C cancels the rest)", total=job.matched)
             while job.state is ReplayState.RUNNING:
                 await asyncio.sleep(POLL_SECONDS)
                 job = await client.job(job.id)

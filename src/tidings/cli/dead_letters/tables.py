@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 from msgspec import UNSET
 
+from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.output import counted, moment, out, table
 from tidings.contracts.dead_letters import (
     DeadLetter,
@@ -95,6 +96,7 @@ def show_plan(plan: ReplayPlan) -> None:
     out(f"{matched} found, {plan.replayable} would be replayed{_skipped(plan.skipped)}")
     for one in plan.broadcast_ids:
         out(f"Those of the broadcast {one} follow its current content and speed.")
+    show_warnings(plan.warnings)
 
 
 def show_job(job: ReplayJob) -> None:

@@ -25,9 +25,11 @@ request_id_option = click.option(
     "--request-id", metavar="ID", help="Idempotency key. With the same key, the command is safe to run again."
 )
 current_address_option = click.option(
-    "--to-current-address",
-    is_flag=True,
-    help="Send to the user's current address, not the one in the request.",
+    "--to-current-address/--to-original-address",
+    default=None,
+    callback=lambda _context, _option, chosen: msgspec.UNSET if chosen is None else chosen,
+    help="Send to the user's current address, or to the one in the request. If they differ, the command asks "
+    "at a terminal. Otherwise it uses the one in the request, with a warning.",
 )
 
 

@@ -61,6 +61,9 @@ def show_warnings(warnings: Sequence[RequestWarning]) -> None:
     for one in warnings:
         message = one.message.replace(FILL, "add --fill-unsubscribe-url")
         message = message.replace("set `skip_one_off`", "add --skip-one-off")
+        message = message.replace("set `to_current_address`", "add --to-current-address")
+        message = message.replace("`again` and `to_current_address`", "--again --to-current-address")
+        message = message.replace("filter by `reason`", "add --reason")
         click.secho(f"Warning: {message} ({one.code})", fg="yellow", err=True)
 
 

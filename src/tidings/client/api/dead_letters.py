@@ -74,7 +74,7 @@ class DeadLettersClient(HttpClient):
         letter_id: UUID,
         *,
         again: bool = False,
-        to_current_address: bool = False,
+        to_current_address: bool | msgspec.UnsetType = msgspec.UNSET,
         key: str | None = None,
     ) -> Replayed:
         """Replay a dead letter as a new notification. Calls with the same `key` replay it only once."""

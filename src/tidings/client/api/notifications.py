@@ -7,7 +7,7 @@ from itertools import chain, repeat
 from typing import Any, TypeVar, cast
 from uuid import UUID
 
-from msgspec import structs
+from msgspec import UNSET, UnsetType, structs
 
 from tidings.client.event_stream import PATIENCE, LiveStep, live_steps
 from tidings.client.http import HttpClient, Params
@@ -205,7 +205,7 @@ class NotificationsClient(HttpClient):
         again: bool = False,
         variables: Mapping[str, Any] | None = None,
         content: InlineContent | None = None,
-        to_current_address: bool = False,
+        to_current_address: bool | UnsetType = UNSET,
         key: str | None = None,
     ) -> Repeated:
         """Send a notification again, as a new one. Calls with the same `key` send it only once.

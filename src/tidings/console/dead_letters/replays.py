@@ -9,6 +9,7 @@ from uuid import UUID
 from litestar import Response
 from litestar.params import FromPath
 from litestar.response import Redirect
+from msgspec import UNSET
 
 from tidings.console.dead_letters.filters import ChosenFilter, read_filter
 from tidings.console.dead_letters.words import lasting, why_skipped
@@ -44,6 +45,7 @@ class ReplayChoices:
     rate: float = DEFAULT_RATE
     again: bool = False
     expired: bool = False
+    to_current_address: bool = False
 
     @classmethod
     def typed(cls, form: Form) -> "ReplayChoices":
@@ -53,12 +55,17 @@ class ReplayChoices:
             rate=rates.get(form.text("rate"), DEFAULT_RATE),
             again=bool(form.text("again")),
             expired=bool(form.text("expired")),
+            to_current_address=bool(form.text("to_current_address")),
         )
 
     def job(self, chosen: ChosenFilter) -> NewReplayJob:
         """The replay job for these dead letters."""
         return NewReplayJob(
-            filter=chosen.wanted, rate=self.rate, again=self.again, skip_expired=not self.expired
+            filter=chosen.wanted,
+            rate=self.rate,
+            again=self.again,
+            skip_expired=not self.expired,
+            to_current_address=self.to_current_address or UNSET,
         )
 
 
@@ -81,6 +88,11 @@ class Plan:
     def rates(self) -> list[tuple[int, str]]:
         """Each rate, with the time that the replay would take."""
         return [(rate, lasting(self.counts.replayable, rate)) for rate in RATES]
+
+    @property
+    def warned(self) -> set[str]:
+        """The codes of the plan's warnings."""
+        return {one.code for one in self.counts.warnings}
 
     @property
     def may_go_again(self) -> int:

@@ -88,6 +88,7 @@ SKIPPED: Final = {
     "already_expired": "expired",
     "missing_variable": "without a required variable",
     "invalid_variables": "with invalid variables",
+    "secret_address": "with secret values for an address that has changed",
     "unknown_user": "to a user who does not exist",
     "unknown_sender": "with a sender that does not exist",
     "sender_not_allowed": "with a sender that the API key cannot use",

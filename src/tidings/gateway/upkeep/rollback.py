@@ -19,6 +19,10 @@ _OBSTACLES: Final = {
         "select count(*) from broadcasts where skip_one_off and finished_at is null",
         "They also go to one-off recipients. Wait until they are finished, or stop them",
     ),
+    "running replay jobs with `to_current_address`": (
+        "select count(*) from replay_jobs where to_current_address and state = 'running'",
+        "They send to the old addresses. Wait until they are finished, or stop them",
+    ),
     "drafts of broadcasts": (
         "select count(*) from broadcast_drafts where broadcast_id is null and form_values is not null",
         "They cannot be opened until the next upgrade. Send them, or copy their texts",

@@ -65,3 +65,20 @@ async def test_role_from_a_creator_without_the_scope(caster: Caster, path: str):
     made = await new_key(caster, bearer(creator["key"]), role="viewer")
     assert SCOPE not in made["scopes"]
     assert (await caster.http.get(path, headers=bearer(made["key"]))).status_code == 404
+
+
+async def test_warning_about_the_request_id_of_another_key(caster: Caster, path: str):
+    """Dry runs and broadcasts warn, except for the first key, a test key, another id or another audience."""
+    first = (await caster.http.get(path)).json()
+    body = {name: first[name] for name in ("request_id", "audience", "notification", "send_at")}
+    other = bearer((await new_key(caster, role="operator"))["key"])
+
+    async def warns(suffix, headers, **changed):
+        response = await caster.http.post(f"/v1/broadcasts{suffix}", json=body | changed, headers=headers)
+        return "request_id_used_by_other_key" in response.raise_for_status().text
+
+    assert not await warns("/dry-run", None)
+    assert not await warns("/dry-run", bearer((await new_key(caster, role="operator", mode="test"))["key"]))
+    assert not await warns("/dry-run", other, request_id="another")
+    assert not await warns("/dry-run", other, audience="everyone")
+    assert [await warns(suffix, other) for suffix in ("/dry-run", "/dry-runs", "")] == [True] * 3

@@ -247,6 +247,7 @@ async def test_too_many_refusals(caster: Caster, audience: Audience, world: Worl
     await caster.report(made[9:10], Status.SENT, Reason.COMPLAINED)
     found = await caster.wait_for(broadcast_id, "paused")
     assert found["status_because"].startswith("10 of the first 20 notifications with an outcome bounced")
+    assert found["status_because"].endswith("failures will not pause the broadcast again")
     findings = (await caster.http.get("/v1/diagnosis")).json()["findings"]
     (named,) = [one for one in findings if one["subject"] == f"broadcast {broadcast_id}"]
     assert (named["severity"], found["status_because"] in named["detail"]) == ("warning", True)

@@ -231,3 +231,24 @@ async def test_secrets_of_a_schedule_are_hidden(
     assert shown == [{"name": "Ada", "pin": "••••••"}] * 4
     kept = await admin.fetchval("select notification from schedules where id = $1", added.json()["id"])
     assert "4711" in str(kept)
+
+
+async def test_warning_about_a_duplicate_schedule(add: Add, gateway: httpx.AsyncClient, world: World) -> None:
+    """Only an active schedule with the same name, times and notification counts."""
+    notification = {"user_id": await world.add_user(email=fresh_address())}
+    body = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=2), "notification": notification}
+    first = await add(**body)
+    assert first["warnings"] == []
+    for change in (
+        {"name": "Second"},
+        {"start_at_local": wall(days=2, hours=8)},
+        {"notification": notification | {"variables": {"name": "Grace"}}},
+    ):
+        assert (await add(**body | change))["warnings"] == []
+    second = await add(**body)
+    assert [(one["code"], first["id"] in one["message"]) for one in second["warnings"]] == [
+        ("duplicate_schedule", True)
+    ]
+    for one in (first, second):
+        await gateway.delete(f"/v1/schedules/{one['id']}")
+    assert (await add(**body))["warnings"] == []

@@ -64,7 +64,7 @@ def build_broadcasts(
     Every gateway runs these jobs, so any of them can continue a broadcast.
     """
     states = BroadcastStates(database, recorder)
-    planner = BroadcastPlanner(resolver, users)
+    planner = BroadcastPlanner(resolver, users, BroadcastStore(database))
     counter = AudienceCounter(users, resolver.templates, providers)
     dry_runs = CompleteDryRuns(database, counter)
     lister = AudienceLister(database, users, states, merges)

@@ -35,12 +35,13 @@ from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.running.checks import SECRET_PERSON, has_secret_person
-from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
+from tidings.gateway.sending.broadcasts.store import BroadcastStore, PlannedBroadcast
 from tidings.gateway.sending.broadcasts.warnings import (
     audience_warnings,
     broadcast_warnings,
     missing_postal_address_warning,
     shows_sender_address,
+    used_request_id_warning,
 )
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_1
 from tidings.kit.errors import (
@@ -78,9 +79,10 @@ class _CheckedNotification(NamedTuple):
 class BroadcastPlanner:
     """Checks broadcasts before they are stored."""
 
-    def __init__(self, resolver: RequestResolver, users: UsersClient) -> None:
+    def __init__(self, resolver: RequestResolver, users: UsersClient, broadcasts: BroadcastStore) -> None:
         self._resolver = resolver
         self._users = users
+        self._broadcasts = broadcasts
         self.templates = resolver.templates
 
     async def plan(self, new: NewBroadcast, key: str, caller: Principal) -> PlannedBroadcast:
@@ -104,6 +106,8 @@ class BroadcastPlanner:
         wanted = AudienceSliceQuery(limit=1, channel=message.channel)
         await await_audience_response(self._users.audience_slice(new.audience, wanted))
         warnings += audience_warnings(new, category, audience)
+        if used_at := await self._broadcasts.find_use_by_other_key(caller, key, new.audience):
+            warnings.append(used_request_id_warning(used_at))
         requested = message.email.sender if message.email else None
         return PlannedBroadcast(
             request=msgspec.structs.replace(new, notification=notification),

@@ -24,6 +24,7 @@ from tidings.gateway.sending.broadcasts.rules import Counts, progress_of
 from tidings.gateway.sending.broadcasts.warm_up import with_warm_up
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +86,16 @@ class BroadcastStore(SqlStore):
         async with self._database.connection() as connection:
             found = await read_broadcasts(connection, _BY_KEY, owner, key)
         return found[0] if found else None
+
+    async def find_use_by_other_key(self, caller: Principal, key: str, audience: str) -> datetime | None:
+        """The time at which another API key last used this `request_id` for a broadcast to the audience.
+
+        None if the caller has used it too, because the request then only returns the caller's broadcast.
+        """
+        created_at: datetime | None = await self._database.fetchval(
+            _USED_BY_OTHER, caller.owner, key, caller.sandbox, audience
+        )
+        return created_at
 
     async def page(
         self,
@@ -199,6 +210,10 @@ started_at is not null and (listing_at is null or looked_again) as complete,
     as last_due_at
 """
 _BY_KEY = f"select {SHOWN} from broadcasts where owner = $1 and key = $2"
+_USED_BY_OTHER = """
+select max(created_at) from broadcasts
+where key = $2 and sandbox = $3 and request ->> 'audience' = $4 having not bool_or(owner = $1)
+"""
 BY_ID: Final = f"select {SHOWN} from broadcasts where id = $1 and ($2::text is null or owner = $2)"
 _PAGE = f"""
 select {SHOWN} from broadcasts

@@ -2,13 +2,14 @@
 
 import re
 from collections.abc import Collection, Iterator, Mapping
+from datetime import datetime
 from typing import Final
 
 import msgspec
 
 from tidings.contracts.audiences import MAX_DETAILS, AudienceSummary
 from tidings.contracts.broadcast_changes import OUTDATED_TEMPLATE
-from tidings.contracts.broadcasts import PERSON, NewBroadcast
+from tidings.contracts.broadcasts import ONE_OFF_RECIPIENTS, PERSON, NewBroadcast
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT, InlineContent
 from tidings.contracts.notifications import NewNotification
@@ -31,7 +32,6 @@ from tidings.rendering.syntax.expressions import ITEM, VALUE, VariableUse
 READ_ONLY: Final = RequestWarning(
     code="read_only", field="$", message="Only its creator and admins can change this broadcast"
 )
-ONE_OFF_RECIPIENTS: Final = "one_off_recipients"
 MAX_QUOTED: Final = 5
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
 _LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
@@ -132,6 +132,16 @@ def one_off_warnings(new: NewBroadcast, count: int, *, exact: bool) -> Iterator[
             "as a receipt or an invitation, and never subscribed. To leave them out, set `skip_one_off`"
         )
         yield RequestWarning(code=ONE_OFF_RECIPIENTS, field="$.audience", message=message)
+
+
+def used_request_id_warning(used_at: datetime) -> RequestWarning:
+    """The warning that another API key has created a broadcast with the same `request_id` and audience."""
+    message = (
+        f"Another API key used this `request_id` for a broadcast to this audience on {used_at:%Y-%m-%d}. A "
+        "`request_id` only counts for its own key, so users can get the broadcast twice. If it is the same "
+        "broadcast, do not send this one, or stop it. Otherwise, use a new `request_id`"
+    )
+    return RequestWarning(code="request_id_used_by_other_key", field="$.request_id", message=message)
 
 
 def outdated_template_warning(template_id: str, *, kept: int, newest: int) -> RequestWarning:

@@ -5,7 +5,7 @@ from typing import Annotated
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import JSONBody, QueryParameter
-from msgspec import structs
+from msgspec import UNSET, structs
 
 from tidings.contracts.dead_letters import (
     DeadLetterDetail,
@@ -170,11 +170,11 @@ async def replay_dead_letter(
         caller.sandbox,
         caller.senders,
         again=how.again,
-        to_current_address=how.to_current_address,
+        to_current_address=None if how.to_current_address is UNSET else how.to_current_address,
     )
-    made = await replayer.replay(key, terms)
-    headers = {"Location": f"/v1/notifications/{made}"}
-    return Response(Replayed(dead_letter_id=key, notification_id=made), status_code=202, headers=headers)
+    replayed = await replayer.replay(key, terms)
+    headers = {"Location": f"/v1/notifications/{replayed.notification_id}"}
+    return Response(replayed, status_code=202, headers=headers)
 
 
 @routes.delete(

@@ -13,6 +13,7 @@ from tidings.gateway.sending.dead_letters.editor import DeadLetterEditor
 from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
+from tidings.gateway.sending.dead_letters.replays.warnings import ReplayChecker
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.resend.preparer import ResendPreparer
 from tidings.kit.jobs import Job
@@ -31,9 +32,10 @@ def build_dead_letters(
     replayer = Replayer(letters, replays, preparer, dispatcher)
     reader = DeadLetterReader(letters, SearchStore(database))
     editor = DeadLetterEditor(letters, preparer.resolver)
+    checker = ReplayChecker(database, preparer.resolver.recipients)
     replaying = partial(Job, waits="replaying_waits", failed="replaying_failed")
     return Parts(
-        provides=[letters, reader, editor, replayer, replays],
+        provides=[letters, reader, editor, replayer, replays, checker],
         consumers=[QueueConsumer(FAILED_QUEUE, recorder, DEAD_LETTERS_AT_ONCE)],
         jobs=[
             replaying("replays", replayer.replay_some, due=NEXT_REPLAY, wakeup=replayer.wakeup),

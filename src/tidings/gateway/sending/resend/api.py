@@ -10,7 +10,6 @@ from tidings.contracts.contents import NotificationContent
 from tidings.contracts.email import HeaderField, RenderedEmail
 from tidings.contracts.notifications import NewRepeat, Repeated
 from tidings.gateway.access.limits.middleware import usage_of
-from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.resend.preparer import RESEND_CONFLICTS
 from tidings.gateway.sending.resend.resender import Resender
@@ -94,6 +93,5 @@ async def repeat_notification(
     With an `Idempotency-Key`, it is safe to send the request again.
     """
     wanted = data or NewRepeat()
-    made = await resender.repeat(notification_id, wanted, request.user, usage_of(request))
-    repeated = Repeated(id=made, replay_of=NOTIFICATION.id_of(notification_id))
-    return Response(repeated, status_code=202, headers={"Location": f"/v1/notifications/{made}"})
+    repeated = await resender.repeat(notification_id, wanted, request.user, usage_of(request))
+    return Response(repeated, status_code=202, headers={"Location": f"/v1/notifications/{repeated.id}"})

@@ -11,7 +11,11 @@ import msgspec
 from msgspec.structs import replace
 
 from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel
 from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import OUTDATED_ADDRESS
+from tidings.contracts.users import Contact
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
@@ -29,7 +33,7 @@ from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.digests import closed_store
 from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT
 from tidings.gateway.sending.digests.contents import build_digests
-from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.errors import Conflict, ProblemError, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.telemetry.logs import trace_headers
@@ -83,6 +87,45 @@ class ResendPreparer:
         finder = self.resolver.recipients
         return await _choose_address(finder, message, original.address, to_current_address=to_current), claim
 
+    async def warn_of_outdated_address(
+        self, message: DeliveryMessage, *, remedy: str
+    ) -> list[RequestWarning]:
+        """A warning if a prepared message goes to another address than its user has now."""
+        if message.address is None:
+            return []
+        if not has_other_address(await self._fetch_contact(message), message.channel, message.address):
+            return []
+        if message.secrets:
+            remedy = "It contains secret values, so send a new notification from your application"
+        text = f"The notification goes to the original's address, but the user has another one now. {remedy}"
+        return [RequestWarning(code=OUTDATED_ADDRESS, field="$.to_current_address", message=text)]
+
+    async def with_current_address(self, message: DeliveryMessage) -> DeliveryMessage:
+        """Direct a prepared message of a replay job to its user's current address.
+
+        Unlike `to_current` in `prepare_message`, this accepts secret values if the address has not changed,
+        and never permits sending to a user who was taken over.
+
+        Raises:
+            Unprocessable: it would redirect secret values (`secret_address`).
+        """
+        if message.address is None or not message.secrets:
+            return replace(message, address=None)
+        contact = await self._fetch_contact(message)
+        if contact is None or has_other_address(contact, message.channel, message.address):
+            raise _secret_address_error()
+        return message
+
+    async def _fetch_contact(self, message: DeliveryMessage) -> Contact | None:
+        return (await self.resolver.recipients.contacts([message.user_id])).get(message.user_id)
+
+
+def has_other_address(contact: Contact | None, channel: Channel, address: str) -> bool:
+    """Whether a user is known to have an address on the channel that differs from `address`."""
+    kind = CHANNELS[channel].single_kind
+    current = CHANNELS[channel].address_of(contact) if contact else None
+    return kind is not None and current is not None and kind.key(current) != kind.key(address)
+
 
 async def _choose_address(
     finder: RecipientFinder, message: DeliveryMessage, used: str | None, *, to_current_address: bool
@@ -108,12 +151,16 @@ async def _choose_address(
         return replace(message, address=None) if to_current_address else message
     address = message.address or used
     if address and to_current_address:
-        text = (
-            "This notification contains secret values, so it can only go to the same address again. To "
-            "reach another address, send a new notification"
-        )
-        raise invalid_field("$.to_current_address", text, code="secret_address")
+        raise _secret_address_error()
     return replace(message, address=address)
+
+
+def _secret_address_error() -> ProblemError:
+    text = (
+        "This notification contains secret values, so it can only go to the same address again. To "
+        "reach another address, send a new notification"
+    )
+    return invalid_field("$.to_current_address", text, code="secret_address")
 
 
 def build_resend_row(

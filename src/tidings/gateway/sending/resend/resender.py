@@ -4,7 +4,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
-from uuid import UUID
 
 import msgspec
 
@@ -12,7 +11,7 @@ from tidings.contracts.codes import Status
 from tidings.contracts.contents import InlineContent, NotificationContent
 from tidings.contracts.expiry import expiring_at
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import NewRepeat
+from tidings.contracts.notifications import NewRepeat, Repeated
 from tidings.contracts.secrets import HIDDEN, hidden, is_confidential, value_at, variable_paths, with_value_at
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.search.store import NOTIFICATION
@@ -27,6 +26,7 @@ from tidings.kit.errors import Conflict, Gone, invalid_field
 from tidings.kit.security.auth import Principal
 
 _LOCAL_PART = re.compile(r"[^\s<>@]{1,64}(?=@)")
+_REPEAT_TO_CURRENT = "To reach the current address, send it again and set `to_current_address`"
 FAILED = {Status.FAILED, Status.DEAD_LETTERED}
 ARRIVED = {Status.SENT, Status.DELIVERED}
 
@@ -58,8 +58,8 @@ class Resender:
 
     async def repeat(
         self, notification_id: str, options: NewRepeat, caller: Principal, usage: RateLimitUsage
-    ) -> UUID:
-        """Send a notification again; returns the id of the new one.
+    ) -> Repeated:
+        """Send a notification again, as a new one.
 
         Raises:
             NotFound: the notification does not exist, or a test key cannot see it.
@@ -78,15 +78,18 @@ class Resender:
             message = expiring_at(message, None)
         counted = await usage.count_notifications(message.user_id, [message.channel])
         row = None
+        warnings = []
         try:
             message, claim = await self.preparer.prepare_message(
                 OriginalMessage(message, stored.address, stored.broadcast_id),
                 caller.senders,
                 # The repeat of a notification that has arrived can only be meant as a second one.
                 again=options.again or stored.status in ARRIVED,
-                to_current=options.to_current_address,
+                to_current=options.to_current_address is True,
                 fresh=False,
             )
+            if options.to_current_address is msgspec.UNSET:
+                warnings = await self.preparer.warn_of_outdated_address(message, remedy=_REPEAT_TO_CURRENT)
             message = msgspec.structs.replace(message, due_at=None, note=options.reason)
             wanted, copies = build_resend_row(
                 message, stored.owner, stored.message.notification_id, sandbox=caller.sandbox
@@ -100,7 +103,8 @@ class Resender:
             raise Conflict(text, code="content_lost")
         if row.send_at is None:
             self.dispatcher.enqueue(Dispatch.of(row))
-        return row.message.notification_id
+        made = row.message.notification_id
+        return Repeated(id=made, replay_of=stored.message.notification_id, warnings=warnings)
 
     async def _read_unredacted(self, notification_id: str, caller: Principal) -> StoredNotification:
         stored = await self.store.read(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)

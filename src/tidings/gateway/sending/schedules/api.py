@@ -3,6 +3,7 @@
 import asyncio
 from http import HTTPStatus
 from typing import Annotated
+from uuid import UUID
 
 import msgspec
 from litestar import Response
@@ -18,6 +19,7 @@ from tidings.contracts.schedules import (
     ScheduleStatus,
 )
 from tidings.contracts.scopes import Scope
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.schedules import examples
@@ -80,6 +82,9 @@ async def add_schedule(
 ) -> Response[Schedule]:
     """Sends a notification at each occurrence of a rule, in the schedule's time zone."""
     new, zone, first, warnings = await planner.plan_new(normalize_schedule(data), request.user)
+    owner = owner_filter_for(request.user)
+    if same := await schedules.find_same(owner, new, first, sandbox=request.user.sandbox):
+        warnings.append(_duplicate_warning(same))
     added = await schedules.add(request.user, new, zone.key, first)
     if added is None:
         message = f"This API key has {MAX_SCHEDULES:,} schedules, which is the limit. End one first"
@@ -166,6 +171,14 @@ async def end_schedule(schedule_id: IdInPath, request: AuthenticatedRequest, sch
     """Ends a schedule permanently. Notifications that it has created do not change."""
     found = await _require_schedule(request.user, schedules, schedule_id)
     await schedules.end(found.schedule.id, actor=request.user.owner)
+
+
+def _duplicate_warning(same: UUID) -> RequestWarning:
+    message = (
+        f"The schedule {same} already sends this notification to this user at the same times, so the user "
+        "gets it twice. End one of the two. To make the request safe to repeat, add an Idempotency-Key header"
+    )
+    return RequestWarning(code="duplicate_schedule", field="$", message=message)
 
 
 async def _read_ongoing_schedule(

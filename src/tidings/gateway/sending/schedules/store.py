@@ -76,6 +76,16 @@ class ScheduleStore(SqlStore):
             await record_audit(connection, caller.owner, "schedule.created", str(row["id"]), detail)
         return _schedule_from_row(row)
 
+    async def find_same(
+        self, owner: str | None, new: NewSchedule, first: Occurrence, *, sandbox: bool
+    ) -> UUID | None:
+        """An active schedule with the same name that sends the same notification at the same times."""
+        notification = msgspec.to_builtins(given(new.notification))
+        same: UUID | None = await self._database.fetchval(
+            _SAME, owner, sandbox, new.notification.user_id, notification, new.name, new.rrule, first.at
+        )
+        return same
+
     async def page(
         self,
         owner: str | None,
@@ -190,6 +200,12 @@ where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and
 order by id desc limit $4
 """
 _READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"
+_SAME = """
+select id from schedules
+where notification ->> 'user_id' = $3 and ($1::text is null or owner = $1) and sandbox = $2
+    and notification = $4 and name is not distinct from $5 and rrule = $6 and next_at = $7
+order by id limit 1
+"""
 _READ_OF_USER = f"""
 select {_SHOWN} from schedules
 where notification ->> 'user_id' = any($1::text[]) and (sandbox or not $2) order by id

@@ -68,7 +68,7 @@ async def start_broadcast_dry_run(
     complete_dry_runs: NamedDependency[CompleteDryRuns],
 ) -> BroadcastDryRun:
     """Checks a broadcast, and counts its whole audience in the background. Nothing is sent."""
-    planned = await broadcast_planner.plan(data, "dry-run", request.user)
+    planned = await broadcast_planner.plan(data, data.request_id or "dry-run", request.user)
     return await complete_dry_runs.start(planned, request.user.owner)
 
 

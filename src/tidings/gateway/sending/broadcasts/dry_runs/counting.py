@@ -14,6 +14,7 @@ from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.audiences import AudienceReach, AudienceReachQuery
 from tidings.contracts.broadcasts import (
+    ONE_OFF_RECIPIENTS,
     PERSON,
     BroadcastNotification,
     BroadcastPlan,
@@ -28,7 +29,6 @@ from tidings.gateway.sending.broadcasts.planner import await_audience_response
 from tidings.gateway.sending.broadcasts.rules import due_in_zone
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
 from tidings.gateway.sending.broadcasts.warnings import (
-    ONE_OFF_RECIPIENTS,
     find_person_fields,
     missing_value_warnings,
     one_off_warnings,

@@ -48,7 +48,8 @@ class AutoPauser:
                 because = (
                     f"{row['refused']:,} of the {row['name']} {row['tried']:,} notifications with an outcome "
                     "bounced, were rejected, could not be rendered or were reported as spam. Check the "
-                    "audience and the notification before you continue"
+                    "audience and the notification before you continue, because failures will not pause the "
+                    "broadcast again"
                 )
                 await self._pause(row["id"], because)
 

@@ -7,6 +7,7 @@ from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
 from litestar.params import JSONBody, QueryParameter
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob, ReplayJobs, ReplayPlan
@@ -15,7 +16,9 @@ from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIdResolver
 from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
+from tidings.gateway.sending.dead_letters.replays.warnings import ReplayChecker
 from tidings.gateway.sending.filters import refuse_null_filters
+from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import Conflict
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.durability import skip_barrier
@@ -60,11 +63,14 @@ routes = Routes(
     errors={422: INVALID, 503: UNAVAILABLE},
 )
 async def start_replay_job(
+    *,
     data: JSONBody[NewReplayJob],
     request: AuthenticatedRequest,
     replays: Replays,
     replayer: NamedDependency[Replayer],
+    replay_checker: NamedDependency[ReplayChecker],
     user_ids: NamedDependency[UserIdResolver],
+    upgrade_gate: NamedDependency[UpgradeGate],
 ) -> Response[ReplayJob | ReplayPlan]:
     """Starts a job that replays the dead letters that match now, at the `rate` you choose.
 
@@ -72,14 +78,19 @@ async def start_replay_job(
     earlier are skipped unless you set `again`.
     """
     await refuse_null_filters(request)
+    if data.to_current_address is True:
+        upgrade_gate.require("`to_current_address` in a replay job", since=FORMAT_OF_1_1)
     data = replace(data, filter=await user_ids.in_filter(data.filter))
+    warnings = await replay_checker.find_warnings(data, sandbox=request.user.sandbox)
     if data.dry_run or is_dry_run(request):
         skip_barrier(request)
-        return Response(await replays.plan(data, sandbox=request.user.sandbox), status_code=200)
+        plan = await replays.plan(data, sandbox=request.user.sandbox)
+        return Response(replace(plan, warnings=warnings), status_code=200)
     job_id = await replays.start(data, actor=request.user.owner, sandbox=request.user.sandbox)
     replayer.wakeup.wake()
     headers = {"Location": f"/v1/dead-letters/replays/{job_id}"}
-    return Response(await _require_job(replays, str(job_id), request.user), status_code=202, headers=headers)
+    job = await _require_job(replays, str(job_id), request.user)
+    return Response(replace(job, warnings=warnings or UNSET), status_code=202, headers=headers)
 
 
 routes.add_dry_run(

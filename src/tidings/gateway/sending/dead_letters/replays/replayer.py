@@ -9,6 +9,7 @@ import structlog
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Status
+from tidings.contracts.dead_letters import Replayed
 from tidings.contracts.expiry import expiring_at
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
@@ -28,6 +29,7 @@ from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
 
 DISCARDED = "unknown_dead_letter"
 BROKEN = "internal_error"
+_REPLAY_TO_CURRENT = "To reach the current address, replay it with `again` and `to_current_address`"
 
 REPLAYS = Counter(
     "tidings_dead_letter_replays_total", "Dead letters replayed, or skipped and why", ["outcome"]
@@ -48,8 +50,8 @@ class Replayer:
     def __post_init__(self) -> None:
         self.wakeup = Wakeup()
 
-    async def replay(self, letter_id: UUID, terms: ReplayTerms) -> UUID:
-        """Send a dead letter again as a new notification; returns the new id.
+    async def replay(self, letter_id: UUID, terms: ReplayTerms) -> Replayed:
+        """Send a dead letter again as a new notification.
 
         Raises:
             NotFound: there is no such dead letter.
@@ -59,12 +61,16 @@ class Replayer:
             Unprocessable: it has expired, or could not be delivered.
         """
         letter = await require_dead_letter(self.letters, letter_id, only_tests=terms.sandbox)
-        replay = await self._prepare_replay(letter, terms)
+        replay = await self._prepare_replay(letter, terms, in_job=False)
+        message = replay.row.message
+        warnings = []
+        if terms.to_current_address is None:
+            warnings = await self.preparer.warn_of_outdated_address(message, remedy=_REPLAY_TO_CURRENT)
         committed = await self.replays.commit(replay, actor=terms.actor)
         if not committed:
             raise concurrent_change_error(letter_id)
         self._dispatch_replays(committed)
-        return replay.row.message.notification_id
+        return Replayed(dead_letter_id=letter_id, notification_id=message.notification_id, warnings=warnings)
 
     async def replay_some(self) -> bool:
         """Replay the next dead letters of a job, or note why they are skipped; returns whether any were due.
@@ -96,7 +102,7 @@ class Replayer:
     async def _prepare_or_skip(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay | str:
         """The replay of a dead letter, or the error code for which a job skips it."""
         try:
-            return await self._prepare_replay(letter, terms)
+            return await self._prepare_replay(letter, terms, in_job=True)
         except Unavailable:
             raise
         except ProblemError as refusal:
@@ -106,17 +112,20 @@ class Replayer:
             log.exception("replay_failed", dead_letter_id=str(letter.summary.id))
             return BROKEN
 
-    async def _prepare_replay(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay:
+    async def _prepare_replay(self, letter: StoredDeadLetter, terms: ReplayTerms, *, in_job: bool) -> Replay:
         message = edited_message_of(letter)
         if not terms.again:
             _reject_unless_replayable(letter)
         if not terms.skip_expired and (message.expires_at is None or message.expires_at <= now()):
             message = expiring_at(message, None)
         original = OriginalMessage(message, letter.address, letter.summary.broadcast_id, edited_part(letter))
+        to_current = bool(terms.to_current_address)
         # The template may just have been fixed, and an older version would fail the same way.
         message, claim = await self.preparer.prepare_message(
-            original, terms.senders, again=terms.again, to_current=terms.to_current_address, fresh=True
+            original, terms.senders, again=terms.again, to_current=to_current and not in_job, fresh=True
         )
+        if to_current and in_job:
+            message = await self.preparer.with_current_address(message)
         row, copies = build_resend_row(
             message, letter.owner or terms.actor, letter.summary.notification_id, sandbox=terms.sandbox
         )

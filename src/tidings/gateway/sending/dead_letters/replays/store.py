@@ -65,7 +65,8 @@ class ReplayTerms:
     """The options of a dead letter replay, and the permissions of the caller who requested it.
 
     With `sandbox`, only dead letters of test API keys can be replayed. `senders` lists the sender identities
-    that the caller may use; an empty list allows all.
+    that the caller may use; an empty list allows all. `to_current_address` is None if the caller has not
+    chosen.
     """
 
     actor: str
@@ -73,7 +74,7 @@ class ReplayTerms:
     senders: Sequence[str]
     again: bool = False
     skip_expired: bool = True
-    to_current_address: bool = False
+    to_current_address: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,7 +125,7 @@ class ReplayStore:
             await connection.execute(
                 _START,
                 *(job_id, actor, sandbox, ReplayState.RUNNING, terms["filter"]),
-                *(wanted.rate, wanted.again, wanted.skip_expired, now()),
+                *(wanted.rate, wanted.again, wanted.skip_expired, now(), wanted.to_current_address is True),
             )
             await connection.execute(_MATCH.format(letters=LETTERS, where=where), job_id, *values)
             await audit(connection, actor, "replay_job.started", str(job_id), terms)
@@ -189,7 +190,8 @@ class ReplayStore:
             else:
                 await connection.execute(_CLOSE, job["id"], ReplayState.COMPLETED, now(), SLICE_SECONDS)
                 return None
-        terms = {name: job[name] for name in ("actor", "sandbox", "senders", "again", "skip_expired")}
+        names = ("actor", "sandbox", "senders", "again", "skip_expired", "to_current_address")
+        terms = {name: job[name] for name in names}
         return ClaimedSlice(job["id"], ReplayTerms(**terms), [row["dead_letter_id"] for row in rows])
 
     async def commit(self, replay: Replay, *, actor: str) -> list[Replay]:
@@ -246,6 +248,8 @@ def _job_from_row(row: asyncpg.Record, outcomes: Outcomes) -> Job:
         "replayed": counts.pop(REPLAYED, 0),
         "skipped": dict(sorted(counts.items())),
     }
+    if not fields["to_current_address"]:
+        del fields["to_current_address"]
     return msgspec.convert(fields, Job)
 
 
@@ -318,17 +322,18 @@ left join lateral (
 group by 1, 2
 """
 _START = """
-insert into replay_jobs (id, actor, sandbox, state, filter, rate, again, skip_expired, created_at, due_at)
-values ($1, $2, $3, $4, $5, $6, $7, $8, $9, clock_timestamp())
+insert into replay_jobs
+    (id, actor, sandbox, state, filter, rate, again, skip_expired, created_at, to_current_address, due_at)
+values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, clock_timestamp())
 """
 _MATCH = "insert into replay_items (job_id, dead_letter_id) select $1, id from {letters} where {where}"
 _READ_JOB = """
-select id, state, filter, rate, again, skip_expired, created_at, finished_at from replay_jobs
-where id = $1 and (sandbox or not $2::boolean)
+select id, state, filter, rate, again, skip_expired, created_at, finished_at, to_current_address
+from replay_jobs where id = $1 and (sandbox or not $2::boolean)
 """
 _JOBS = """
-select id, state, filter, rate, again, skip_expired, created_at, finished_at from replay_jobs
-where ($1::uuid is null or id < $1) and (sandbox or not $3::boolean)
+select id, state, filter, rate, again, skip_expired, created_at, finished_at, to_current_address
+from replay_jobs where ($1::uuid is null or id < $1) and (sandbox or not $3::boolean)
 order by id desc limit $2
 """
 _COUNT = """
@@ -352,7 +357,8 @@ order by c.dead_letter_id
 _CANCEL = "update replay_jobs set state = $2, finished_at = $3 where id = $1 and state = $4 returning id"
 # The database's clock is used, so that all gateways keep the same rate and leases.
 _NEXT_JOB = """
-select id, actor, sandbox, senders_of(actor) as senders, rate, again, skip_expired from replay_jobs
+select id, actor, sandbox, senders_of(actor) as senders, rate, again, skip_expired, to_current_address
+from replay_jobs
 where state = 'running' and due_at <= clock_timestamp()
 order by due_at limit 1 for update skip locked
 """

@@ -1,0 +1,43 @@
+"""`tidings repeat` and `tidings dead-letters replay` after the user's address was corrected."""
+
+import pytest
+
+from cli.terminal import at_terminal
+from journeys.test_address_of_record import Mover
+from support.commands import run_command
+from support.polling import eventually
+
+pytestmark = pytest.mark.journey
+
+
+@pytest.mark.parametrize("way", ["repeat", "replay", "job"])
+async def test_commands_offer_the_current_address(stack, way):
+    """At a terminal, the command asks before it sends. A script gets a warning, unless it has chosen."""
+    mover = Mover(stack, "email")
+    await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1, "match": mover.old})
+    failed = await mover.settled("notifications", mover.request(mover.old))
+    await mover.move(mover.new)
+
+    async def letter_id():
+        explained = await stack.http.get(f"{stack.gateway}/v1/notifications/{failed['id']}/explain")
+        return explained.json()["dead_letter_id"]
+
+    async def wait_for(arrivals):
+        async def have_arrived():
+            return await mover.arrivals() == arrivals
+
+        await eventually(have_arrived)
+
+    await eventually(letter_id)
+    words = {
+        "repeat": ("repeat", failed["id"]),
+        "replay": ("dead-letters", "replay", await letter_id(), "--again"),
+        "job": ("dead-letters", "replay", "--user", mover.id, "--again"),
+    }[way]
+    await at_terminal(stack, "y\n", *words)
+    await wait_for([0, 1])
+    code, shown = await run_command(*words, "--home", str(stack.home))
+    assert (code, "--to-current-address (outdated_address)" in shown) == (0, True), shown
+    code, shown = await run_command(*words, "--to-original-address", "--home", str(stack.home))
+    assert (code, "Warning" in shown) == (0, False), shown
+    await wait_for([2, 1])
