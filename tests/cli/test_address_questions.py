@@ -22,11 +22,8 @@ async def test_commands_offer_the_current_address(stack, way):
         explained = await stack.http.get(f"{stack.gateway}/v1/notifications/{failed['id']}/explain")
         return explained.json()["dead_letter_id"]
 
-    async def wait_for(arrivals):
-        async def have_arrived():
-            return await mover.arrivals() == arrivals
-
-        await eventually(have_arrived)
+    async def has_arrived():
+        return await mover.arrivals() == [0, 1]
 
     await eventually(letter_id)
     words = {
@@ -35,9 +32,13 @@ async def test_commands_offer_the_current_address(stack, way):
         "job": ("dead-letters", "replay", "--user", mover.id, "--again"),
     }[way]
     await at_terminal(stack, "y\n", *words)
-    await wait_for([0, 1])
+    await eventually(has_arrived)
     code, shown = await run_command(*words, "--home", str(stack.home))
     assert (code, "--to-current-address (outdated_address)" in shown) == (0, True), shown
     code, shown = await run_command(*words, "--to-original-address", "--home", str(stack.home))
     assert (code, "Warning" in shown) == (0, False), shown
-    await wait_for([2, 1])
+    listed = await stack.http.get(f"{stack.gateway}/v1/notifications", params={"user_id": mover.id})
+    ended = [await stack.wait_settled(one["id"]) for one in listed.json()["notifications"][:2]]
+    assert [(one["recipient"]["address"], one["reason"]) for one in ended] == [
+        (mover.old, "address_suppressed")
+    ] * 2

@@ -153,7 +153,7 @@ async def test_replay_offers_the_current_addresses(stack, tidings, page):
 
     await eventually(is_recorded)
     (letter,) = await is_recorded()
-    await page.goto(f"/dead-letters?group={letter.group}&user_id={failed['user_id']}")
+    await page.goto(f"/dead-letters?group={letter.group}&person={failed['user_id']}")
     await page.get_by_label("current addresses").check()
     await page.get_by_role("button", name="Replay 1").click()
     await eventually(has_arrived)
