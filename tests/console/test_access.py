@@ -122,15 +122,64 @@ async def test_role_does_not_silently_undo_a_selected_scope(page, tidings):
     assert (await tidings.api_keys.read(key.id)).role == "viewer"
 
 
-async def test_revoking_a_key_disables_its_endpoints(page, tidings, receiver):
-    """The form does so unless the colleague turns it off."""
+@pytest.mark.parametrize("is_later", [False, True])
+async def test_stopping_the_work_of_a_key(page, tidings, receiver, check, is_later):
+    """The page lists the key's work. A colleague stops it when revoking the key, or afterwards."""
     key = await tidings.api_keys.create(NewApiKey(name="leaked", role=Role.DEVELOPER))
     endpoint = await tidings.callbacks.create(NewCallbackEndpoint(url=receiver.url, owner=key.id))
     await page.goto(f"/access/{key.id}")
+    await page.get_by_role("link", name="1 callback endpoint").wait_for()
+    await page.get_by_label("Also stop all its work").set_checked(not is_later)
     await page.get_by_role("button", name="Revoke leaked").click()
     await page.get_by_text("This key was revoked").wait_for()
+    if is_later:
+        await page.get_by_text("This work continues, although").wait_for()
+        await check()
+        await page.get_by_role("button", name="Stop all work").click()
+    await page.get_by_role("heading", name="Ongoing work").wait_for(state="detached")
     assert (await tidings.callbacks.read(endpoint.id)).status == "disabled"
     await tidings.callbacks.delete(endpoint.id)
+
+
+async def test_test_key_only_changes_live_data_by_choice(page, tidings, check):
+    """Both forms need the checkbox. A key that has such scopes shows it as selected."""
+    choice = page.get_by_label("Let this test key change real users")
+    fault = page.get_by_role("alert").filter(has_text="With the role developer, this test key could change")
+    await page.goto("/access/new")
+    await page.get_by_label("Name", exact=True).fill("staging")
+    await page.get_by_role("radio", name="Developer").check()
+    await page.get_by_role("radio", name="a test key").check()
+    await page.get_by_role("button", name="Create key").click()
+    await fault.wait_for()
+    await choice.check()
+    await page.get_by_role("button", name="Create key").click()
+    await page.get_by_role("link", name="Permissions of this key").click()
+    await page.get_by_text("But it can change real users or templates").wait_for()
+    await page.get_by_role("link", name="Edit key").click()
+    assert await choice.is_checked()
+
+    key = await tidings.api_keys.create(NewApiKey(name="ci", role=Role.VIEWER, mode="test"))
+    await page.goto(f"/access/{key.id}/edit")
+    await page.get_by_role("radio", name="Developer").check()
+    await page.get_by_role("button", name="Save key").click()
+    await fault.wait_for()
+    await check()
+    assert (await tidings.api_keys.read(key.id)).role == "viewer"
+
+
+async def test_making_emails_over_smtp_confidential(page, tidings):
+    """The form turns the option on, keeps it through another change, and the audit log shows it."""
+    key = await tidings.api_keys.create(NewApiKey(name="gitea", scopes=[Scope.NOTIFICATIONS_WRITE]))
+    await page.goto(f"/access/{key.id}/edit")
+    await page.get_by_text("Emails over SMTP").click()
+    await page.get_by_label("Confidential").check()
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("link", name="Edit key").click()
+    await page.get_by_label("Name", exact=True).fill("forgejo")
+    await page.get_by_role("button", name="Save key").click()
+    await page.get_by_role("link", name="Change history").click()
+    await page.get_by_text("confidential over SMTP: from no to yes").wait_for()
+    assert (await tidings.api_keys.read(key.id)).smtp_confidential
 
 
 async def test_revoking_the_last_key_that_can_create_keys(page, tidings):
@@ -157,6 +206,8 @@ async def test_ending_the_session_of_another_person(page, stack, tidings, browse
     row = page.get_by_role("row").filter(has_text=name)
     await row.get_by_role("button", name="Sign out").click()
     await row.get_by_role("button").wait_for(state="detached")
+    link = page.get_by_role("status").get_by_role("link", name="revoke their API key")
+    assert await link.get_attribute("href") == f"/access/{key.id}"
     async with Tidings(stack.gateway, token) as grace:
         with pytest.raises(RemoteProblem, match="unknown_api_key"):
             await grace.sessions.current()

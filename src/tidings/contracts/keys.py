@@ -15,6 +15,8 @@ from tidings.contracts.warnings import RequestWarning
 
 MAX_TOKEN_SECONDS = 3_600
 MAX_OVERLAP_SECONDS = 7 * 24 * 3_600
+MAX_COUNTED_WORK = 10_000
+MAX_LISTED_WORK = 3
 
 Mode = Literal["live", "test"]
 KeyName = Annotated[
@@ -90,6 +92,7 @@ class ApiKeyPatch(Incoming, frozen=True, kw_only=True):
     role: Role | UnsetType = UNSET
     senders: SenderIds | UnsetType | None = UNSET
     expires_at: KeyExpiry | UnsetType | None = UNSET
+    smtp_confidential: SmtpConfidential | UnsetType = UNSET
 
 
 class KeyRotation(Incoming, frozen=True, kw_only=True):
@@ -136,6 +139,23 @@ class ApiKeys(Outgoing, frozen=True, kw_only=True):
 
     api_keys: list[ApiKey]
     next_cursor: str | None = None
+
+
+class OngoingWork(Outgoing, frozen=True, kw_only=True):
+    """One kind of work of an API key."""
+
+    count: int
+    ids: list[UUID]
+
+
+class KeyWork(Outgoing, frozen=True, kw_only=True):
+    """The work that an API key has started, and that continues without the key."""
+
+    broadcasts: OngoingWork
+    schedules: OngoingWork
+    notifications: OngoingWork
+    replay_jobs: OngoingWork
+    callback_endpoints: OngoingWork
 
 
 class TokenRecipient(Incoming, frozen=True, kw_only=True):

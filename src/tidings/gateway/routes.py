@@ -48,6 +48,7 @@ from tidings.gateway.sending.dead_letters import api as dead_letters
 from tidings.gateway.sending.dead_letters.replays import api as replays
 from tidings.gateway.sending.provider_tests import api as provider_tests
 from tidings.gateway.sending.resend import api as resend
+from tidings.gateway.sending.revoking import api as revoking
 from tidings.gateway.sending.schedules import api as schedules
 from tidings.kit.http.collaborators import collaborator
 from tidings.kit.http.query_parameters import refuse_unknown_parameters
@@ -76,6 +77,7 @@ PUBLIC_API = (
     *explain.routes,
     *resend.routes,
     *credentials.routes,
+    *revoking.routes,
     *credentials.internal_routes,
     *sessions.routes,
     *tokens.routes,

@@ -104,6 +104,7 @@ CALLS: dict[str, Call] = {
     "GET /v1/api-keys/{}": lambda t: t.api_keys.read(ID),
     "PATCH /v1/api-keys/{}": lambda t: t.api_keys.change(ID, ApiKeyPatch()),
     "DELETE /v1/api-keys/{}": lambda t: t.api_keys.revoke(ID),
+    "GET /v1/api-keys/{}/work": lambda t: t.api_keys.work(ID),
     "POST /v1/api-keys/{}/rotate": lambda t: t.api_keys.rotate(ID),
     "POST /v1/sessions": lambda t: t.sessions.start(),
     "GET /v1/sessions": lambda t: anext(t.sessions.find()),

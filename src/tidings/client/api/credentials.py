@@ -12,6 +12,7 @@ from tidings.contracts.keys import (
     ApiKeys,
     IssuedApiKey,
     KeyRotation,
+    KeyWork,
     NewAccessToken,
     NewApiKey,
     VerificationKey,
@@ -46,7 +47,7 @@ class ApiKeysClient(HttpClient):
         return each(self._http, ApiKeys, API_KEYS, lambda page: page.api_keys)
 
     async def change(self, key_id: UUID, patch: ApiKeyPatch, *, force: bool = False) -> ApiKey:
-        """Change a key's name, permissions, senders or expiry. Fields that you leave out do not change.
+        """Change a key, for example its permissions or expiry. Fields that you leave out do not change.
 
         To take anything from the last key that can create keys, you need `force`.
         """
@@ -58,13 +59,17 @@ class ApiKeysClient(HttpClient):
         answer = await self._http.once("POST", f"{API_KEYS}/{key_id}/rotate", body=rotation or KeyRotation())
         return answer.read(IssuedApiKey)
 
-    async def revoke(self, key_id: UUID, *, force: bool = False, disable_callbacks: bool = False) -> None:
+    async def work(self, key_id: UUID) -> KeyWork:
+        """Count the broadcasts, schedules and other work that would continue without a key."""
+        return await self._http.read(KeyWork, f"{API_KEYS}/{key_id}/work")
+
+    async def revoke(self, key_id: UUID, *, force: bool = False, stop_work: bool = False) -> None:
         """Revoke a key; revoking it twice is not an error.
 
-        The last key that can create keys needs `force`. Without `disable_callbacks`, the key's callback
-        endpoints still get the events of its notifications.
+        The last key that can create keys needs `force`. After a leak, set `stop_work` to also stop the key's
+        broadcasts, schedules, waiting notifications, replay jobs and callbacks. `work` shows what is left.
         """
-        params = query(force=force, disable_callbacks=disable_callbacks or None)
+        params = query(force=force, stop_work=stop_work or None)
         await self._http.call("DELETE", f"{API_KEYS}/{key_id}", params=params, attempts=REPEATS)
 
 

@@ -10,18 +10,26 @@ from litestar import Response
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
 
-from tidings.console.access.forms import SMTP_FIELDS, form_of_key, new_key_in, patch_in, without_use
+from tidings.console.access.forms import (
+    SMTP_FIELDS,
+    changes_live_data,
+    form_of_key,
+    new_key_in,
+    patch_in,
+    without_use,
+)
+from tidings.console.access.work import describe_work
 from tidings.console.layout.choices import categories_of, senders_of
 from tidings.console.layout.forms import Form, is_outdated
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
-from tidings.console.layout.submitting import Rejection, submit
+from tidings.console.layout.submitting import Rejection, optional, submit
 from tidings.console.layout.words import ROLES, SCOPES
 from tidings.contracts.codes import Priority
 from tidings.contracts.keys import ApiKey, KeyRotation
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Scope
 from tidings.kit.http.routes import Routes
-from tidings.kit.ids import now
+from tidings.kit.ids import now, uuid_of
 
 OVERLAPS: Final = {
     "86400": "works for another day, while you update your systems",
@@ -39,9 +47,15 @@ routes = Routes("/access")
 
 @routes.get()
 async def access(
-    context: SignedIn, keys_after: FromQuery[str] = "", sessions_after: FromQuery[str] = ""
+    context: SignedIn,
+    keys_after: FromQuery[str] = "",
+    sessions_after: FromQuery[str] = "",
+    signed_out: FromQuery[str] = "",
 ) -> Response[str]:
-    """The API keys with their permissions, and the sessions."""
+    """The API keys with their permissions, and the sessions.
+
+    After a session was ended, `signed_out` is the id of its API key, or any other text if it had none.
+    """
     keys, sessions = await asyncio.gather(
         context.tidings.api_keys.find().page(cursor=keys_after or None),
         context.tidings.sessions.find().page(cursor=sessions_after or None),
@@ -52,6 +66,8 @@ async def access(
         older_keys=keys.next_cursor and address_of("/access", keys_after=keys.next_cursor),
         sessions=sessions.sessions,
         older_sessions=sessions.next_cursor and address_of("/access", sessions_after=sessions.next_cursor),
+        signed_out=bool(signed_out),
+        their_key=uuid_of(signed_out),
         now=now(),
     )
 
@@ -85,7 +101,7 @@ async def show_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]:
 
 @routes.get("/{key_id:uuid}/edit")
 async def edit_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]:
-    """The form for the name, permissions, senders and expiry of a key."""
+    """The form that changes a key."""
     context.require(Scope.API_KEYS_WRITE)
     key = await context.tidings.api_keys.read(key_id)
     return await _edit_form(context, key, form_of_key(key, context.zone))
@@ -125,15 +141,11 @@ async def rotate_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]
 async def revoke_key(key_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Revoke a key. To revoke the last one that can create keys, the form must confirm it."""
     force = context.form.text("even_last") == "yes"
-    disable_callbacks = context.form.text("disable_callbacks") == "yes"
-    revoked = await submit(
-        context.tidings.api_keys.revoke(key_id, force=force, disable_callbacks=disable_callbacks)
-    )
+    stop_work = context.form.text("stop_work") == "yes"
+    revoked = await submit(context.tidings.api_keys.revoke(key_id, force=force, stop_work=stop_work))
     if isinstance(revoked, Rejection):
         last = revoked.code == "last_api_key"
-        return await _key(
-            key_id, context, fault=revoked.detail, last=last, disable_callbacks=disable_callbacks
-        )
+        return await _key(key_id, context, fault=revoked.detail, last=last, stop_work=stop_work)
     return redirect(f"/access/{key_id}")
 
 
@@ -141,7 +153,7 @@ async def revoke_key(key_id: FromPath[UUID], context: SignedIn) -> Response[Any]
 async def end_session(session_id: FromPath[UUID], context: SignedIn) -> Redirect:
     """End a person's session."""
     await context.tidings.sessions.end(session_id)
-    return redirect("/access")
+    return redirect(address_of("/access", signed_out=context.form.text("key") or "yes"))
 
 
 async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
@@ -170,7 +182,10 @@ async def _shared_choices(context: RequestContext, form: Form) -> dict[str, Any]
     # Only offer scopes that the person has, because others cannot be granted.
     roles = {one: ROLES[one] for one in ROLES if all(map(context.may, ROLE_SCOPES[one] - ONLY_FOR_NEW_KEYS))}
     return {
-        "typed": {name: form.text(name) for name in ("name", "may", "mode", "until", "sender", *SMTP_FIELDS)},
+        "typed": {
+            name: form.text(name)
+            for name in ("name", "may", "mode", "until", "sender", "live_data", *SMTP_FIELDS)
+        },
         "roles": roles,
         "scopes": {scope: text for scope, text in SCOPES.items() if context.may(scope)},
         "chosen": form.texts("scope"),
@@ -190,9 +205,12 @@ async def _key(
     *,
     fault: str = "",
     last: bool = False,
-    disable_callbacks: bool = True,
+    stop_work: bool = False,
 ) -> Response[str]:
     key = await context.tidings.api_keys.read(key_id)
+    work = None
+    if context.may(Scope.API_KEYS_WRITE):
+        work = await optional(context.tidings.api_keys.work(key_id), None)
     return context.render_form(
         "access/key.html",
         key=key,
@@ -202,5 +220,7 @@ async def _key(
         overlaps=OVERLAPS,
         fault=fault,
         last=last,
-        disable_callbacks=disable_callbacks,
+        stop_work=stop_work,
+        work=work and describe_work(work),
+        changes_live_data=changes_live_data(key),
     )

@@ -129,6 +129,7 @@ _KEY_FIELDS: Final = {
     "role": ("role", "none"),
     "senders": ("senders", "all"),
     "expires_at": ("expiry", "never"),
+    "smtp_confidential": ("confidential over SMTP", ""),
 }
 """The label of each field of an API key, and the word for its null."""
 
@@ -214,10 +215,14 @@ def _key_change_in_words(before: Mapping[str, Any], after: Mapping[str, Any]) ->
     return "; ".join(changes)
 
 
-def _key_value(name: str, value: str | list[str] | None) -> str | None:
+def _key_value(name: str, value: object) -> str | None:
+    if isinstance(value, bool):
+        return _listed(value)
     if isinstance(value, list):
         return ", ".join(value)
-    if value and name == "expires_at":
+    if not isinstance(value, str):
+        return None
+    if name == "expires_at":
         return f"{datetime.fromisoformat(value):%Y-%m-%d %H:%M %Z}"
     return value
 

@@ -26,11 +26,13 @@ from tidings.gateway.sending.batches.dry_runs import BatchDryRunner
 from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadcasts
 from tidings.gateway.sending.broadcasts.drafts.app import build_drafts
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore
 from tidings.gateway.sending.claims.store import NEXT_EXPIRED_CLAIM, ClaimStore
 from tidings.gateway.sending.dead_letters.app import build_dead_letters
+from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
 from tidings.gateway.sending.digests.closed_store import NEXT_CHANGE
 from tidings.gateway.sending.digests.closing import DigestCloser
 from tidings.gateway.sending.digests.following import DigestReconciler
@@ -46,6 +48,8 @@ from tidings.gateway.sending.removals.worker import RemovalCanceller
 from tidings.gateway.sending.resend.preparer import ResendPreparer
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.gateway.sending.resend.store import ResendStore
+from tidings.gateway.sending.revoking.stopper import KeyWorkStopper
+from tidings.gateway.sending.revoking.store import KeyWorkStore
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.store import ScheduleStore
 from tidings.gateway.sending.schedules.time_zone_changes import TimeZonePoller
@@ -121,6 +125,8 @@ def build_sending(
             ProviderInspector(
                 connections.services(LOGIN_TIMEOUT + settings.look_up_seconds), connections.upgrade_gate
             ),
+            KeyWorkStore(database),
+            _build_stopper(connections, notifications, canceller),
             *broadcasts.provides,
             *drafts.provides,
             *letters.provides,
@@ -151,6 +157,14 @@ def _build_resolver(connections: Connections) -> RequestResolver:
         DigestScheduler(users, templates),
         absent=connections.settings.absent_channels,
     )
+
+
+def _build_stopper(
+    connections: Connections, notifications: NotificationParts, canceller: Canceller
+) -> KeyWorkStopper:
+    database = connections.database
+    broadcasts = BroadcastStates(database, notifications.callbacks.recorder)
+    return KeyWorkStopper(KeyWorkStore(database), broadcasts, ReplayStore(database), canceller)
 
 
 def _build_schedule_job(

@@ -60,6 +60,18 @@ async def test_further_scope_keeps_the_state_of_a_key(gateway, new_key, new_body
     assert cancelled.json()["cancelled"] == 1
 
 
+async def test_changing_smtp_confidential(gateway, new_key):
+    """The key itself reads the new value, other changes keep it, and the audit log has it."""
+    key = await new_key("notifications:write")
+    await changed(gateway, key, smtp_confidential=True)
+    await changed(gateway, key, name="gitea")
+    assert (await gateway.get(f"{KEYS}/current", headers=bearer(key["key"]))).json()["smtp_confidential"]
+    assert (await change(gateway, key, smtp_confidential=None)).status_code == 422
+    assert not (await changed(gateway, key, smtp_confidential=False))["smtp_confidential"]
+    first, *_ = await audited_changes(gateway, key)
+    assert (first["before"], first["after"]) == ({"smtp_confidential": False}, {"smtp_confidential": True})
+
+
 async def test_left_out_fields_stay_and_null_lifts_a_limit(gateway, new_key):
     """Each change touches only its fields, and the audit log has them before and after."""
     until = in_hours(1)

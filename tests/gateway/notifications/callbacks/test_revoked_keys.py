@@ -31,21 +31,24 @@ async def test_callbacks_continue_after_a_change(caller, operator, hooks):
 
 
 async def test_revoking_names_or_disables_endpoints(caller, operator, hooks):
-    """An endpoint continues with a warning, until the request is repeated with `disable_callbacks`."""
+    """An endpoint continues with a warning, until the request is repeated with `stop_work`."""
     hook = hooks.new()
     endpoint = await caller.add(hook)
     before = await caller.send()
     after = await caller.send()
     key = await path_of_key(caller)
     revoked = await operator.delete(key)
-    (warning,) = json.loads(revoked.headers["Tidings-Warning"])
-    assert (revoked.status_code, warning["code"]) == (204, "callbacks_continue")
+    *_, warning = json.loads(revoked.headers["Tidings-Warning"])
+    assert (revoked.status_code, warning["code"]) == (204, "work_continues")
     assert endpoint["id"] in warning["message"]
     await caller.report(step(before, Status.SENT))
     await hook.wait_for(1)
 
-    disabled = await operator.delete(key, params={"disable_callbacks": "true"})
-    assert (disabled.status_code, disabled.headers.get("Tidings-Warning")) == (204, None)
+    disabled = await operator.delete(key, params={"stop_work": "true"})
+    assert disabled.status_code == 204
+    # Without Redis, the notification that is at the broker cannot be cancelled.
+    (left,) = json.loads(disabled.headers["Tidings-Warning"])
+    assert (str(after) in left["message"], left["message"].endswith("Repeat this request")) == (True, True)
     await caller.report(step(after, Status.SENT))
     await replace(caller, http=operator).wait_for(endpoint, delivered=1, missed=1)
     assert len(hook.got) == 1

@@ -20,15 +20,16 @@ from tidings.contracts.keys import (
 )
 from tidings.contracts.scopes import Scope
 from tidings.contracts.warnings import warning_headers
-from tidings.gateway.access.credentials.endpoints import warn_of_endpoint
 from tidings.gateway.access.credentials.management import ApiKeyManager, with_secret
+from tidings.gateway.access.credentials.rules import warn_of_live_data
 from tidings.gateway.access.credentials.sessions.checks import SessionManager
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.upgrades import IntakeGate
+from tidings.gateway.settings import GatewaySettings
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import NotFound
 from tidings.kit.http.durability import READS_ONLY
-from tidings.kit.http.examples import WithoutBody, example_of
+from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, authenticated, only_services, requires
@@ -59,9 +60,9 @@ ISSUED = with_secret(EXAMPLE, "tdg_live_Jx3k and 39 characters more")
 Store = NamedDependency[KeyStore]
 Management = NamedDependency[ApiKeyManager]
 Force = Annotated[bool, QueryParameter(description="Do it even if no other key can create keys")]
-DisableCallbacks = Annotated[
+AllowLiveData = Annotated[
     bool,
-    QueryParameter(description="Also disable the key's callback endpoints, so that they get no more events"),
+    QueryParameter(description="Do not warn if a test key can change the users or templates of live keys"),
 ]
 
 
@@ -85,10 +86,13 @@ routes = Routes(
     },
 )
 async def create_api_key(
+    *,
     data: JSONBody[NewApiKey],
     request: AuthenticatedRequest,
     key_management: Management,
     intake_gate: NamedDependency[IntakeGate],
+    settings: NamedDependency[GatewaySettings],
+    allow_live_data: AllowLiveData = False,
 ) -> Response[IssuedApiKey]:
     """Creates a key. Only this response contains the secret, because Tidings stores only its hash.
 
@@ -98,6 +102,8 @@ async def create_api_key(
         await intake_gate.require("`smtp_confidential`")
     made = await key_management.create(data, request.user)
     headers = SHOWN_ONCE | {"Location": f"/v1/api-keys/{made.id}"}
+    if not allow_live_data:
+        headers |= _live_data_headers(made, settings)
     return Response(made, status_code=201, headers=headers)
 
 
@@ -148,22 +154,26 @@ async def read_api_key(
     },
 )
 async def change_api_key(
+    *,
     key_id: FromPath[UUID],
     data: JSONBody[ApiKeyPatch],
     request: AuthenticatedRequest,
     key_management: Management,
     upgrade_gate: NamedDependency[UpgradeGate],
-    *,
+    settings: NamedDependency[GatewaySettings],
     force: Force = False,
-) -> ApiKey:
-    """Changes the name, permissions, senders or expiry of a key. Its id and its secret stay.
+    allow_live_data: AllowLiveData = False,
+) -> Response[ApiKey]:
+    """Changes the name, permissions, senders, expiry or `smtp_confidential` of a key. Its id and secret stay.
 
     You need all that the key has, before and after the change. The change applies at gateways within 10 s,
-    and at other services within 40 s.
+    and at other services within 40 s. `smtp_confidential` can take 10 minutes.
     """
     # A gateway of 1.0 would let access tokens keep the scopes that their key has lost.
     upgrade_gate.require("changes to API keys", since=FORMAT_OF_1_1)
-    return await key_management.change(key_id, data, request.user, force=force)
+    changed = await key_management.change(key_id, data, request.user, force=force)
+    should_warn = bool(data.scopes or data.role) and not allow_live_data
+    return Response(changed, headers=_live_data_headers(changed, settings) if should_warn else {})
 
 
 @routes.post(
@@ -181,40 +191,17 @@ async def rotate_api_key(
 ) -> Response[IssuedApiKey]:
     """Gives the key a new secret. The old secret still works for `overlap_seconds`.
 
-    With 0, all old secrets stop working within 10 s.
+    With 0, all old secrets stop working within 10 s. The work that they have started continues, and
+    `GET /v1/api-keys/{key_id}/work` counts it.
     """
     return Response(
         await key_management.rotate(key_id, data or KeyRotation(), request.user), headers=SHOWN_ONCE
     )
 
 
-@routes.delete(
-    "/{key_id:uuid}",
-    summary="Revoke an API key",
-    operation_class=WithoutBody,
-    errors={
-        403: "`missing_scope` or `cannot_grant`: A test key cannot revoke a live key",
-        409: "`last_api_key`: No other key can create keys",
-        422: INVALID,
-    },
-)
-async def revoke_api_key(
-    key_id: FromPath[UUID],
-    request: AuthenticatedRequest,
-    key_management: Management,
-    *,
-    force: Force = False,
-    disable_callbacks: DisableCallbacks = False,
-) -> Response[None]:
-    """The key stops working at gateways within 10 s, and at other services within 40 s.
-
-    Without `disable_callbacks`, its callback endpoints still get the events of its notifications, and the
-    header `Tidings-Warning` names them. Revoking a key twice is not an error.
-    """
-    continuing = await key_management.revoke(
-        key_id, request.user, force=force, disable_callbacks=disable_callbacks
-    )
-    return Response(None, headers=warning_headers(map(warn_of_endpoint, continuing)))
+def _live_data_headers(key: ApiKey, settings: GatewaySettings) -> dict[str, str]:
+    # On a developer's machine, a test key with all scopes is the usual case.
+    return warning_headers(warn_of_live_data(key) if settings.environment == "production" else ())
 
 
 internal_routes = Routes(

@@ -9,7 +9,6 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.keys import ApiKey, ApiKeyPatch, IssuedApiKey, KeyRotation, NewApiKey
 from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
-from tidings.gateway.access.credentials.endpoints import disable_endpoints, list_active_endpoints
 from tidings.gateway.access.credentials.rules import (
     apply_patch,
     check_expiry,
@@ -76,7 +75,7 @@ class ApiKeyManager:
         return with_secret(key, secret)
 
     async def change(self, key_id: UUID, patch: ApiKeyPatch, caller: Principal, *, force: bool) -> ApiKey:
-        """Change the name, permissions, senders or expiry of a key. Its id and its secrets stay.
+        """Change the fields of a key that the patch names. Its id and its secrets stay.
 
         Raises:
             NotFound: there is no such key.
@@ -125,10 +124,8 @@ class ApiKeyManager:
         self._api_keys.clear_cache()
         return with_secret(rotated, secret)
 
-    async def revoke(
-        self, key_id: UUID, caller: Principal, *, force: bool, disable_callbacks: bool
-    ) -> list[UUID]:
-        """Revoke a key permanently. Returns the ids of its callback endpoints that still get events.
+    async def revoke(self, key_id: UUID, caller: Principal, *, force: bool) -> None:
+        """Revoke a key permanently.
 
         Raises:
             NotFound: there is no such key.
@@ -143,11 +140,7 @@ class ApiKeyManager:
                 message = "No other live key can create keys. Create one first, or add ?force=true"
                 raise Conflict(message, code="last_api_key")
             await keys.revoke(key, actor=caller.owner)
-            if disable_callbacks:
-                await disable_endpoints(keys.connection, key_id, actor=caller.owner)
-            continuing = await list_active_endpoints(keys.connection, key_id)
         self._api_keys.clear_cache()
-        return continuing
 
     async def read(self, key_id: UUID, caller: Principal) -> ApiKey:
         """Read an API key that the caller may see, even if it was revoked or has expired.

@@ -6,7 +6,8 @@ from datetime import datetime
 from msgspec import UNSET, structs
 
 from tidings.contracts.keys import ApiKey, ApiKeyPatch
-from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
+from tidings.contracts.scopes import CHANGING_LIVE_DATA, ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.credentials.store import ApiKeyRecord
 from tidings.kit.errors import Conflict, Forbidden, Unauthenticated, invalid_field
 from tidings.kit.formats.datetimes import format_time, storable_time
@@ -84,12 +85,28 @@ def apply_patch(key: ApiKey, patch: ApiKeyPatch, caller: Principal) -> ApiKey:
     if patch.expires_at is not UNSET:
         check_expiry(patch.expires_at)
         changed = structs.replace(changed, expires_at=patch.expires_at)
+    if patch.smtp_confidential is not UNSET:
+        changed = structs.replace(changed, smtp_confidential=patch.smtp_confidential)
     # Otherwise, a caller could weaken a stronger key, rotate it, and so take over all that belongs to it.
     check_no_escalation(caller, key)
     if has_ended(key):
         raise ended_key_error()
     check_no_escalation(caller, changed)
     return changed
+
+
+def warn_of_live_data(key: ApiKey) -> list[RequestWarning]:
+    """Warn if a test key can change the users or templates of live keys."""
+    scopes = sorted(CHANGING_LIVE_DATA.intersection(key.scopes))
+    if key.mode != "test" or not scopes:
+        return []
+    message = (
+        f"Test keys share users and templates with live keys, so with {' and '.join(scopes)}, this key can "
+        f"change live data. Give it other `scopes` with PATCH /v1/api-keys/{key.id}. If you intend this, add "
+        "?allow_live_data=true to such requests"
+    )
+    field = "$.role" if key.role else "$.scopes"
+    return [RequestWarning(code="test_key_changes_live_data", field=field, message=message)]
 
 
 def has_ended(key: ApiKey) -> bool:

@@ -67,7 +67,7 @@ class LockedKeys:
         if not fields:
             return before
         columns = (after.name, _stored_scopes(after), after.role, after.senders or [], after.expires_at)
-        await self.connection.execute(_CHANGE, after.id, *columns)
+        await self.connection.execute(_CHANGE, after.id, *columns, after.smtp_confidential)
         stored = await self.read(after.id)  # with its expiry in UTC
         detail = {
             "name": stored.name,
@@ -283,7 +283,10 @@ where id = $1 and revoked_at is null and (expires_at is null or expires_at > $2)
 _SHORTEN_REPLACED = "update replaced_secrets set valid_until = least(valid_until, $2) where key_id = $1"
 _KEEP_REPLACED = "insert into replaced_secrets (digest, key_id, valid_until) values ($1, $2, $3)"
 _REPLACE = "update api_keys set digest = $2, prefix = $3 where id = $1"
-_CHANGE = "update api_keys set name = $2, scopes = $3, role = $4, senders = $5, expires_at = $6 where id = $1"
+_CHANGE = """
+update api_keys set name = $2, scopes = $3, role = $4, senders = $5, expires_at = $6, smtp_confidential = $7
+where id = $1
+"""
 _REVOKE = "update api_keys set revoked_at = $2 where id = $1 and revoked_at is null returning id"
 _OTHER_MANAGERS = """
 select count(*) from api_keys

@@ -11,6 +11,7 @@ from msgspec import UNSET, UnsetType, structs
 from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import AccessToken, NewAccessToken, VerificationKey, VerificationKeys
 from tidings.contracts.scopes import Scope
+from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.gateway.access.credentials.recipient_tokens import RecipientClaimsBuilder, recipient_warnings
 from tidings.gateway.access.credentials.rules import check_grantable_scopes
 from tidings.gateway.access.credentials.secrets import SECRET_CLAIM, DigestSealer, digest_of
@@ -94,6 +95,13 @@ ERRORS = {
     503: "`database_unavailable` or `users_unavailable`",
 }
 
+ALL_SCOPES = RequestWarning(
+    code="token_has_all_scopes",
+    field="$.scopes",
+    message="This token has all scopes of your API key, for the data of all users. For a user's browser or "
+    "app, use POST /v1/tokens/inbox. Otherwise, list the `scopes` that the token needs",
+)
+
 NEW = NewAccessToken(scopes=[Scope.NOTIFICATIONS_READ], seconds=900)
 EXAMPLE = AccessToken(
     access_token="eyJhbGciOiJFZERTQSIs...",  # noqa: S106 - the beginning of any token
@@ -121,10 +129,11 @@ routes = Routes(guards=[authenticated], tags=["access tokens"])
 async def issue_access_token(
     data: JSONBody[NewAccessToken], request: AuthenticatedRequest, token_exchange: Exchange
 ) -> Response[AccessToken]:
-    """Exchanges an API key for a short-lived JWT (EdDSA), for places such as a browser.
+    """Exchanges an API key for a short-lived JWT (EdDSA), for a script that should not have the key.
 
-    The token cannot be renewed. For the inbox of a user, use `POST /v1/tokens/inbox` instead. On this route,
-    a request without `recipient` and without `scopes` gets all permissions of the API key.
+    The token cannot be renewed, and its scopes apply to the data of all users. For a user's browser or app,
+    use `POST /v1/tokens/inbox` instead. A request without `recipient` and without `scopes` gets all
+    permissions of the API key, and a warning in the header `Tidings-Warning`.
     """
     return await _issue_token(data, request, token_exchange)
 
@@ -158,7 +167,8 @@ async def _issue_token(
     wanted: NewAccessToken, request: AuthenticatedRequest, token_exchange: TokenExchange
 ) -> Response[AccessToken]:
     token = await token_exchange.exchange(wanted, request.user, credential_in(request))
-    return Response(token, headers={"Cache-Control": "no-store"})
+    warnings = [ALL_SCOPES] if wanted.scopes is None and wanted.recipient is UNSET else []
+    return Response(token, headers={"Cache-Control": "no-store"} | warning_headers(warnings))
 
 
 @routes.post(

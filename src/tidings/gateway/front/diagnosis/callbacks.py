@@ -1,8 +1,9 @@
-"""Warns if an outbox sends with an API key that has no callback endpoint, while another key has one."""
+"""Warns if notifications are sent with one API key, while the callback endpoint belongs to another."""
 
 from collections.abc import Iterable
 from typing import Final
 
+from tidings.gateway.notifications.callbacks.wrong_key_store import WrongKeyFinder
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.postgres.database import Database
@@ -27,6 +28,16 @@ def outbox_callbacks_check(database: Database) -> DiagnosticCheck:
         ]
 
     return DiagnosticCheck(Subject(Area.DATABASE, "callbacks"), examine)
+
+
+def endpoint_keys_check(database: Database) -> DiagnosticCheck:
+    """Build the check that warns, for a day, about a new endpoint whose API key sends nothing."""
+    subject = Subject(Area.SERVICES, "API keys of new endpoints")
+
+    async def examine() -> Iterable[Finding]:
+        return [subject.warning(one.detail, one.remedy) for one in await WrongKeyFinder(database).find()]
+
+    return DiagnosticCheck(Subject(Area.DATABASE, "endpoints"), examine)
 
 
 _KEYS_WITHOUT_ENDPOINT = """

@@ -1,6 +1,8 @@
 """Endpoints for callbacks over HTTP."""
 
+from contextlib import suppress
 from http import HTTPStatus
+from uuid import UUID
 
 import msgspec
 from litestar import Response
@@ -18,12 +20,13 @@ from tidings.contracts.callbacks import (
     NewCallbackEndpoint,
     PutCallbackEndpoint,
 )
+from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.notifications.callbacks import examples
 from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.rules import check_address, find_endpoint, owner_of
 from tidings.gateway.notifications.callbacks.store import ENDPOINT, MAX_ENDPOINTS
-from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.errors import Conflict, Unavailable, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath
@@ -62,7 +65,9 @@ async def add_callback_endpoint(
     if added is None:
         raise _too_many_endpoints_error()
     await callbacks.subscriptions.try_refresh()
-    return Response(_with_secret(added, secret), headers={"Location": f"{routes.path}/{added.id}"})
+    warnings = await _warn_of_wrong_key(added.id, callbacks, is_chosen=data.owner is not None)
+    headers = {"Location": f"{routes.path}/{added.id}"} | warning_headers(warnings)
+    return Response(_with_secret(added, secret), headers=headers)
 
 
 @routes.put(
@@ -91,6 +96,8 @@ async def put_callback_endpoint(
     await callbacks.subscriptions.try_refresh()
     callbacks.dispatcher.wakeup.wake()
     headers = {"Location": f"{routes.path}/{endpoint.id}"}
+    if is_new:
+        headers |= warning_headers(await _warn_of_wrong_key(endpoint.id, callbacks, is_chosen=False))
     return Response(endpoint, status_code=HTTPStatus.CREATED if is_new else HTTPStatus.OK, headers=headers)
 
 
@@ -214,6 +221,19 @@ async def _update_endpoint(
     await callbacks.subscriptions.try_refresh()
     callbacks.dispatcher.wakeup.wake()
     return changed
+
+
+async def _warn_of_wrong_key(
+    endpoint_id: UUID, callbacks: Callbacks, *, is_chosen: bool
+) -> list[RequestWarning]:
+    """Warn if the key of a new endpoint sends nothing. If the caller has chosen it, only if it cannot."""
+    with suppress(Unavailable):  # the endpoint is stored, and only this response has its secret
+        return [
+            RequestWarning(code="key_sends_nothing", field="$", message=f"{one.detail}. {one.remedy}")
+            for one in await callbacks.wrong_keys.find(endpoint_id)
+            if one.sender_id is None or not is_chosen
+        ]
+    return []
 
 
 def _too_many_endpoints_error() -> Conflict:

@@ -12,6 +12,7 @@ from tidings.gateway.notifications.callbacks.rules import CallbackPolicy, policy
 from tidings.gateway.notifications.callbacks.sender import CallbackSender
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.callbacks.wrong_key_store import WrongKeyFinder
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.outbound import open_outbound
@@ -28,6 +29,7 @@ class Callbacks:
     sender: CallbackSender
     subscriptions: Subscriptions
     dispatcher: CallbackDispatcher
+    wrong_keys: WrongKeyFinder
 
 
 @asynccontextmanager
@@ -44,6 +46,15 @@ async def open_callbacks(settings: GatewaySettings, database: Database) -> Async
         dispatcher = CallbackDispatcher(LeaseStore(database, policy), sender, policy)
         recorder = CallbackRecorder(subscriptions, dispatcher.wakeup.wake)
         try:
-            yield Callbacks(recorder, policy, endpoints, deliveries, sender, subscriptions, dispatcher)
+            yield Callbacks(
+                recorder,
+                policy,
+                endpoints,
+                deliveries,
+                sender,
+                subscriptions,
+                dispatcher,
+                WrongKeyFinder(database),
+            )
         finally:
             await dispatcher.close(settings.shutdown_seconds)

@@ -147,9 +147,19 @@ async def end_for_erased(connection: Connection, names: Sequence[str], *, actor:
     await _audit_ended_schedules(connection, rows, actor)
 
 
+async def end_for_owner(connection: Connection, owner: str, *, actor: str) -> None:
+    """End all schedules of an API key, in the transaction of `connection`."""
+    await connection.execute(_LOCK_OF_OWNER, owner)
+    rows = await connection.fetch(_END + "and owner = $2" + _ENDED, now(), owner)
+    await _audit_ended_schedules(connection, rows, actor)
+
+
 async def _audit_ended_schedules(connection: Connection, rows: Sequence[asyncpg.Record], actor: str) -> None:
-    for row in rows:
-        await record_audit(connection, actor, "schedule.ended", str(row["id"]), {"name": row["name"]})
+    actions = [
+        AuditedAction(action="schedule.ended", subject=str(row["id"]), detail={"name": row["name"]})
+        for row in rows
+    ]
+    await record_all(connection, actor, actions)
 
 
 def ordered_fields(row: asyncpg.Record) -> dict[str, Any]:
@@ -215,6 +225,7 @@ _ENDED = " returning id, name"
 _LOCK_OF_USER = """
 select from schedules where notification ->> 'user_id' = any($1::text[]) order by id for update
 """
+_LOCK_OF_OWNER = "select from schedules where owner = $1 and status <> 'ended' order by id for update"
 _OF_USER = "and notification ->> 'user_id' = any($2::text[])"
 _FORGOTTEN = """(notification - 'content') || '{"variables": {}, "metadata": {}, "email": null}'"""
 # Only once: erasures are repeated for days, and an ended schedule is kept for a time after its last change.

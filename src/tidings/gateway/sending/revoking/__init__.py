@@ -1,0 +1,1 @@
+"""Revoking an API key, and stopping the work that would outlive it."""
