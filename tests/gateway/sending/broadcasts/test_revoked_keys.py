@@ -97,7 +97,8 @@ async def test_revoking_lists_and_stops_the_work(caster, audience, new_key, user
     operator = await new_key("api-keys:write")
     assert warnings_of(await caster.http.delete(leaked.path, params=STOP, headers=operator.headers)) == []
     assert await states_of(caster, work) == ["stopped", "ended", "cancelled"]
-    await caster.wait_for(work["broadcasts"], "stopped", cancelled=2)
+    await caster.wait_for(work["broadcasts"], "stopped", waiting=0)
+    assert [one["status"] for one in await caster.notifications(work["broadcasts"])] == ["cancelled"] * 2
     assert await states_of(caster, others) == ["running", "active", "scheduled"]
     assert warnings_of(await caster.http.delete(leaked.path)) == []
     entries = (await caster.http.get("/v1/audit-log", params={"actor": operator.id})).json()["entries"]
