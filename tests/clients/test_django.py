@@ -9,6 +9,7 @@ from email.mime.text import MIMEText
 from email.utils import formataddr
 from functools import partial
 from typing import Any
+from uuid import uuid4
 
 import msgspec
 import pytest
@@ -59,6 +60,17 @@ async def send(backend: type, *messages: mail.EmailMessage, **options: object) -
 
 async def send_waiting() -> None:
     await in_django(partial(call_command, "send_waiting_emails", verbosity=0))
+
+
+@both_backends
+@pytest.mark.parametrize("code", ["unknown_category", "deduplicated_for_other_recipient"])
+@pytest.mark.parametrize("bcc", [[], ["bo@example.com"]])
+async def test_warning_is_not_logged_twice(remote: Remote, backend, code: str, bcc, caplog) -> None:
+    """Either the backend or the client logs a warning of the gateway."""
+    result = ACCEPTED.body | {"warnings": [{"code": code, "field": "$", "message": str(uuid4())}]}
+    remote.replies(Reply(BATCH.body | {"items": [result | {"index": 0}]} if bcc else result, 202))
+    await send(backend, mail.EmailMessage("Hi", "Hi", to=["ada@example.com"], bcc=bcc))
+    assert sum(code in line or "dedupe_key" in line for line in caplog.messages) == 1
 
 
 @pytest.mark.parametrize("page", ["/accounts/password/reset/", "/own/password_reset/"])

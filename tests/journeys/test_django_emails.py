@@ -224,4 +224,4 @@ async def test_warnings_are_logged_once(site: Site, backend, names, caplog) -> N
         message = EmailMessage("Hi", "Hi", to=to)
         message.tidings = {"category": category}
         assert await site.send(backend, message) == 1
-    assert caplog.text.count(f"unknown_category: There is no category {category}") == 1
+    assert caplog.text.count(f"There is no category {category}") == 1

@@ -18,10 +18,10 @@ import msgspec
 
 from tidings_client.django.addresses import mailbox_of, masked
 from tidings_client.django.senders import KEY_FOR_EACH, selection
-from tidings_client.django.warning_log import warning_log
 from tidings_client.errors import Fault, Refused, TidingsError
 from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
+from tidings_client.warning_log import left_to_caller
 
 MAX_LOGGED = 3
 MAX_TOGETHER = 100
@@ -85,7 +85,8 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
     common, notifications = selection.apply(part, tidings), notifications_of(part)
     if len(notifications) == 1:
         try:
-            accepted = tidings.send(**(common | notifications[0]))
+            with left_to_caller(OTHER_RECIPIENT):
+                accepted = tidings.send(**(common | notifications[0]))
         except Refused as refused:
             raise _explained(refused, recipients_of(part)[0]) from None
         if any(warning.code == OTHER_RECIPIENT for warning in accepted.warnings):
@@ -93,11 +94,9 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
                 "An email is not sent to %s, because an email to another recipient has its dedupe_key",
                 masked_recipients(part),
             )
-        warning_log.add(one for one in accepted.warnings if one.code != OTHER_RECIPIENT)
         return accepted.id
     defaults = {name: value for name, value in common.items() if name not in notifications[0]}
     batch = tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
-    warning_log.add(one for item in batch.items for one in item.warnings)
     return next((item.id for item in batch.items), None)
 
 
