@@ -6,7 +6,7 @@ from typing import Annotated
 from msgspec import Meta, field
 
 from tidings.kit.security.openid import OpenIdSettings
-from tidings.kit.settings import CACHE_SCHEME, OWN, SECRET, MetricsSecret, Port, about
+from tidings.kit.settings import CACHE_SCHEME, OWN, SECRET, DefaultTimeZone, MetricsSecret, Port, about
 
 
 class ConsoleSettings(OpenIdSettings, frozen=True, kw_only=True):
@@ -72,5 +72,6 @@ class ConsoleSettings(OpenIdSettings, frozen=True, kw_only=True):
         ]
         | None
     ) = None
+    default_time_zone: DefaultTimeZone = None
     # The gateway gets the credential of the signed-in person. This one only protects /metrics.
     service_secret: MetricsSecret = field(default_factory=lambda: secrets.token_hex(32))

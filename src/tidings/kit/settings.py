@@ -183,6 +183,15 @@ Migrate = Annotated[
 DatabaseSeconds = Annotated[
     float, about("how long a request may wait for PostgreSQL before it gets a 503", "1", ge=1, le=60)
 ]
+DefaultTimeZone = Annotated[
+    str | None,
+    about(
+        "time zone of users without one, for local times, schedules, quiet hours, digests and "
+        "templates; if it is not set, UTC is assumed",
+        "Europe/Lisbon",
+        extra=SHARED,
+    ),
+]
 AuditRetentionDays = Annotated[
     int,
     about(

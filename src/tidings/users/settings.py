@@ -6,7 +6,7 @@ from msgspec import Meta
 from tidings.contracts.channels import OptionalChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.formats.wall_clock import zone_named
-from tidings.kit.settings import SHARED, CacheUrl, GatewayUrl, Port, SettingsError, about
+from tidings.kit.settings import CacheUrl, DefaultTimeZone, GatewayUrl, Port, SettingsError, about
 
 
 class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
@@ -33,15 +33,7 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "GB",
         ),
     ] = None
-    default_time_zone: Annotated[
-        str | None,
-        about(
-            "time zone of users without one, for local times, schedules, quiet hours, digests and "
-            "templates; if it is not set, UTC is assumed",
-            "Europe/Lisbon",
-            extra=SHARED,
-        ),
-    ] = None
+    default_time_zone: DefaultTimeZone = None
     take_over_guests: Annotated[
         bool | None,
         about(

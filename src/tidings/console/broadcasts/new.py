@@ -167,6 +167,7 @@ async def step_page(
         lates=[(late.value, words) for late, words in LATE.items()],
         people=await _people(context, form) if step == "who" else None,
         skipped=skipped_in(shown.plan) if shown.plan else [],
+        default_time_zone=context.default_time_zone,
         local=wall_clock(typed.send_at_local),
         from_line=await from_line(context, typed.content) if step == "check" else "",
         recent=await with_authors(context, recent),

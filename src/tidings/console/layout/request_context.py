@@ -61,12 +61,14 @@ class NotPermitted(Exception):
 class RequestContext:
     """A request of a signed-in person. `tidings` is the API with the person's permissions.
 
+    `zone` is the time zone of the browser, and `default_time_zone` that of users without one, if it is set.
     If the script loads only a part of the page, `region` is the id of that part.
     """
 
     session: CurrentSession
     tidings: Tidings
     zone: ZoneInfo
+    default_time_zone: str | None
     path: str
     query: MultiDict[Any]
     form: Form
@@ -128,6 +130,7 @@ class RequestContexts:
         self._session = session
         self._url = settings.gateway_url
         self._secure = is_secure(settings)
+        self._default_time_zone = settings.default_time_zone
         self._pages = pages
         self._alerts = alerts
         self._known: TTLCache[str, CurrentSession] = TTLCache(10_000, REMEMBERED_SECONDS)
@@ -158,6 +161,7 @@ class RequestContexts:
             session=session,
             tidings=tidings,
             zone=_zone_of(request),
+            default_time_zone=self._default_time_zone,
             path=request.scope["path"],
             query=request.query_params,
             form=form_of(request),

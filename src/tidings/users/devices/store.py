@@ -48,7 +48,7 @@ REGISTER_DEVICE = f"""
     returning {DEVICE_AS_JSON} as device, moved_from
 """
 
-READ_SETTINGS = "select locale, time_zone from users where id = $1"
+READ_LOCALE_AND_ZONE = "select locale, time_zone from users where id = $1"
 
 HAD_BY = "select user_id from push_tokens where provider = $1 and token_sha256 = $2 for update"
 
@@ -151,7 +151,7 @@ class DeviceStore:
     async def find_unused_fields(self, user_id: UUID, device: Device) -> list[str]:
         """The fields `locale` and `time_zone`, if the device has them and its user does not."""
         given = [name for name in ("locale", "time_zone") if getattr(device, name)]
-        rows = await self._database.fetch(READ_SETTINGS, user_id) if given else []
+        rows = await self._database.fetch(READ_LOCALE_AND_ZONE, user_id) if given else []
         return [name for name in given for user in rows if user[name] is None]
 
     async def register(self, connection: Connection, sign_in: SignIn) -> None:

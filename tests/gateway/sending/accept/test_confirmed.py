@@ -58,7 +58,7 @@ async def test_takeover_warns(gateway, stated):
     assert warnings_in(await send(gateway, to)) == []
 
 
-async def test_sign_in_on_a_device_is_no_doubtful_takeover(gateway):
+async def test_sign_in_on_a_device_does_not_warn(gateway):
     """A new id gets the user of its device without a warning, although it has a new address."""
     name = uuid4().hex
     device = {"provider": "fcm", "token": name}
@@ -68,7 +68,7 @@ async def test_sign_in_on_a_device_is_no_doubtful_takeover(gateway):
 
 
 async def test_address_that_is_not_stored_warns(gateway):
-    """An account keeps its confirmed address, which only a request without `confirmed` is told."""
+    """An account keeps its confirmed address. Only a request without `confirmed` gets a warning."""
     name = uuid4().hex
     account = {"external_id": name, "email": f"{name}@example.com"}
     assert warnings_in(await send(gateway, account | {"confirmed": True})) == []

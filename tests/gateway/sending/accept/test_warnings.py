@@ -31,6 +31,7 @@ CASES = {
     "marked reset link": (email(*RESET, confidential=True, category="security"), []),
     "explicit choices": (email(*RESET, confidential=False, category="general"), []),
     "receipt": (email("Your receipt for order 17", "Thank you."), [OPTIONAL]),
+    "comment on an invoice": (email("New comment on your invoice", "Hello"), []),
     "required receipt": (email("Your receipt", "Thank you.", category="transactional"), []),
     "no mistake": (content("News") | {"category": "security"}, []),
     "unknown category": (content("News") | {"category": "securty"}, [("unknown_category", "$.category")]),
@@ -107,16 +108,15 @@ async def test_address_in_a_field_that_outlasts_an_erasure(gateway, new_body, fi
             ("address_exposed", f"$.{field}")
         ] * count
         assert again == first
-        assert text.lower() not in str(warnings)
+        assert text.lower() not in str(warnings).lower()
 
 
 async def test_new_schedule_has_warnings(gateway: httpx.AsyncClient, user_id: str) -> None:
     """Their fields are within its notification."""
     notification = {"channel": "email", "user_id": user_id, **content(TAG)}
     schedule = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=1), "notification": notification}
-    (warning,) = (await gateway.post("/v1/schedules", json=schedule | {"time_zone": "UTC"})).json()[
-        "warnings"
-    ]
+    response = await gateway.post("/v1/schedules", json=schedule | {"time_zone": "UTC"})
+    (warning,) = response.json()["warnings"]
     assert warning["field"] == "$.notification.content.email.html"
 
 

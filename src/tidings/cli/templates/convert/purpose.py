@@ -13,12 +13,12 @@ from tidings.kit.errors import Unprocessable
 from tidings.rendering import PREFERENCE_LINKS, TemplateReader
 from tidings.rendering.handlebars.translation import newsletter_service_of
 from tidings.rendering.lint.contact_fields import POSTAL_ADDRESS_PARTS
+from tidings.rendering.lint.receipts import is_receipt
 from tidings.rendering.lint.secret_names import is_for_signing_in, likely_secrets
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.schemas.marks import dotted, is_within, schema_marking
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path
 from tidings.templates.compiling.rules import compile_checked
-from tidings.templates.previews.receipts import is_receipt
 
 _AUDIENCES: Final = {
     "security": "Users who have unsubscribed still get it",

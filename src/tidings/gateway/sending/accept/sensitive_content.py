@@ -5,6 +5,7 @@ The rules only know English words. They prefer a missed secret to a warning abou
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Final
 
 from tidings.contracts.contents import InlineContent
@@ -12,6 +13,7 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users.consent import SECURITY
 from tidings.contracts.warnings import RequestWarning
+from tidings.rendering.lint.receipts import is_receipt_subject
 from tidings.rendering.lint.secret_names import is_for_signing_in
 
 MAX_SEARCHED_CHARS: Final = 50_000
@@ -27,13 +29,12 @@ _TAG: Final = re.compile(r"<[^<>]*+>")
 _DIGITS: Final = r"(?<![\w#+])(?!20\d\d\b)\d{3}[ -]?\d{1,5}\b"
 """Four to eight digits that are not a year, a colour or the beginning of a phone number."""
 _CODE: Final = re.compile(rf"\b(?:code|passcode|pin|otp)\b\D{{0,40}}{_DIGITS}|{_DIGITS} is your\b")
-_RECEIPT: Final = re.compile(r"\byour (?:\S{1,30} )?(?:receipt|invoice)\b|^(?:receipt|invoice|order confirm)")
 
 _UNMARKED_SECRET: Final = RequestWarning(
     code="unmarked_secret",
     field="$.confidential",
     message="The content seems to contain a sign-in link or a code, which colleagues can read in the "
-    "history. Set `confidential` to true (over SMTP, `X-Tidings-Confidential`), or to false if it has none",
+    "history. Set `confidential` to true, or to false if the content is not secret",
 )
 
 
@@ -49,8 +50,8 @@ def sensitive_content_warnings(request: NewNotification) -> Iterator[RequestWarn
         return
     if has_secret:
         yield _default_category_warning("a sign-in link or a code", SECURITY.id)
-    elif content.email and _RECEIPT.search(content.email.subject.lower()):
-        yield _default_category_warning("a receipt or an invoice", "transactional")
+    elif content.email and is_receipt_subject(content.email.subject):
+        yield _default_category_warning("about a payment or an order", "transactional")
 
 
 def _default_category_warning(kind: str, category_id: str) -> RequestWarning:
@@ -62,9 +63,9 @@ def _default_category_warning(kind: str, category_id: str) -> RequestWarning:
 
 
 def _has_secret(content: InlineContent, *, is_security: bool) -> bool:
-    """Whether content is about signing in, and has a link with a token or a code. An alert has neither."""
+    """Whether content is about signing in, and has a code or a link with a token. An alert has neither."""
     return any(
-        _contains_secret(text[:MAX_SEARCHED_CHARS].lower())
+        _contains_secret(text[:MAX_SEARCHED_CHARS])
         for title, *others in _texts_by_channel(content)
         if is_security or is_for_signing_in(title or "")
         for text in (title, *others)
@@ -83,7 +84,10 @@ def _texts_by_channel(content: InlineContent) -> Iterator[tuple[str | None, ...]
             yield card.title, card.body, card.link
 
 
+# A search can take milliseconds, and the notifications of a batch often have the same few texts.
+@lru_cache(maxsize=16)
 def _contains_secret(text: str) -> bool:
+    text = text.lower()
     links = (one for one in _LINK.findall(text) if not _PUBLIC_LINK.search(one))
     if any(_TOKEN_IN_QUERY.search(one) or _TOKEN_IN_PATH.search(one) for one in links):
         return True

@@ -1,4 +1,4 @@
-"""Warns if an address in `to` without `confirmed` has had an effect that the caller may not expect."""
+"""Warns if an address in `to` without `confirmed` takes over a guest, or is not stored."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final

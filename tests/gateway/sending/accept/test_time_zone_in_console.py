@@ -1,0 +1,36 @@
+"""The default time zone in the console's form for a broadcast."""
+
+import re
+
+import httpx
+import pytest
+
+from gateway.conftest import API_KEY
+from gateway.sending.schedules.conftest import wall
+from support.timeouts import TIMEOUT
+from tidings.console.app import open_app
+from tidings.console.settings import ConsoleSettings
+
+
+@pytest.mark.parametrize("default", [None, "Asia/Tokyo"])
+async def test_form_suggests_the_default_time_zone(gateway_url, default):
+    """The form only suggests the browser's time zone without a default. An empty field means the default."""
+    form = {"audience": "everyone", "template": "welcome", "channel": "email"}
+    form |= {"made_for": "welcome", "$.variables.name": "Ada", "$.variables.link": "https://example.com"}
+    times = {"start": "local", "time": wall(days=3), "late": "now", "time_zone": ""}
+    async with (
+        open_app(ConsoleSettings(port=0, gateway_url=gateway_url, default_time_zone=default)) as app,
+        httpx.AsyncClient(
+            transport=httpx.ASGITransport(app),
+            base_url="http://127.0.0.1",
+            headers={"Sec-Fetch-Site": "same-origin"},
+            cookies={"time_zone": "Pacific/Honolulu"},
+            timeout=TIMEOUT,
+        ) as browser,
+    ):
+        await browser.post("/sign-in", data={"key": API_KEY})
+        when = await browser.post("/broadcasts/new", data=form | {"do": "to when"})
+        check = await browser.post("/broadcasts/new", data=form | times | {"do": "to check"})
+    (field,) = re.findall(r'<input[^>]* name="time_zone"[^>]*>', when.raise_for_status().text)
+    assert f'value="{default or "Pacific/Honolulu"}"' in field
+    assert f"otherwise in {default or 'UTC'}" in check.raise_for_status().text
