@@ -1,6 +1,7 @@
 """The default time zone in the console's form for a broadcast."""
 
 import re
+from html import unescape
 
 import httpx
 import pytest
@@ -32,5 +33,5 @@ async def test_form_suggests_the_default_time_zone(gateway_url, default):
         when = await browser.post("/broadcasts/new", data=form | {"do": "to when"})
         check = await browser.post("/broadcasts/new", data=form | times | {"do": "to check"})
     (field,) = re.findall(r'<input[^>]* name="time_zone"[^>]*>', when.raise_for_status().text)
-    assert f'value="{default or "Pacific/Honolulu"}"' in field
-    assert f"otherwise in {default or 'UTC'}" in check.raise_for_status().text
+    assert f'value="{default or "Pacific/Honolulu"}"' in unescape(field)
+    assert f"otherwise in {default or 'UTC'}" in unescape(check.raise_for_status().text)

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Final
 
+from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import DEFAULT_CATEGORY
@@ -19,6 +20,8 @@ from tidings.rendering.lint.secret_names import is_for_signing_in
 MAX_SEARCHED_CHARS: Final = 50_000
 """How much of each text is searched, so that a long one does not delay other requests."""
 
+_TEXT_FIELDS: Final = ("subject", "title", "text", "html", "body", "link")
+"""The fields that are searched. The first one that a channel has says what its notification is about."""
 _LINK: Final = re.compile(r"https?://[^\s\"'<>/]{1,255}+(/[^\s\"'<>]{0,2000})")
 _TOKEN_IN_QUERY: Final = re.compile(r"(?:token|token_hash|code|ticket|otp|[?&;]key)=[^&]")
 _TOKEN_IN_PATH: Final = re.compile(
@@ -66,22 +69,17 @@ def _has_secret(content: InlineContent, *, is_security: bool) -> bool:
     """Whether content is about signing in, and has a code or a link with a token. An alert has neither."""
     return any(
         _contains_secret(text[:MAX_SEARCHED_CHARS])
-        for title, *others in _texts_by_channel(content)
-        if is_security or is_for_signing_in(title or "")
-        for text in (title, *others)
-        if text
+        for texts in _texts_by_channel(content)
+        if is_security or is_for_signing_in(texts[0])
+        for text in texts
     )
 
 
-def _texts_by_channel(content: InlineContent) -> Iterator[tuple[str | None, ...]]:
-    """The texts of each channel. The first of them says what the notification is about."""
-    if content.email:
-        yield content.email.subject, content.email.text, content.email.html
-    if content.sms:
-        yield (content.sms.text,)
-    for card in (content.push, content.inbox, content.chat):
-        if card:
-            yield card.title, card.body, card.link
+def _texts_by_channel(content: InlineContent) -> Iterator[list[str]]:
+    """The texts of each channel that has any."""
+    for part in filter(None, map(content.on, Channel)):
+        if texts := [text for name in _TEXT_FIELDS if (text := getattr(part, name, None))]:
+            yield texts
 
 
 # A search can take milliseconds, and the notifications of a batch often have the same few texts.
