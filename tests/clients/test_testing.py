@@ -74,6 +74,7 @@ def test_calls_that_store_something_succeed(fake: FakeTidings) -> None:
     assert tidings.add_device(ada.id, "fcm", "token", written_at=datetime.now(UTC)).provider == "fcm"
     tidings.remove_device(ada.id, "https://push.example/w?t=a%2b")
     tidings.remove_destination(ada.id, tidings.add_destination(ada.id, "telegram", -17).id)
+    assert tidings.add_destination(ada.id, "telegram", -18, replace=True).provider == "telegram"
     tidings.erase_user(ada.id)
     assert (fake.calls[-1].method, fake.calls[-1].path) == ("DELETE", f"/v1/users/{ada.id}")
 

@@ -83,7 +83,7 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   setPreferences: "user, changes, {options}",
   addDevice: "user, device",
   removeDevice: "user, token",
-  addDestination: "user, destination",
+  addDestination: "user, destination, {options}",
   removeDestination: "user, id",
   changeFollowers: "topic, {changes}",
   mute: "user, topic, {options}",
@@ -359,12 +359,18 @@ export class Tidings {
     await this.#ask("DELETE /v1/users/{user_id}/tokens/{token_id}", { path });
   }
 
-  /** Add a chat destination. For a new `webhook` without a `secret`, the response contains a generated one. */
+  /**
+   * Add a chat destination. For a new `webhook` without a `secret`, the response contains a generated one.
+   * To change a URL, set `replace`. The user then loses their other destinations of this provider.
+   */
   async addDestination(
     user: UserName,
     destination: Body<"POST /v1/users/{user_id}/destinations">,
+    { replace, ...rest }: { replace?: boolean | undefined } & Abortable = {},
   ): Promise<Result<"POST /v1/users/{user_id}/destinations">> {
-    const parts = { path: await this.#pathOf(user), body: destination };
+    // The gateway rejects other options, so a misspelt `replace` does not leave the old URL in use.
+    const query = { ...rest, replace: replace || undefined };
+    const parts = { path: await this.#pathOf(user), query, body: destination };
     return await this.#ask("POST /v1/users/{user_id}/destinations", parts, ONCE);
   }
 

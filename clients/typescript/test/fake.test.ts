@@ -47,7 +47,7 @@ withFake("The fake stores users, and needs a response for other calls", async (f
   assert.deepEqual([await tidings.findUser("a/7"), await tidings.findUser(8)], [user, undefined]);
   const { push, sms, categories } = await tidings.setPreferences(7, { push: false, sms: null });
   assert.deepEqual([push, sms, categories], [false, true, {}]);
-  const destination = await tidings.addDestination(7, { provider: "telegram", address: -17 });
+  const destination = await tidings.addDestination(7, { provider: "telegram", address: -17 }, { replace: true });
   assert.equal(destination.provider, "telegram");
   await tidings.removeDestination(7, destination.id);
   assert.equal((await tidings.changeFollowers("issue:17", { add: [7] })).added, 1);

@@ -24,6 +24,16 @@ test("operations on users take numbers, empty fields, one address and the result
   ]);
 });
 
+test("a destination only replaces others if you ask for it", async () => {
+  const { client, asked } = remote();
+  const { signal } = new AbortController();
+  for (const options of [undefined, { replace: false, signal }, { replace: true }]) {
+    await client.addDestination(7, { provider: "telegram", address: -17 }, options);
+  }
+  const line = "POST /v1/users/7/destinations";
+  assert.deepEqual(asked.map((one) => one.line), [line, line, `${line}?replace=true`]);
+});
+
 test("a call that would miss its person, or lose an option, is not sent", async () => {
   const { client, asked } = remote();
   const mistakes: [string, ...unknown[]][] = [

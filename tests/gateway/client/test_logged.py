@@ -1,4 +1,4 @@
-"""The log of `tidings-client`, with the real gateway and services."""
+"""The log of `tidings-client` and its safe forms, with the real gateway and services."""
 
 from collections.abc import AsyncIterator
 from uuid import uuid4
@@ -72,3 +72,13 @@ async def test_choice_is_an_opt_out(client: AsyncTidings) -> None:
         await client.choose(user.external_id, categories={"marketing": {"email": wanted}})
         stored = await client.call("GET /v1/users/{user_id}", path={"user_id": user.id})
         assert bool(stored.get("opt_outs")) is not wanted
+
+
+async def test_destination_is_replaced(client: AsyncTidings) -> None:
+    """A destination is added to the others, unless it should `replace` them."""
+    user = await client.identify(uuid4().hex, name="Sales")
+    for number, replace, count in ((1, False, 1), (2, False, 2), (3, True, 1)):
+        address = f"https://example.com/{user.id}/{number}"
+        added = await client.add_destination(user.external_id, "webhook", address, replace=replace)
+        stored = [one.id for one in await client.destinations(user.external_id)]
+        assert (len(stored), added.id in stored) == (count, True)

@@ -417,13 +417,17 @@ class Tidings:
         *,
         name: str | None = None,
         secret: str | None = None,
+        replace: bool = False,
     ) -> Destination:
         """Add a chat destination: the URL of a webhook, or the id of a Telegram chat.
+
+        To change a URL, set `replace`. The user then loses their other destinations of this provider.
 
         The provider `webhook` signs with `secret`. Without one, the response contains a new one.
         """
         fields = {"provider": provider, "address": address, "name": name, "secret": secret}
-        path = f"{self._path_of(user)}/destinations"
+        query = _query(replace="true" if replace else None)
+        path = f"{self._path_of(user)}/destinations{query}"
         return self._call(Destination, "POST", path, fields, once=True)
 
     def destinations(self, user: UserName) -> list[Destination]:
