@@ -154,6 +154,14 @@ def test_headers_for_tidings():
     ]
 
 
+def test_readable_email_with_a_key():
+    """`X-Tidings-Confidential: false` does not change a request that may repeat an earlier one."""
+    readable = {"X-Tidings-Confidential": "false"}
+    assert through_django(with_headers(readable))["confidential"] is False
+    assert "confidential" not in through_django(with_headers(readable | {"Idempotency-Key": "order-17"}))
+    assert "confidential" not in through_django(with_headers(readable), request_id="order-17")
+
+
 @pytest.mark.parametrize("backend", [EmailBackend, OutboxEmailBackend, RelayEmailBackend])
 def test_invalid_headers_for_tidings(backend):
     """Every backend rejects the email immediately."""

@@ -29,8 +29,8 @@ class ReadableSecrets:
     ) -> list[RequestWarning]:
         """Count an email that has this warning. Returns its warnings, with the remedy that works over SMTP.
 
-        With `is_chosen`, a header leaves the email readable, so the warning is dropped. The gateway does not
-        know that, because `false` in the request would change its fingerprint.
+        `is_chosen` means that the email has the header with `false`, which drops the warning. The gateway
+        does not get that value, because it would change the request's fingerprint.
         """
         others = [one for one in warnings if one.code != UNMARKED]
         unmarked = next((one for one in warnings if one.code == UNMARKED), None)
@@ -53,6 +53,6 @@ class ReadableSecrets:
 
 def _remedy(key_id: object) -> str:
     return (
-        f'Send {{"smtp_confidential": true}} to PATCH /v1/api-keys/{key_id}. If the email contains no '
-        f"secret, give it the header `{CONFIDENTIAL_HEADER}: false`"
+        f'Send {{"smtp_confidential": true}} to PATCH /v1/api-keys/{key_id}, which applies within 10 '
+        f"minutes. If the email contains no secret, give it the header `{CONFIDENTIAL_HEADER}: false`"
     )

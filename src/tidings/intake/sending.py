@@ -23,6 +23,7 @@ from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span
 
 CALL_SECONDS = 20.0
 KEY_SECONDS = 600
+"""How long an API key's options are cached. The API, the console and the manual name this time."""
 READ_AT_ONCE = 2
 """Reading keeps a processor busy, and an email in memory several times."""
 

@@ -43,10 +43,11 @@ def options_in(headers: Mapping[str, object], options: NewNotification) -> NewNo
         Refused: `invalid_request`: a header for Tidings is misspelt, or its value is not valid.
     """
     found: dict[str, object] = {}
+    is_readable = False
     for name, written in headers.items():
         value = on_one_line(str(written))
         match name.lower(), value.lower():
-            case ("x-tidings-category" | "x-tidings-priority", "") | ("x-tidings-confidential", "false"):
+            case "x-tidings-category" | "x-tidings-priority", "":
                 pass
             case "x-tidings-category", _ if re.fullmatch("[a-z0-9][a-z0-9_.-]{0,99}", value):
                 found["category"] = value
@@ -54,6 +55,8 @@ def options_in(headers: Mapping[str, object], options: NewNotification) -> NewNo
                 found["priority"] = value.lower()
             case "x-tidings-confidential", "true":
                 found["confidential"] = True
+            case "x-tidings-confidential", "false":
+                is_readable = True
             case "idempotency-key", _ if value and not options.get("request_id"):
                 found["request_id"] = str(uuid5(NAMESPACE_URL, ascii(value)))
                 found["metadata"] = {**options.get("metadata", {}), KEY_FOR_EACH: "yes"}
@@ -63,7 +66,13 @@ def options_in(headers: Mapping[str, object], options: NewNotification) -> NewNo
                     "category), X-Tidings-Priority (critical, normal, bulk) or X-Tidings-Confidential "
                     "(true, false)"
                 )
-    return options | cast("NewNotification", found)
+    options = options | cast("NewNotification", found)
+    # `False` silences the warnings about secrets. But an email with a key may repeat one that was sent
+    # without the field, and the gateway would take it for another request.
+    has_key = options.get("request_id") or options.get("replace_key")
+    if is_readable and not has_key and options.get("confidential") is None:
+        options["confidential"] = False
+    return options
 
 
 def accepted(headers: Iterable[tuple[str, object]]) -> dict[str, str]:
