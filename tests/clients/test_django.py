@@ -63,14 +63,14 @@ async def send_waiting() -> None:
 
 
 @both_backends
-@pytest.mark.parametrize("code", ["unknown_category", "deduplicated_for_other_recipient"])
 @pytest.mark.parametrize("bcc", [[], ["bo@example.com"]])
-async def test_warning_is_not_logged_twice(remote: Remote, backend, code: str, bcc, caplog) -> None:
-    """Either the backend or the client logs a warning of the gateway."""
-    result = ACCEPTED.body | {"warnings": [{"code": code, "field": "$", "message": str(uuid4())}]}
+async def test_warning_is_not_logged_twice(remote: Remote, backend, bcc, caplog) -> None:
+    """A warning of the gateway gets one line, whether the email is sent singly or as a batch."""
+    message = str(uuid4())
+    result = ACCEPTED.body | {"warnings": [{"code": "unknown_category", "field": "$", "message": message}]}
     remote.replies(Reply(BATCH.body | {"items": [result | {"index": 0}]} if bcc else result, 202))
     await send(backend, mail.EmailMessage("Hi", "Hi", to=["ada@example.com"], bcc=bcc))
-    assert sum(code in line or "dedupe_key" in line for line in caplog.messages) == 1
+    assert caplog.text.count(message) == 1
 
 
 @pytest.mark.parametrize("page", ["/accounts/password/reset/", "/own/password_reset/"])

@@ -9,7 +9,7 @@ from client.remote import Remote, Reply, problem
 from clients.conftest import ACCEPTED, Both
 from tidings_client import Unavailable, tidings
 from tidings_client.testing import fake_tidings
-from tidings_client.warning_log import MAX_LOGGED, left_to_caller
+from tidings_client.warning_log import MAX_LOGGED
 
 ID = ACCEPTED.body["id"]
 ADA = "ada@example.com"
@@ -63,16 +63,6 @@ async def test_changing_messages_hide_no_other_warning(ask: Both, remote: Remote
     await ask("send", ADA, "welcome")
     assert len(logged(caplog)) == MAX_LOGGED + 1
     assert other["message"] in logged(caplog)[-1]
-
-
-async def test_warning_that_the_caller_logs(ask: Both, remote: Remote, caplog) -> None:
-    """Only that code is left out, and only in the block."""
-    own, other = new_warning(), new_warning()
-    remote.replies(Reply(ACCEPTED.body | {"warnings": [own, other]}))
-    with left_to_caller(own["code"]):
-        await ask("send", ADA, "welcome")
-    await ask("send", ADA, "welcome")
-    assert [own["code"] in line for line in logged(caplog)] == [False, True]
 
 
 async def test_unreadable_warnings_are_ignored(ask: Both, remote: Remote) -> None:

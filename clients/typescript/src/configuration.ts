@@ -110,7 +110,7 @@ function variable(name: string): string | undefined {
   }
 }
 
-function readFile(path: string): string {
+export function readFile(path: string): string {
   // An import would break bundles for edge runtimes.
   const files = host()?.getBuiltinModule?.("fs");
   if (!files) throw new Error("reading files needs Node.js 20.16 or newer");

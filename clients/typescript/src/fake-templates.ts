@@ -1,5 +1,5 @@
 // The test double's checks of templates, by the file that `tidings templates` keeps in their folder.
-import { notConfigured } from "./configuration.js";
+import { notConfigured, readFile } from "./configuration.js";
 import { type Fault, Refused } from "./errors.js";
 import type { Json } from "./values.js";
 
@@ -8,11 +8,6 @@ export type TemplatesFile = Record<
   string,
   { default_channels: string[]; variables: Record<string, string[]>; required_by_schema: string[] }
 >;
-
-/** Edge runtimes have no `process`, or only its `env`. */
-interface Host {
-  getBuiltinModule?(name: "fs"): { readFileSync(path: string, encoding: "utf8"): string };
-}
 
 const FILE = "test-double.json";
 
@@ -49,13 +44,11 @@ export class FakeTemplates {
 }
 
 function read(folder: string): TemplatesFile {
-  // An import would break bundles for edge runtimes.
-  const files = (globalThis as { process?: Host }).process?.getBuiltinModule?.("fs");
-  if (!files) throw notConfigured(`This runtime cannot read files. Import ${FILE}, and pass it as \`templates\``);
   try {
-    return JSON.parse(files.readFileSync(`${folder}/${FILE}`, "utf8"));
+    return JSON.parse(readFile(`${folder}/${FILE}`));
   } catch (error) {
-    const remedy = `To write it, run \`tidings templates pull --folder ${folder}\`, or \`push\``;
+    const remedy = `To write it, run \`tidings templates pull --folder ${folder}\`, or \`push\`. ` +
+      "If your runtime cannot read files, import the file, and pass it as `templates`";
     throw notConfigured(`${folder}/${FILE} cannot be read: ${error}. ${remedy}`);
   }
 }

@@ -1,6 +1,5 @@
 """Builds the `request` of a row in the outbox (docs/outbox.md)."""
 
-import re
 from collections.abc import Mapping
 from typing import Any, Unpack
 
@@ -8,10 +7,7 @@ import msgspec
 
 from tidings_client.errors import invalid
 from tidings_client.options import Options, Several, To, as_notification
-from tidings_client.values import as_json
-
-_NUL = re.compile(rb"(\\\\)|\\u0000")
-"""U+0000 in JSON, which `jsonb` rejects. The group keeps an escaped backslash, which `u0000` may follow."""
+from tidings_client.values import as_json, without_nul
 
 
 def outbox_request(
@@ -34,7 +30,7 @@ def outbox_request(
         raise invalid("Leave `request_id` out: the relay makes it from the row's id. Use `dedupe_key`")
     if "send_at" in request and "replace_key" not in request:
         raise invalid("`send_at` needs a `replace_key` here. Otherwise, use the row's column `send_at`")
-    return msgspec.json.decode(_NUL.sub(rb"\1", as_json(request)), type=dict[str, Any])
+    return msgspec.json.decode(without_nul(as_json(request).decode()), type=dict[str, Any])
 
 
 def _require_recipient(to: object) -> None:

@@ -14,6 +14,8 @@ _IDENTIFYING = re.compile(r"(.+_)?id|replace_key")
 _LARGEST_SAFE = 2**53 - 1
 """The largest whole number that every reader of JSON keeps exactly."""
 _MAX_DIGITS = 1_000
+_NUL = re.compile(r"(\\\\)|\\u0000")
+"""U+0000 in JSON. The group keeps an escaped backslash, which `u0000` may follow."""
 
 
 def as_id(value: object) -> str:
@@ -84,6 +86,11 @@ def with_numbers(variables: object) -> object:
 def well_formed(text: str) -> str:
     """A text with U+FFFD for each lone surrogate, which remains if a text was cut within an emoji."""
     return text if text.isascii() else text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+
+
+def without_nul(json: str) -> str:
+    """JSON without U+0000, which PostgreSQL's `jsonb` rejects."""
+    return _NUL.sub(r"\1", json)
 
 
 def _with_numbers(value: object, *, inside: bool) -> object:

@@ -3,9 +3,8 @@
 import logging
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager, suppress
-from contextvars import ContextVar
+from collections.abc import Collection
+from contextlib import suppress
 from time import monotonic
 from typing import Final
 
@@ -22,7 +21,6 @@ _SENDING: Final = re.compile(r"POST /v1/(notifications|broadcasts|schedules)\b(?
 """The calls whose body's warnings are logged. The caller of a dry run reads them."""
 
 _log = logging.getLogger("tidings_client")
-_left_to_caller = ContextVar[str | None]("left_to_caller", default=None)
 
 
 class _Result(msgspec.Struct):
@@ -71,16 +69,6 @@ def log_warnings(method: str, path: str, answer: Answer) -> None:
                 _log_new_warnings(result)
 
 
-@contextmanager
-def left_to_caller(code: str) -> Iterator[None]:
-    """Do not log the warnings with this code in the block, because the caller logs them with more details."""
-    token = _left_to_caller.set(code)
-    try:
-        yield
-    finally:
-        _left_to_caller.reset(token)
-
-
 def log_rejected(batch: Batch) -> None:
     """Log one line for the rejected notifications of a batch. Their messages may contain addresses."""
     rejected = [(one.index, one.problem) for one in batch.items if one.problem]
@@ -112,5 +100,5 @@ def log_unknown(changed: ChangedMembers, added: Collection[str], target: str) ->
 
 def _log_new_warnings(result: _Result) -> None:
     for one in result.warnings:
-        if one.code != _left_to_caller.get() and _recent.add(one):
+        if _recent.add(one):
             _log.warning("Tidings warns of %s at %s: %s (id %s)", one.code, one.field, one.message, result.id)

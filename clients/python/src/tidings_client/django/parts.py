@@ -21,7 +21,6 @@ from tidings_client.django.senders import KEY_FOR_EACH, selection
 from tidings_client.errors import Fault, Refused, TidingsError
 from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
-from tidings_client.warning_log import left_to_caller
 
 MAX_LOGGED = 3
 MAX_TOGETHER = 100
@@ -85,8 +84,7 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
     common, notifications = selection.apply(part, tidings), notifications_of(part)
     if len(notifications) == 1:
         try:
-            with left_to_caller(OTHER_RECIPIENT):
-                accepted = tidings.send(**(common | notifications[0]))
+            accepted = tidings.send(**(common | notifications[0]))
         except Refused as refused:
             raise _explained(refused, recipients_of(part)[0]) from None
         if any(warning.code == OTHER_RECIPIENT for warning in accepted.warnings):

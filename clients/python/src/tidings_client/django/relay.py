@@ -1,6 +1,5 @@
 """The email backend that writes into the table of the relay, `tidings run outbox` (docs/outbox.md)."""
 
-import re
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from uuid import UUID, uuid5
@@ -15,9 +14,7 @@ from tidings_client.django.messages import as_row, can_arrive, options_of
 from tidings_client.django.parts import notifications_of, parts_of
 from tidings_client.django.senders import KEY_FOR_EACH, as_sent
 from tidings_client.options import NewNotification, as_notification
-
-_NUL = re.compile(r"(\\\\)|\\u0000")
-"""U+0000 in JSON, which `jsonb` rejects. The group keeps an escaped backslash, which `u0000` may follow."""
+from tidings_client.values import without_nul
 
 
 class RelayEmailBackend(TidingsBackend):
@@ -60,5 +57,5 @@ def _requests(email: NewNotification, key: str | None) -> list[str]:
         for own in notifications_of(part):
             once = {"dedupe_key": str(uuid5(UUID(own["request_id"]), content))} if content else {}
             request = as_notification({**as_sent(part), **once, **own, "request_id": key}, {})
-            requests.append(_NUL.sub(r"\1", as_row(request)))
+            requests.append(without_nul(as_row(request)))
     return requests
