@@ -163,7 +163,7 @@ nav:
           - SMTP intake: reference/smtp.md
       - Users:
           - Identity and addresses: reference/users.md
-          - PUT, POST, PATCH and DELETE for users: reference/older-user-calls.md
+          - Older calls and forms: reference/older-user-calls.md
           - Preferences and opt-outs: reference/preferences.md
           - Importing: reference/importing.md
           - Audiences: reference/audiences.md
