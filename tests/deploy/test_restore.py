@@ -19,7 +19,9 @@ from simulator.running import Simulator, running, settings_in
 from support.commands import folder_for_homes
 from support.polling import eventually
 
-BACKUP, TEST, RESTORE = (block.text for block in blocks(ROOT / "docs" / "backup.md"))
+BACKUP, TEST, RESTORE = (
+    block.text for block in blocks(ROOT / "docs" / "backup.md") if block.text.startswith("tidings ")
+)
 BEFORE, AFTER = 200, 40
 """How many notifications are accepted before the backup begins and after it has ended, at least."""
 QUEUED = 90
