@@ -1,8 +1,4 @@
-"""A shop that welcomes new customers by email.
-
-It needs `pip install ../../clients/python django`.
-Run `python manage.py migrate`, then `python manage.py runserver`.
-"""
+"""A shop with accounts and a newsletter. README.md shows how to run it."""
 
 import os
 import sys

@@ -15,7 +15,7 @@ from fastapi.responses import HTMLResponse, JSONResponse
 from pydantic import BaseModel
 from starlette.middleware.sessions import SessionMiddleware
 
-from tidings_client import Refused
+from tidings_client import Refused, Unavailable
 from tidings_client.aio import tidings
 
 PAGE = Path(__file__).with_name("shop.html").read_text("utf-8")
@@ -66,7 +66,8 @@ async def signup(person: Person, request: Request) -> dict[str, str]:
     customer = uuid4().hex
     variables = {"name": person.name, "link": "https://example.com/start"}
     await tidings.identify(customer, name=person.name, email=person.email)
-    await tidings.send({"external_id": customer}, "welcome", variables, also=["inbox"])
+    to = {"external_id": customer}
+    await tidings.send(to, "welcome", variables, request_id=f"welcome-{customer}", also=["inbox"])
     request.session["customer"] = customer
     return {"welcome": person.name}
 
@@ -74,10 +75,13 @@ async def signup(person: Person, request: Request) -> dict[str, str]:
 @app.post("/products/{product}/comments", status_code=201)
 async def add_comment(product: str, comment: Comment, customer: Customer) -> dict[str, int | None]:
     """Tell the followers of the product, except the author, who follows it from now on."""
+    comment_id = uuid4().hex  # stands in for the id from your database
     topic = f"product:{product}"
     await tidings.change_followers(topic, add=[customer])
     variables = {"product": product, "text": comment.text}
-    accepted = await tidings.send_to_followers(topic, "product-comment", variables, actor=customer)
+    accepted = await tidings.send_to_followers(
+        topic, "product-comment", variables, request_id=f"comment-{comment_id}", actor=customer
+    )
     return {"told": accepted.recipients}
 
 
@@ -98,6 +102,12 @@ async def mute(product: str, customer: Customer) -> None:
 async def refused(_: Request, error: Refused) -> JSONResponse:
     """Return the reason why the request was rejected, such as an invalid address."""
     return JSONResponse({"error": str(error)}, 422)
+
+
+@app.exception_handler(Unavailable)
+async def unavailable(_request: Request, _error: Unavailable) -> JSONResponse:
+    """Ask the customer to try again while Tidings is down."""
+    return JSONResponse({"error": "Please try again in a minute."}, 503)
 
 
 async def set_up() -> None:

@@ -9,7 +9,7 @@ from uuid import uuid4
 
 from flask import Flask, abort, render_template, request, session
 
-from tidings_client import Refused, tidings
+from tidings_client import Refused, Unavailable, tidings
 
 TIDINGS_URL = os.environ.get("TIDINGS_URL", "http://127.0.0.1:8000")
 
@@ -38,7 +38,8 @@ def signup() -> tuple[dict[str, str], int]:
     customer = uuid4().hex
     variables = {"name": person["name"], "link": "https://example.com/start"}
     tidings.identify(customer, name=person["name"], email=person["email"])
-    tidings.send({"external_id": customer}, "welcome", variables, also=["inbox"])
+    to = {"external_id": customer}
+    tidings.send(to, "welcome", variables, request_id=f"welcome-{customer}", also=["inbox"])
     session["customer"] = customer
     return {"welcome": person["name"]}, 201
 
@@ -47,3 +48,9 @@ def signup() -> tuple[dict[str, str], int]:
 def refused(error: Refused) -> tuple[dict[str, str], int]:
     """Return the reason why the request was rejected, such as an invalid address."""
     return {"error": str(error)}, 422
+
+
+@app.errorhandler(Unavailable)
+def unavailable(_: Unavailable) -> tuple[dict[str, str], int]:
+    """Ask the customer to try again while Tidings is down."""
+    return {"error": "Please try again in a minute."}, 503

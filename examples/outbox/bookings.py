@@ -10,6 +10,8 @@ from sqlalchemy import DateTime, FetchedValue, ForeignKey, create_engine, delete
 from sqlalchemy.dialects.postgresql import JSONB
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
 
+from tidings_client import outbox_request
+
 
 class Base(DeclarativeBase):
     """The application's tables."""
@@ -33,19 +35,24 @@ class Booking(Base):
 
     __tablename__ = "bookings"
     id: Mapped[int] = mapped_column(primary_key=True)
-    email: Mapped[str]
+    customer: Mapped[str]
     starts_at: Mapped[datetime] = mapped_column(DateTime(timezone=True))
     # Without `cascade`, `session.delete(booking)` only clears `booking_id`, and the reminder is sent.
     messages: Mapped[list[Outbox]] = relationship(cascade="all, delete-orphan", passive_deletes=True)
 
 
-def book(session: Session, email: str, time: str) -> str:
+def book(session: Session, customer: str, time: str) -> str:
     """Add a booking, and a reminder for the day before. Returns the booking's id."""
     starts_at = datetime.fromisoformat(time)
-    content = {"email": {"subject": "Your booking", "text": f"We expect you at {time}."}}
-    request = {"channel": "email", "to": email, "content": content}
+    request = outbox_request(
+        {"external_id": customer},
+        category="transactional",
+        subject="Your booking",
+        text=f"We expect you at {time}.",
+        expires_at=starts_at,
+    )
     reminder = Outbox(send_at=starts_at - timedelta(days=1), request=request)
-    booking = Booking(email=email, starts_at=starts_at, messages=[reminder])
+    booking = Booking(customer=customer, starts_at=starts_at, messages=[reminder])
     session.add(booking)
     session.flush()
     return str(booking.id)
@@ -59,7 +66,7 @@ def cancel(session: Session, booking_id: str) -> str:
 
 def missed(session: Session) -> str:
     """List the bookings whose reminder did not arrive."""
-    query = select(Booking.id, Booking.email, Outbox.status, Outbox.reason).join(Booking.messages)
+    query = select(Booking.id, Booking.customer, Outbox.status, Outbox.reason).join(Booking.messages)
     query = query.where(Outbox.finished_at.is_not(None), Outbox.status.not_in(["sent", "delivered"]))
     rows = session.execute(query.order_by(Booking.id))
     return "\n".join(" ".join(map(str, row)) for row in rows)

@@ -1,7 +1,7 @@
 -- Run this after the output of `tidings outbox sql`.
 create table bookings (
     id integer generated always as identity primary key,
-    email text not null,
+    customer text not null,
     starts_at timestamptz not null
 );
 alter table tidings_outbox add booking_id integer references bookings on delete cascade;

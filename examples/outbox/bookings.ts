@@ -1,6 +1,7 @@
 // Bookings with a reminder, in Drizzle. README.md shows how to run it.
 import { and, eq, isNotNull, notInArray } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
+import { outboxRequest } from "tidings-client";
 import { outbox } from "./outbox.js";
 import { bookings } from "./schema.js";
 
@@ -8,13 +9,17 @@ const DAY = 24 * 60 * 60 * 1000;
 const db = drizzle(process.env.DATABASE_URL!);
 
 /** Adds a booking, and a reminder for the day before. Returns the booking's id. */
-function book(email: string, time: string) {
+function book(customer: string, time: string) {
   const startsAt = new Date(time);
-  const content = { email: { subject: "Your booking", text: `We expect you at ${time}.` } };
-  const request = { channel: "email", to: email, content };
+  const request = outboxRequest({ external_id: customer }, {
+    category: "transactional",
+    subject: "Your booking",
+    text: `We expect you at ${time}.`,
+    expires_at: startsAt,
+  });
   // One transaction commits the booking and its reminder, or neither.
   return db.transaction(async (tx) => {
-    const [booking] = await tx.insert(bookings).values({ email, startsAt }).returning();
+    const [booking] = await tx.insert(bookings).values({ customer, startsAt }).returning();
     const sendAt = new Date(startsAt.getTime() - DAY);
     await tx.insert(outbox).values({ bookingId: booking.id, sendAt, request });
     return String(booking.id);
@@ -30,7 +35,7 @@ async function cancel(bookingId: string) {
 /** Lists the bookings whose reminder did not arrive. */
 async function missed() {
   const rows = await db
-    .select({ id: bookings.id, email: bookings.email, status: outbox.status, reason: outbox.reason })
+    .select({ id: bookings.id, customer: bookings.customer, status: outbox.status, reason: outbox.reason })
     .from(bookings)
     .innerJoin(outbox, eq(outbox.bookingId, bookings.id))
     .where(and(isNotNull(outbox.finishedAt), notInArray(outbox.status, ["sent", "delivered"])))

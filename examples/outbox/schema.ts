@@ -3,6 +3,6 @@ import { integer, pgTable, text, timestamp } from "drizzle-orm/pg-core";
 
 export const bookings = pgTable("bookings", {
   id: integer().primaryKey().generatedAlwaysAsIdentity(),
-  email: text().notNull(),
+  customer: text().notNull(),
   startsAt: timestamp("starts_at", { withTimezone: true }).notNull(),
 });

@@ -38,6 +38,9 @@ async def running(name: str, folder: Path, stack: Stack) -> AsyncIterator[httpx.
     shutil.copytree(ROOT / "examples" / name, folder, dirs_exist_ok=True)
     if name == "django":
         await (await _start(folder, stack, ("manage.py", "migrate"))).wait()
+        # Other tests share the installation, and may have an account with the id 1.
+        first = f"from django.contrib.auth.models import User; User.objects.create(pk={secrets.randbits(48)})"
+        assert await (await _start(folder, stack, ("manage.py", "shell", "-c", first))).wait() == 0
     port = free_port()
     process = await _start(folder, stack, [word.format(port=port) for word in COMMANDS[name]])
     try:
@@ -78,9 +81,40 @@ async def email_to(stack: Stack, address: str, subject: str) -> str:
     return found[0]
 
 
-async def _is_welcomed(stack: Stack, token: str) -> bool:
+async def put_newsletter(stack: Stack) -> None:
+    """Create the list to which the customers of the shops subscribe."""
+    newsletter = {"name": "Newsletter", "category": "marketing"}
+    (await stack.http.put(f"{stack.gateway}/v1/audiences/newsletter", json=newsletter)).raise_for_status()
+
+
+async def lists_of(stack: Stack, user_id: str) -> list[str]:
+    return (await stack.http.get(f"{stack.gateway}/v1/users/{user_id}/export")).json()["audiences"]
+
+
+async def is_erased(stack: Stack, address: str) -> bool:
+    return not (await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})).json()["users"]
+
+
+async def _titles_at_bell(stack: Stack, token: str) -> list[str]:
     answer = await stack.http.get(f"{stack.gateway}/v1/inbox", headers={"Authorization": f"Bearer {token}"})
-    return [item["title"] for item in answer.json()["items"]] == ["Welcome, Ada"]
+    return [item["title"] for item in answer.json()["items"]]
+
+
+async def _is_welcomed(stack: Stack, token: str) -> bool:
+    return await _titles_at_bell(stack, token) == ["Welcome, Ada"]
+
+
+async def _leave_private_message(stack: Stack, address: str) -> None:
+    """Give the owner of an address a message, which a customer who only claims the address must not see."""
+    private = {"request_id": address, "channel": "inbox", "content": {"inbox": {"title": "Private"}}}
+    accepted = await stack.http.post(f"{stack.gateway}/v1/notifications", json=private | {"to": address})
+    await stack.wait_settled(accepted.json()["id"])
+
+
+async def _submit(http: httpx.AsyncClient, path: str, **fields: str) -> int:
+    """Send a form of the Django shop, and return the status."""
+    answer = await http.post(path, data=fields | {"csrfmiddlewaretoken": http.cookies["csrftoken"]})
+    return answer.status_code
 
 
 def _owner_of(token: str) -> str:
@@ -120,18 +154,15 @@ async def _discuss(http: httpx.AsyncClient, stack: Stack, folder: Path, address:
     await run_command("cancel", "--topic", f"product:{product}", "--home", str(stack.home))
 
 
-@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.parametrize("name", ["flask", "fastapi"])
 async def test_example_application(stack: Stack, name: str, tmp_path: Path) -> None:
-    """New customers are welcomed by email and at the bell. FastAPI has comments, Django password resets."""
+    """New customers are welcomed by email and at the bell. FastAPI also has comments."""
     form = "json" if name == "fastapi" else "data"
     address = f"{secrets.token_hex(6)}@example.com"
     async with running(name, tmp_path, stack) as http:
         assert (await http.get("/inbox-token")).status_code == 401
-        # The owner of the address has a message, which a new customer with this address must not see.
-        private = {"request_id": address, "channel": "inbox", "content": {"inbox": {"title": "Private"}}}
-        accepted = await stack.http.post(f"{stack.gateway}/v1/notifications", json=private | {"to": address})
-        await stack.wait_settled(accepted.json()["id"])
-        ada = {"email": address, "name": "Ada", "password": PASSWORD}
+        await _leave_private_message(stack, address)
+        ada = {"email": address, "name": "Ada"}
         answer = await http.post("/signup", **{form: ada})
         assert answer.status_code == 201, answer.text
         assert "Ada" in await email_to(stack, address, "Welcome")
@@ -140,16 +171,50 @@ async def test_example_application(stack: Stack, name: str, tmp_path: Path) -> N
         await eventually(lambda: _is_welcomed(stack, token))
         if name == "fastapi":
             await _discuss(http, stack, tmp_path, address)
-        if name != "django":
-            http.cookies.clear()
-            await http.post("/signup", **{form: ada})
-            other = (await http.get("/inbox-token")).json()["access_token"]
-            assert _owner_of(other) != _owner_of(token), "an address opens the inbox of another customer"
-            answer = await http.post("/signup", **{form: ada | {"email": "nobody"}})
-            assert answer.status_code == 422
-            return
-        page = await http.get("/accounts/password_reset/")
-        token = re.search(r'name="csrfmiddlewaretoken" value="(\w+)"', page.text)
-        assert token is not None
-        await http.post("/accounts/password_reset/", data={"email": address, "csrfmiddlewaretoken": token[1]})
+        http.cookies.clear()
+        await http.post("/signup", **{form: ada})
+        other = (await http.get("/inbox-token")).json()["access_token"]
+        assert _owner_of(other) != _owner_of(token), "an address opens the inbox of another customer"
+        answer = await http.post("/signup", **{form: ada | {"email": "nobody"}})
+        assert answer.status_code == 422
+
+
+async def test_django_example(stack: Stack, tmp_path: Path) -> None:
+    """A customer confirms the address, subscribes, asks for a password reset, and is erased."""
+    address = f"{secrets.token_hex(6)}@example.com"
+    await put_newsletter(stack)
+    await _leave_private_message(stack, address)
+    async with running("django", tmp_path, stack) as http:
+        assert (await http.get("/inbox-token")).status_code == 401
+        assert await _submit(http, "/signup", email=address, name="Ada", password=PASSWORD) == 302
+        assert "/inbox/tidings-inbox.js" in (await http.get("/")).text
+        token = (await http.get("/inbox-token")).json()["access_token"]
+        assert await _titles_at_bell(stack, token) == []
+        assert await _submit(http, "/subscribe") == 403
+
+        link = re.search(r"http\S+/confirm\?\S+", await email_to(stack, address, "Confirm"))[0]
+        async with httpx.AsyncClient(timeout=TIMEOUT) as scanner:
+            assert (await scanner.get(link)).headers["location"].startswith("/accounts/login/")
+        assert (await http.get(link)).headers["location"] == "/"
+        assert "Ada" in await email_to(stack, address, "Welcome")
+
+        async def has_both_messages() -> bool:
+            return sorted(await _titles_at_bell(stack, token)) == ["Private", "Welcome, Ada"]
+
+        await eventually(has_both_messages)
+        [user] = (await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})).json()[
+            "users"
+        ]
+        assert await _submit(http, "/subscribe") == 302
+        assert await lists_of(stack, user["id"]) == ["newsletter"]
+        assert await _submit(http, "/unsubscribe") == 302
+        assert await lists_of(stack, user["id"]) == []
+
+        assert await _submit(http, "/accounts/password_reset/", email=address) == 302
         assert "/accounts/reset/" in await email_to(stack, address, "Password reset")
+
+        assert await _submit(http, "/delete-account") == 302
+        await email_to(stack, address, "Goodbye")
+        await eventually(lambda: is_erased(stack, address))
+        assert (await http.get("/inbox-token")).status_code == 401
+    assert "tidings.W001" not in (tmp_path / "shown.txt").read_text()

@@ -1,6 +1,7 @@
 """`examples/nextjs`, built outside the repository with both npm packages, and used in a browser."""
 
 import asyncio
+import re
 import secrets
 import shutil
 from base64 import b64encode
@@ -12,7 +13,7 @@ import pytest
 from playwright.async_api import Page, expect
 
 from docs.markdown import ROOT
-from journeys.test_example_apps import email_to
+from journeys.test_example_apps import email_to, is_erased, lists_of, put_newsletter
 from support.browsers import open_browser
 from support.npm import NEXT, NODE, OPTIONS, install, run
 from support.polling import eventually
@@ -61,7 +62,9 @@ async def shop(project: Path) -> AsyncIterator[tuple[Stack, httpx.AsyncClient]]:
         endpoint = {"url": f"{url}/callback", "events": ["notification.bounced"], "secret": SECRET}
         added = await stack.http.put(f"{stack.gateway}/v1/callback-endpoints/named/shop", json=endpoint)
         assert added.is_success, added.text
+        await put_newsletter(stack)
         settings = {
+            "SHOP_URL": url,
             "TIDINGS_URL": stack.gateway,
             "TIDINGS_API_KEY": stack.ready["api_key"],
             "TIDINGS_CALLBACK_SECRET": SECRET,
@@ -93,11 +96,17 @@ async def sign_up(page: Page, address: str, name: str) -> None:
     await page.get_by_label("Email").fill(address)
     await page.get_by_label("Name").fill(name)
     await page.get_by_role("button", name="Sign up").click()
-    await expect(page.locator("output")).to_contain_text(address)
+    await expect(page.get_by_text(f"Please confirm {address}")).to_be_visible()
+
+
+async def press(page: Page, button: str, notice: str) -> None:
+    """Press a button, and wait for its response."""
+    await page.get_by_role("button", name=button, exact=True).click()
+    await expect(page.locator("output")).to_contain_text(notice)
 
 
 async def test_nextjs_example(shop: tuple[Stack, httpx.AsyncClient]) -> None:
-    """Customers are welcomed by email and at their own bell, which reports a bounce. Both runtimes send."""
+    """A customer confirms, subscribes and is erased. A bounce shows at the bell. Both runtimes send."""
     stack, http = shop
     assert (await http.get("/inbox-token")).status_code == 401
     assert (await http.post("/callback", json={"type": "notification.bounced"})).status_code == 401
@@ -113,13 +122,25 @@ async def test_nextjs_example(shop: tuple[Stack, httpx.AsyncClient]) -> None:
         await page.goto(str(http.base_url))
         address = f"{secrets.token_hex(6)}@example.com"
         await sign_up(page, address, "<Ada>")
+        link = re.search(r"http\S+/confirm\?\S+", await email_to(stack, address, "Confirm"))[0]
+        assert (await http.get(link)).status_code == 403, "the link works without the customer's session"
+        await page.goto(link)
         assert "<Ada>" in await email_to(stack, address, "Welcome")
-        await page.reload()  # the server renders the bell
         await expect(page.get_by_role("button", name="Unread: 1")).to_be_visible()
 
+        users = await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})
+        [user] = users.json()["users"]
+        assert user["confirmed"]["email"]
+        await press(page, "Subscribe", "You have subscribed")
+        assert await lists_of(stack, user["id"]) == ["newsletter"]
+        await press(page, "Unsubscribe", "You have unsubscribed")
+        assert await lists_of(stack, user["id"]) == []
+        await page.get_by_role("button", name="Delete account").click()
+        await email_to(stack, address, "Goodbye")
+        await eventually(lambda: is_erased(stack, address))
+
         await sign_up(page, BOUNCES, "Bo")
-        await page.get_by_role("button", name="Unread: 2").click()
-        await expect(page.get_by_role("listitem")).to_have_count(2)
-        await expect(page.get_by_text("Welcome, Bo")).to_be_visible()
+        await page.get_by_role("button", name="Unread: 1").click()
+        await expect(page.get_by_role("listitem")).to_have_count(1)
         await expect(page.get_by_text(f"Our email to {BOUNCES} was returned.")).to_be_visible()
         assert errors == []

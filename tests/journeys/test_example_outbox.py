@@ -18,6 +18,7 @@ from support.ports import free_port
 from support.servers import create_database
 from support.stack import Stack
 from tidings.kit.ids import now
+from typescript.package import PACKAGE, build
 
 pytestmark = pytest.mark.journey
 
@@ -30,6 +31,8 @@ def program(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[object, ...
     if request.param == "sqlalchemy":
         return sys.executable, EXAMPLE / "bookings.py"
     install(EXAMPLE, tmp_path)
+    build()
+    (tmp_path / "node_modules" / "tidings-client").symlink_to(PACKAGE)
     return NODE, "--import", "tsx", "bookings.ts"
 
 
@@ -56,17 +59,20 @@ async def database_url(stack: Stack, postgres_admin_url: str, tmp_path: Path) ->
 async def test_outbox_example(
     stack: Stack, program: tuple[object, ...], database_url: str, tmp_path: Path
 ) -> None:
-    """A booking gets its reminder, a cancelled one gets none, and a rejected reminder is listed."""
+    """A booking gets its reminder, a cancelled one gets none, and that of an unknown user is listed."""
 
     async def bookings(*words: str) -> str:
         done = await asyncio.to_thread(run, tmp_path, *program, *words, DATABASE_URL=database_url)
         return done.stdout.strip()
 
-    ada, bo = (f"{secrets.token_hex(6)}@example.com" for _ in range(2))
+    ada, bo, unknown = (secrets.token_hex(6) for _ in range(3))
+    for customer in (ada, bo):
+        account = {"external_id": customer, "email": f"{customer}@example.com", "confirmed": True}
+        (await stack.http.post(f"{stack.gateway}/v1/users/identify", json=account)).raise_for_status()
     soon, later = ((now() + timedelta(hours=hours)).isoformat() for hours in (23, 25))
     cancelled = await bookings("book", bo, later)
     await bookings("book", ada, soon)
-    rejected = await bookings("book", "not-an-address", soon)
+    rejected = await bookings("book", unknown, soon)
     async with asyncpg.create_pool(database_url, min_size=1) as database:
 
         async def states() -> list[str]:
@@ -79,6 +85,6 @@ async def test_outbox_example(
         await eventually(is_reported)
         await bookings("cancel", cancelled)
         assert await states() == ["sent", "rejected"]
-    assert [email["subject"] for email in await stack.inbox(ada)] == ["Your booking"]
-    assert await stack.inbox(bo) == []
-    assert await bookings("missed") == f"{rejected} not-an-address rejected invalid_request"
+    assert [email["subject"] for email in await stack.inbox(f"{ada}@example.com")] == ["Your booking"]
+    assert await stack.inbox(f"{bo}@example.com") == []
+    assert await bookings("missed") == f"{rejected} {unknown} rejected unknown_user"

@@ -5,11 +5,14 @@ from pathlib import Path
 
 import django
 
-# Django's own emails need only this setting, such as those that reset a password.
+# Django's own emails go through Tidings. Only their recipients can read them, as password resets require.
 if django.VERSION >= (6, 1):
-    MAILERS = {"default": {"BACKEND": "tidings_client.django.EmailBackend"}}
+    MAILERS = {
+        "default": {"BACKEND": "tidings_client.django.EmailBackend", "OPTIONS": {"confidential": True}}
+    }
 else:
     EMAIL_BACKEND = "tidings_client.django.EmailBackend"
+    TIDINGS_EMAIL = {"confidential": True}
 # Browsers load the bell from here.
 TIDINGS_URL = os.environ.get("TIDINGS_URL", "http://127.0.0.1:8000")
 
@@ -18,6 +21,7 @@ SECRET_KEY = os.environ.get("SECRET_KEY", "only for this example")
 DEBUG = True
 ALLOWED_HOSTS = ["localhost", "127.0.0.1"]
 ROOT_URLCONF = "shop.urls"
+LOGIN_REDIRECT_URL = "/"
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": BASE_DIR / "shop.sqlite3"}}
 INSTALLED_APPS = [
     "django.contrib.admin",
@@ -32,6 +36,7 @@ MIDDLEWARE = [
     "django.middleware.csrf.CsrfViewMiddleware",
     "django.contrib.auth.middleware.AuthenticationMiddleware",
     "django.contrib.messages.middleware.MessageMiddleware",
+    "shop.middleware.OutageMiddleware",
 ]
 TEMPLATES = [
     {

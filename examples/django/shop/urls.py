@@ -3,12 +3,17 @@
 from django.contrib import admin
 from django.urls import include, path
 
-from shop.views import inbox_token, shop, signup
+from shop import views
 
 urlpatterns = [
-    path("", shop),
-    path("inbox-token", inbox_token),
-    path("signup", signup),
+    path("", views.shop),
+    path("inbox-token", views.inbox_token),
+    path("signup", views.signup),
+    path("send-link", views.send_link),
+    path("confirm", views.confirm),
+    path("subscribe", views.subscribe),
+    path("unsubscribe", views.unsubscribe),
+    path("delete-account", views.delete_account),
     path("accounts/", include("django.contrib.auth.urls")),
     path("admin/", admin.site.urls),
 ]

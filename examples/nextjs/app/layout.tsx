@@ -12,7 +12,7 @@ export default async function Layout({ children }: { children: ReactNode }) {
         <header style={{ display: "flex", justifyContent: "space-between", alignItems: "center" }}>
           <h1>Shop</h1>
           {/* With the key, each customer gets a new bell. Browsers must be able to reach the URL. */}
-          {customer && <Bell key={customer} url={process.env.TIDINGS_URL ?? "http://127.0.0.1:8000"} />}
+          {customer && <Bell key={customer.id} url={process.env.TIDINGS_URL ?? "http://127.0.0.1:8000"} />}
         </header>
         <main>{children}</main>
       </body>

@@ -1,6 +1,7 @@
 import { Refused, tidings, verifyCallback } from "tidings-client";
+import { customers } from "../session";
 
-/** Receives callbacks from Tidings. If the welcome email bounces, the customer reads that at the bell. */
+/** Receives callbacks from Tidings. If the email with the link bounces, the customer reads that at the bell. */
 export async function POST(request: Request) {
   let event;
   try {
@@ -9,14 +10,19 @@ export async function POST(request: Request) {
     if (error instanceof Refused && error.code === "invalid_signature") return new Response(null, { status: 401 });
     throw error;
   }
-  if (event.type === "notification.bounced" && event.data.metadata.customer) {
-    const body = `Our email to ${event.data.recipient?.address} was returned.`;
-    await tidings.send({ external_id: event.data.metadata.customer }, {
-      // A callback can arrive twice. With the same request id, the message is only sent once.
-      request_id: event.id,
-      channel: "inbox",
-      content: { inbox: { title: "Please check your email address", body } },
-    });
+  if (event.type === "notification.bounced") {
+    const customer = customers.get(event.data.metadata.customer ?? "");
+    if (customer) {
+      await tidings.send({ external_id: customer.id }, {
+        // A callback can arrive twice. With the same request id, the message is only sent once.
+        request_id: event.id,
+        channel: "inbox",
+        category: "transactional",
+        content: {
+          inbox: { title: "Please check your email address", body: `Our email to ${customer.email} was returned.` },
+        },
+      });
+    }
   }
   return new Response(null, { status: 204 });
 }

@@ -5,5 +5,5 @@ import { currentCustomer } from "../session";
 export async function GET() {
   const customer = await currentCustomer();
   if (!customer) return new Response(null, { status: 401 });
-  return Response.json(await tidings.inboxToken(customer));
+  return Response.json(await tidings.inboxToken(customer.id));
 }
