@@ -35,6 +35,8 @@ HEADERS = "AUTH="
 READER = "01990c3e-2b1f-7c41-9a55-6f0d3c8e7b21"
 """The user in the examples of the guides."""
 SIMULATOR = "http://127.0.0.1:8025"
+SCHEDULE_KEY = "Idempotency-Key: timesheet-ada"
+"""The page ends its schedule, so each language needs a key of its own."""
 
 # The exported variables of the guide, and a user. Endless streams are only read for a while. Every other
 # response must be a success.
@@ -101,7 +103,7 @@ async def test_guides(started: Stack, page: Path, language: str) -> None:
     before = BEFORE.format(printed=printed_by(started), user_id=user_id)
     if any(re.search(r"\$(SCHEDULE_)?ID\b", block.text) for block in blocks(page)):
         before += await waiting_work(started)
-    known = {READER: user_id, SIMULATOR: started.simulator}
+    known = {READER: user_id, SIMULATOR: started.simulator, SCHEDULE_KEY: f"{SCHEDULE_KEY}-{language}"}
     run(page, folder_for(language, started), language, before=before, known=known)
     if page == DOCS / "push.md":  # A provider rejects a token only after the 202.
         assert _python(PUSHED, started.home.parent).strip() == "sent"
