@@ -191,8 +191,12 @@ async def test_confidential_key_waits_for_the_intake(settings, process_of_then):
     async with open_app(settings, background=False) as app, Gateway(app) as gateway:
         async with service_process("intake", intake, process_of_then):
             assert await outcome(gateway, "POST", "api-keys", KEY) == REFUSED
+            key = await call(gateway, "POST", "api-keys", KEY | {"smtp_confidential": False})
+            change = ("PATCH", f"api-keys/{key['id']}", {"smtp_confidential": True})
+            assert await outcome(gateway, *change) == REFUSED
         async with service_process("intake", intake):
             assert await is_open(gateway)
+            assert await outcome(gateway, *change) is True
 
 
 async def test_rollback_list(settings, users, database):

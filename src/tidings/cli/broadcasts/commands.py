@@ -20,18 +20,13 @@ from tidings.cli.broadcasts.options import (
     confirm_option,
     warm_up_of,
 )
-from tidings.cli.broadcasts.questions import (
-    ask_about_one_off,
-    ask_for_category,
-    ask_for_newest_template,
-    is_at_terminal,
-)
+from tidings.cli.broadcasts.questions import ask_about_one_off, ask_for_category, ask_for_newest_template
 from tidings.cli.broadcasts.tables import plan_words, retry_words, show_broadcast, show_list, show_plan
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE
 from tidings.cli.notifications.options import parse_variables, variable_options
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import EnumChoice, json_option, wanted_options
-from tidings.cli.output import out, print_result, warn
+from tidings.cli.output import is_at_terminal, out, print_result, warn
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.broadcasts import BroadcastsClient
 from tidings.client.http import RemoteProblem

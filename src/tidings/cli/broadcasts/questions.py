@@ -1,6 +1,5 @@
 """Questions to a person at a terminal. Scripts are not asked, and get the warning instead."""
 
-import sys
 from collections.abc import Sequence
 from typing import Final
 
@@ -12,11 +11,6 @@ from tidings.contracts.broadcasts import ONE_OFF_RECIPIENTS, BroadcastPlan, NewB
 from tidings.contracts.warnings import RequestWarning
 
 USUAL_CATEGORY: Final = "marketing"
-
-
-def is_at_terminal() -> bool:
-    """Whether a person can see a question and answer it."""
-    return sys.stdin.isatty() and sys.stderr.isatty()
 
 
 def ask_for_category(wanted: NewBroadcast, plan: BroadcastPlan) -> NewBroadcast:

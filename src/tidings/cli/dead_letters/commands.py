@@ -12,14 +12,13 @@ from msgspec.structs import replace
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from tidings.cli.broadcasts.questions import is_at_terminal
 from tidings.cli.dead_letters import tables
 from tidings.cli.dead_letters.options import filter_options, patch_of
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.options import current_address_option
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import Option, json_option
-from tidings.cli.output import counted, out, print_result
+from tidings.cli.output import counted, is_at_terminal, out, print_result
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.dead_letters import DeadLettersClient
 from tidings.contracts.dead_letters import (

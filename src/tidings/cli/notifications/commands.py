@@ -11,7 +11,6 @@ from msgspec import UNSET, UnsetType
 from rich.console import Console
 from rich.text import Text
 
-from tidings.cli.broadcasts.questions import is_at_terminal
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications import tables
 from tidings.cli.notifications.options import (
@@ -21,7 +20,7 @@ from tidings.cli.notifications.options import (
     variable_options,
 )
 from tidings.cli.options import json_option, with_options
-from tidings.cli.output import exit_unless, out, print_result
+from tidings.cli.output import exit_unless, is_at_terminal, out, print_result
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
@@ -146,9 +145,8 @@ def _ask_for_address(target: Target, notification_id: UUID) -> bool | UnsetType:
     if change is None:
         return UNSET
     original, current = change
-    return click.confirm(
-        f"Send to the user's current address, {current}, instead of {original}?", None, err=True
-    )
+    question = f"Send to the user's current address, {current}, instead of {original}?"
+    return click.confirm(question, default=None, err=True)
 
 
 async def _find_address_change(client: Tidings, notification_id: UUID) -> tuple[str, str] | None:

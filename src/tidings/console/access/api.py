@@ -208,9 +208,7 @@ async def _key(
     stop_work: bool = False,
 ) -> Response[str]:
     key = await context.tidings.api_keys.read(key_id)
-    work = None
-    if context.may(Scope.API_KEYS_WRITE):
-        work = await optional(context.tidings.api_keys.work(key_id), None)
+    work = await optional(context.tidings.api_keys.work(key_id), None)
     return context.render_form(
         "access/key.html",
         key=key,

@@ -26,7 +26,6 @@ from tidings.gateway.sending.batches.dry_runs import BatchDryRunner
 from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadcasts
 from tidings.gateway.sending.broadcasts.drafts.app import build_drafts
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
-from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore
@@ -126,7 +125,7 @@ def build_sending(
                 connections.services(LOGIN_TIMEOUT + settings.look_up_seconds), connections.upgrade_gate
             ),
             KeyWorkStore(database),
-            _build_stopper(connections, notifications, canceller),
+            KeyWorkStopper(KeyWorkStore(database), broadcasts.states, ReplayStore(database), canceller),
             *broadcasts.provides,
             *drafts.provides,
             *letters.provides,
@@ -157,14 +156,6 @@ def _build_resolver(connections: Connections) -> RequestResolver:
         DigestScheduler(users, templates),
         absent=connections.settings.absent_channels,
     )
-
-
-def _build_stopper(
-    connections: Connections, notifications: NotificationParts, canceller: Canceller
-) -> KeyWorkStopper:
-    database = connections.database
-    broadcasts = BroadcastStates(database, notifications.callbacks.recorder)
-    return KeyWorkStopper(KeyWorkStore(database), broadcasts, ReplayStore(database), canceller)
 
 
 def _build_schedule_job(

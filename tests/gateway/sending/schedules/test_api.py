@@ -236,7 +236,8 @@ async def test_secrets_of_a_schedule_are_hidden(
 async def test_warning_about_a_duplicate_schedule(add: Add, gateway: httpx.AsyncClient, world: World) -> None:
     """Only an active schedule with the same name, times and notification counts."""
     notification = {"user_id": await world.add_user(email=fresh_address())}
-    body = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=2), "notification": notification}
+    times = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=2), "time_zone": "UTC"}
+    body = times | {"notification": notification}
     first = await add(**body)
     assert first["warnings"] == []
     for change in (

@@ -160,6 +160,7 @@ async def change_api_key(
     request: AuthenticatedRequest,
     key_management: Management,
     upgrade_gate: NamedDependency[UpgradeGate],
+    intake_gate: NamedDependency[IntakeGate],
     settings: NamedDependency[GatewaySettings],
     force: Force = False,
     allow_live_data: AllowLiveData = False,
@@ -171,6 +172,8 @@ async def change_api_key(
     """
     # A gateway of 1.0 would let access tokens keep the scopes that their key has lost.
     upgrade_gate.require("changes to API keys", since=FORMAT_OF_1_1)
+    if data.smtp_confidential is True:
+        await intake_gate.require("`smtp_confidential`")
     changed = await key_management.change(key_id, data, request.user, force=force)
     should_warn = bool(data.scopes or data.role) and not allow_live_data
     return Response(changed, headers=_live_data_headers(changed, settings) if should_warn else {})

@@ -40,12 +40,14 @@ class BroadcastParts(Parts):
     """The jobs and route dependencies of broadcasts, plus objects that other packages use.
 
     `needs` rejects the deletion of an audience or sender that a broadcast needs. `receivers` tells the user
-    service who got a broadcast, so that audiences can filter by that. `planner` checks broadcasts.
+    service who got a broadcast, so that audiences can filter by that. `planner` checks broadcasts, and
+    `states` changes them.
     """
 
     needs: DeletionGuard
     receivers: ReceiverCopier
     planner: BroadcastPlanner
+    states: BroadcastStates
 
 
 def build_broadcasts(
@@ -125,7 +127,12 @@ def build_broadcasts(
         retrier,
     ]
     return BroadcastParts(
-        jobs=jobs, provides=provides, needs=DeletionGuard(database), receivers=receivers, planner=planner
+        jobs=jobs,
+        provides=provides,
+        needs=DeletionGuard(database),
+        receivers=receivers,
+        planner=planner,
+        states=states,
     )
 
 

@@ -1,4 +1,4 @@
-"""The HTTP side of revoking an API key. It is not beside the other routes of keys, which know no sends."""
+"""The HTTP side of revoking an API key. The other routes of keys are in `access`, a layer below sending."""
 
 from typing import Annotated
 from uuid import UUID
@@ -40,7 +40,8 @@ StopWork = Annotated[
 
 routes = Routes(
     "/v1/api-keys",
-    guards=[requires("api-keys:write")],
+    guards=[requires("api-keys:read")],
+    write_guards=[requires("api-keys:write")],
     tags=["api keys"],
     not_found=UNKNOWN,
     errors={503: UNAVAILABLE},

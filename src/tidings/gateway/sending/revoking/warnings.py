@@ -14,9 +14,10 @@ _NOUNS: Final[Mapping[str, str]] = {
     "callback_endpoints": "Callback endpoints",
 }
 _CHOOSE: Final = "To stop all work of the key permanently, repeat this request with ?stop_work=true"
-_REPEAT: Final = (
-    f"A request cancels up to {MAX_COUNTED_WORK:,} notifications, and none that a worker is sending or that "
-    "Redis cannot decide about. Repeat this request"
+_REPEAT: Final = "Repeat this request"
+_NOT_CANCELLED: Final = (
+    f"One request cancels up to {MAX_COUNTED_WORK:,}. A notification cannot be cancelled while a worker is "
+    f"sending it, or while Redis is not responding. {_REPEAT}"
 )
 
 NOT_COUNTED: Final = RequestWarning(
@@ -28,16 +29,22 @@ NOT_COUNTED: Final = RequestWarning(
 
 def warn_of_work(work: KeyWork, *, was_stopped: bool) -> list[RequestWarning]:
     """One warning for each kind of work that continues."""
-    remedy = _REPEAT if was_stopped else _CHOOSE
     return [
         RequestWarning(
             code="work_continues",
             field="$",
-            message=f"{noun} of this key continue: {_describe(ongoing)}. {remedy}",
+            message=f"{noun} of this key continue: {_describe(ongoing)}. "
+            + _choose_remedy(kind, was_stopped=was_stopped),
         )
         for kind, noun in _NOUNS.items()
         if (ongoing := getattr(work, kind)).count
     ]
+
+
+def _choose_remedy(kind: str, *, was_stopped: bool) -> str:
+    if not was_stopped:
+        return _CHOOSE
+    return _NOT_CANCELLED if kind == "notifications" else _REPEAT
 
 
 def _describe(ongoing: OngoingWork) -> str:
