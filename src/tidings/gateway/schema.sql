@@ -761,6 +761,7 @@ CREATE TABLE replay_jobs (
     created_at timestamptz NOT NULL,
     finished_at timestamptz,
     due_at timestamptz NOT NULL,
+    to_current_address boolean DEFAULT false NOT NULL,
     CONSTRAINT replay_jobs_pkey PRIMARY KEY (id)
 );
 CREATE INDEX replay_jobs_running ON replay_jobs (due_at) WHERE (state = 'running');
