@@ -28,7 +28,8 @@ _log = logging.getLogger("tidings_client")
 def check_confidential(**_: object) -> list[checks.CheckMessage]:
     """The system check. It ignores other mailers, because password resets use the default one."""
     mailers: dict[str, Any] = getattr(settings, "MAILERS", None) or {}
-    mailer = mailers.get("default", {}) if mailers else {"BACKEND": getattr(settings, "EMAIL_BACKEND", "")}
+    only_mailer: dict[str, Any] = {"BACKEND": getattr(settings, "EMAIL_BACKEND", "")}
+    mailer = mailers.get("default", {}) if mailers else only_mailer
     is_ours = str(mailer.get("BACKEND")).startswith("tidings_client.django.")
     places = (getattr(settings, "TIDINGS_EMAIL", None), mailer.get("OPTIONS"))
     is_chosen = any((options or {}).get("confidential") is not None for options in places)
