@@ -10,7 +10,7 @@ const QUESTIONS = {
   "gdpr delete user": "reference/erasure/",
   "translate templates": "templates/",
   "webhook when delivered": "callbacks/",
-  "duplicate emails": "smtp/#avoiding-duplicates",
+  "duplicate emails": "sending/#idempotency",
   "otp by sms": "sms/",
   "cron notification": "scheduling/#recurring",
   "downgrade": "upgrading/",

@@ -53,7 +53,7 @@ async def intake():
             port=0, gateway_url=remote.url, smtp_port=free_port(), smtp_tls_port=free_port()
         )
         async with open_app(settings):
-            yield Intake(settings.smtp_port, settings.smtp_tls_port, remote)
+            yield Intake(settings.smtp_port, settings.smtp_tls_port, remote, app)
 
 
 async def codes_for(intake, lines):
