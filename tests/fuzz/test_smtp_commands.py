@@ -52,7 +52,7 @@ async def intake():
         settings = IntakeSettings(
             port=0, gateway_url=remote.url, smtp_port=free_port(), smtp_tls_port=free_port()
         )
-        async with open_app(settings):
+        async with open_app(settings) as app:
             yield Intake(settings.smtp_port, settings.smtp_tls_port, remote, app)
 
 
