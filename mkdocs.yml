@@ -163,7 +163,7 @@ nav:
           - SMTP intake: reference/smtp.md
       - Users:
           - Identity and addresses: reference/users.md
-          - PUT, POST, PATCH and DELETE for users: reference/older-user-calls.md
+          - Older calls and forms: reference/older-user-calls.md
           - Preferences and opt-outs: reference/preferences.md
           - Importing: reference/importing.md
           - Audiences: reference/audiences.md
@@ -217,7 +217,8 @@ nav:
           - Metrics: reference/metrics.md
           - Retention: reference/retention.md
           - Restoring: reference/restore.md
-          - Builds before 1.0: reference/before-1-0.md
+          - Upgrading a build before 1.0: reference/before-1-0.md
+          - What was tested: reference/tested.md
           - Proof: reference/proof.md
           - Benchmarks: reference/benchmarks.md
   - Project:

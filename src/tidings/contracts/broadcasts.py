@@ -23,6 +23,7 @@ from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 
 MAX_PER_SECOND: Final = 10_000
+ONE_OFF_RECIPIENTS: Final = "one_off_recipients"
 
 # U+0000 cannot be stored.
 BroadcastName = Annotated[
@@ -152,7 +153,13 @@ class NewBroadcast(Incoming, frozen=True, kw_only=True):
     per_second: PerSecond | None = None
     warm_up: WarmUp | None = None
     time_zone: (
-        Annotated[TimeZone, Meta(description="With `send_at_local`: for users without one. By default, UTC")]
+        Annotated[
+            TimeZone,
+            Meta(
+                description="With `send_at_local`: for users without one. By default, that of the "
+                "installation, or UTC"
+            ),
+        ]
         | None
     ) = None
     once_per: OncePer = OncePer.ADDRESS

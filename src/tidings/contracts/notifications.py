@@ -121,10 +121,17 @@ RequestId = Annotated[
 ]
 ContentCategory = Annotated[
     Slug,
-    Meta(description="Category of the `content`, which recipients can turn off. The default is `general`"),
+    Meta(
+        description="Category of the `content`. Recipients can turn off the default, `general`. Use"
+        " `transactional` for receipts, and `security` for password resets and codes"
+    ),
 ]
 Confidential = Annotated[
-    bool, Meta(description="Only the recipient can read the `content`. It is deleted after sending")
+    bool,
+    Meta(
+        description="Only the recipient can read the `content`. It is deleted after sending. Set it for"
+        " sign-in links and codes"
+    ),
 ]
 DedupeKey = Annotated[
     str,
@@ -158,9 +165,11 @@ ToCurrentAddress = Annotated[
     bool,
     Meta(
         description="Send to the user's current email address or phone number, even if the request named "
-        "another one. Not allowed for notifications with secret values"
+        "another one. Not allowed for notifications with secret values. If you leave it out, the request's "
+        "address is used, and you get a warning if the user has another one now"
     ),
 ]
+OUTDATED_ADDRESS: Final = "outdated_address"
 
 MAIN_FIELDS: Final = ("to", "channel", "template_id", "variables", "content", "request_id")
 """The fields that most requests need: the API description shows them first."""
@@ -485,11 +494,12 @@ class NewRepeat(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     again: bool = False
     variables: dict[str, Any] = {}
     content: InlineContent | None = None
-    to_current_address: ToCurrentAddress = False
+    to_current_address: ToCurrentAddress | UnsetType = UNSET
 
 
-class Repeated(Outgoing, frozen=True, kw_only=True):
+class Repeated(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The response to sending a notification again: `id` is the new one, `replay_of` the original."""
 
     id: UUID
     replay_of: UUID
+    warnings: list[RequestWarning] = []

@@ -5,7 +5,8 @@ from msgspec import Meta
 
 from tidings.contracts.channels import OptionalChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
-from tidings.kit.settings import CacheUrl, GatewayUrl, Port, SettingsError, about
+from tidings.kit.formats.wall_clock import zone_named
+from tidings.kit.settings import CacheUrl, DefaultTimeZone, GatewayUrl, Port, SettingsError, about
 
 
 class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
@@ -32,6 +33,7 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
             "GB",
         ),
     ] = None
+    default_time_zone: DefaultTimeZone = None
     take_over_guests: Annotated[
         bool | None,
         about(
@@ -69,14 +71,24 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
     ] = 90
 
     def __post_init__(self) -> None:
-        """Check the country of phone numbers.
+        """Check the country of phone numbers, and the default time zone.
 
         Raises:
-            SettingsError: it does not exist.
+            SettingsError: one of them does not exist.
         """
         if unknown := unknown_country([self.phone_country] if self.phone_country else []):
             fault = f"TIDINGS_USERS_PHONE_COUNTRY is malformed: {unknown}"
             raise SettingsError(f"The user service cannot start.\n  {fault}")
+        try:
+            zone_named(self.default_time_zone or "UTC")
+        except ValueError as error:
+            fault = f"TIDINGS_DEFAULT_TIME_ZONE is malformed: {error}"
+            raise SettingsError(f"The user service cannot start.\n  {fault}") from error
+
+    @property
+    def default_zone_name(self) -> str | None:
+        """The IANA name of the default time zone, however the setting spells it."""
+        return self.default_time_zone and zone_named(self.default_time_zone).key
 
     @property
     def sender_name(self) -> str | None:

@@ -31,6 +31,7 @@ from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore
 from tidings.gateway.sending.claims.store import NEXT_EXPIRED_CLAIM, ClaimStore
 from tidings.gateway.sending.dead_letters.app import build_dead_letters
+from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
 from tidings.gateway.sending.digests.closed_store import NEXT_CHANGE
 from tidings.gateway.sending.digests.closing import DigestCloser
 from tidings.gateway.sending.digests.following import DigestReconciler
@@ -46,6 +47,8 @@ from tidings.gateway.sending.removals.worker import RemovalCanceller
 from tidings.gateway.sending.resend.preparer import ResendPreparer
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.gateway.sending.resend.store import ResendStore
+from tidings.gateway.sending.revoking.stopper import KeyWorkStopper
+from tidings.gateway.sending.revoking.store import KeyWorkStore
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.store import ScheduleStore
 from tidings.gateway.sending.schedules.time_zone_changes import TimeZonePoller
@@ -121,6 +124,8 @@ def build_sending(
             ProviderInspector(
                 connections.services(LOGIN_TIMEOUT + settings.look_up_seconds), connections.upgrade_gate
             ),
+            KeyWorkStore(database),
+            KeyWorkStopper(KeyWorkStore(database), broadcasts.states, ReplayStore(database), canceller),
             *broadcasts.provides,
             *drafts.provides,
             *letters.provides,

@@ -18,7 +18,6 @@ import msgspec
 
 from tidings_client.django.addresses import mailbox_of, masked
 from tidings_client.django.senders import KEY_FOR_EACH, selection
-from tidings_client.django.warning_log import warning_log
 from tidings_client.errors import Fault, Refused, TidingsError
 from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
@@ -93,11 +92,9 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
                 "An email is not sent to %s, because an email to another recipient has its dedupe_key",
                 masked_recipients(part),
             )
-        warning_log.add(one for one in accepted.warnings if one.code != OTHER_RECIPIENT)
         return accepted.id
     defaults = {name: value for name, value in common.items() if name not in notifications[0]}
     batch = tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
-    warning_log.add(one for item in batch.items for one in item.warnings)
     return next((item.id for item in batch.items), None)
 
 

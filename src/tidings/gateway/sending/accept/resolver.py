@@ -44,6 +44,7 @@ from tidings.gateway.sending.accept.timing import (
     resolve_send_time,
     with_template_expiry,
 )
+from tidings.gateway.sending.accept.unstated_addresses import unstated_address_warnings
 from tidings.gateway.sending.accept.variable_times import warn_of_naive_times
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
@@ -53,7 +54,7 @@ from tidings.gateway.sending.accept.warnings import (
     content_warnings,
 )
 from tidings.gateway.sending.digests.holding import DigestPolicy, DigestScheduler, has_only_sender
-from tidings.gateway.sending.time_zones import zone_in
+from tidings.gateway.sending.time_zones import LOCAL_TIME_IN_UTC, is_assumed, zone_in
 from tidings.kit.concurrency.fair_queuing import FairSemaphore
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_OF_1_1
 from tidings.kit.errors import Unprocessable, invalid_field
@@ -148,10 +149,7 @@ class RequestResolver:
             Forbidden: the caller may not store the recipient, or not use the sender.
             Unavailable: only the user service or the template service has the data, and it is not responding.
         """
-        if request.written_at:
-            self.recipients.gate.require("`written_at`", since=FORMAT_OF_1_0)
-        if isinstance(request, ToFollowers):
-            self.recipients.gate.require("`followers` in `to`", since=FORMAT_OF_1_0)
+        self._require_release_1_0(request)
         replacement = None
         if request.replace_key is not None:
             replacement = await resolve_replacement(
@@ -173,13 +171,15 @@ class RequestResolver:
         # Look up the recipients after the content, so that a rejected request stores no user.
         origin = _RequestOrigin(caller, key, batch_keys, schedule_id, occurs_at)
         if not request.is_event:
-            recipients, policy = await self._resolve_single_recipient(
+            recipients, policy, assumes_utc = await self._resolve_single_recipient(
                 request, content, origin, dry_run=dry_run
             )
             rows = recipients[0].rows
             delivery_warnings = await self._find_delivery_warnings(
                 request, content, policy, recipients, caller
             )
+            if assumes_utc:
+                delivery_warnings.append(LOCAL_TIME_IN_UTC)
             return ResolvedRequest(
                 owner=caller.owner,
                 key=key,
@@ -204,6 +204,8 @@ class RequestResolver:
             await event.reserve_quota(quota)
         policy = await self._find_digest_policy(request, content, origin)
         recipients = await self._resolve_event_recipients(request, origin, event, policy)
+        if event.assumes_utc:
+            warnings.append(LOCAL_TIME_IN_UTC)
         return ResolvedRequest(
             owner=caller.owner,
             key=key,
@@ -222,15 +224,29 @@ class RequestResolver:
             else _build_rows(request, origin, [await event.build_unsent_message()], None, event.group_id),
         )
 
+    def _require_release_1_0(self, request: NewNotification) -> None:
+        """Reject the fields that processes from before release 1.0 would misread, while any of them runs."""
+        if request.written_at:
+            self.recipients.gate.require("`written_at`", since=FORMAT_OF_1_0)
+        if isinstance(request, ToFollowers):
+            self.recipients.gate.require("`followers` in `to`", since=FORMAT_OF_1_0)
+
     async def _resolve_single_recipient(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin, *, dry_run: bool
-    ) -> tuple[Sequence[ResolvedRecipient], DigestPolicy | None]:
-        """Find a request's only recipient and build their notifications; also returns any digest policy."""
+    ) -> tuple[Sequence[ResolvedRecipient], DigestPolicy | None, bool]:
+        """Find a request's only recipient and build their notifications.
+
+        Also returns any digest policy, and whether a local time was read as UTC for lack of a time zone.
+        """
         user_id, found = await self.recipients.find(request, origin.caller, dry_run=dry_run)
         contact = found.contact
+        assumes_utc = False
 
         async def find_zone() -> ZoneInfo:
-            return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
+            nonlocal assumes_utc
+            zone = await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
+            assumes_utc = is_assumed(zone)
+            return zone
 
         has_times = request.send_at or request.send_at_local or request.expires_at or request.fallback
         send_at = await resolve_send_time(request, find_zone) if has_times else None
@@ -244,11 +260,10 @@ class RequestResolver:
         )
         contacts = {} if contact is None else {user_id: contact}
         policy = await self._find_digest_policy(request, content, origin)
-        return (
-            await self._digest_scheduler.hold_for_digest((recipient,), policy, contacts)
-            if policy
-            else (recipient,)
-        ), policy
+        recipients: Sequence[ResolvedRecipient] = (recipient,)
+        if policy:
+            recipients = await self._digest_scheduler.hold_for_digest(recipients, policy, contacts)
+        return recipients, policy, assumes_utc
 
     async def _find_digest_policy(
         self, request: NewNotification, content: _CheckedContent, origin: _RequestOrigin
@@ -329,7 +344,7 @@ class RequestResolver:
     ) -> list[RequestWarning]:
         named = None if category == DEFAULT_CATEGORY else category
         unknown = named if named and await self.senders.lacks_category(named, cached=cached) else None
-        return content_warnings(request, unknown) if unknown or request.content else []
+        return content_warnings(request, unknown)
 
     async def _find_delivery_warnings(
         self,
@@ -355,6 +370,7 @@ class RequestResolver:
         if request.to is not None:
             delivery_warnings += shared_address_warnings(request.channels, recipients)
             delivery_warnings += attribute_warnings(recipients)
+            delivery_warnings += unstated_address_warnings(recipients)
         if request.fallback is not None:
             delivery_warnings += late_fallback_warnings(recipients, by_template=content.by_template)
         if content.template.secrets:

@@ -40,12 +40,14 @@ class BroadcastParts(Parts):
     """The jobs and route dependencies of broadcasts, plus objects that other packages use.
 
     `needs` rejects the deletion of an audience or sender that a broadcast needs. `receivers` tells the user
-    service who got a broadcast, so that audiences can filter by that. `planner` checks broadcasts.
+    service who got a broadcast, so that audiences can filter by that. `planner` checks broadcasts, and
+    `states` changes them.
     """
 
     needs: DeletionGuard
     receivers: ReceiverCopier
     planner: BroadcastPlanner
+    states: BroadcastStates
 
 
 def build_broadcasts(
@@ -64,7 +66,7 @@ def build_broadcasts(
     Every gateway runs these jobs, so any of them can continue a broadcast.
     """
     states = BroadcastStates(database, recorder)
-    planner = BroadcastPlanner(resolver, users)
+    planner = BroadcastPlanner(resolver, users, BroadcastStore(database))
     counter = AudienceCounter(users, resolver.templates, providers)
     dry_runs = CompleteDryRuns(database, counter)
     lister = AudienceLister(database, users, states, merges)
@@ -125,7 +127,12 @@ def build_broadcasts(
         retrier,
     ]
     return BroadcastParts(
-        jobs=jobs, provides=provides, needs=DeletionGuard(database), receivers=receivers, planner=planner
+        jobs=jobs,
+        provides=provides,
+        needs=DeletionGuard(database),
+        receivers=receivers,
+        planner=planner,
+        states=states,
     )
 
 

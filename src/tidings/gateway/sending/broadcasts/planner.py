@@ -35,12 +35,13 @@ from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.running.checks import SECRET_PERSON, has_secret_person
-from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
+from tidings.gateway.sending.broadcasts.store import BroadcastStore, PlannedBroadcast
 from tidings.gateway.sending.broadcasts.warnings import (
     audience_warnings,
     broadcast_warnings,
     missing_postal_address_warning,
     shows_sender_address,
+    used_request_id_warning,
 )
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_1
 from tidings.kit.errors import (
@@ -78,9 +79,10 @@ class _CheckedNotification(NamedTuple):
 class BroadcastPlanner:
     """Checks broadcasts before they are stored."""
 
-    def __init__(self, resolver: RequestResolver, users: UsersClient) -> None:
+    def __init__(self, resolver: RequestResolver, users: UsersClient, broadcasts: BroadcastStore) -> None:
         self._resolver = resolver
         self._users = users
+        self._broadcasts = broadcasts
         self.templates = resolver.templates
 
     async def plan(self, new: NewBroadcast, key: str, caller: Principal) -> PlannedBroadcast:
@@ -104,9 +106,12 @@ class BroadcastPlanner:
         wanted = AudienceSliceQuery(limit=1, channel=message.channel)
         await await_audience_response(self._users.audience_slice(new.audience, wanted))
         warnings += audience_warnings(new, category, audience)
+        if used_at := await self._broadcasts.find_use_by_other_key(caller, key, new.audience):
+            warnings.append(used_request_id_warning(used_at))
         requested = message.email.sender if message.email else None
+        time_zone = (new.time_zone or audience.default_time_zone) if new.send_at_local else None
         return PlannedBroadcast(
-            request=msgspec.structs.replace(new, notification=notification),
+            request=msgspec.structs.replace(new, notification=notification, time_zone=time_zone),
             key=key,
             fingerprint=fingerprint_of(new),
             message=message,
@@ -169,8 +174,9 @@ class BroadcastPlanner:
         await self._resolver.senders.check_resend(message, category, caller.senders)
 
     async def _fetch_audience_summary(self, new: NewBroadcast, creator: Principal) -> AudienceSummary:
+        local_time = new.send_at_local is not None and new.time_zone is None
         response = self._users.audience_summary(
-            new.audience, new.notification.channel, live=not creator.sandbox
+            new.audience, new.notification.channel, live=not creator.sandbox, local_time=local_time
         )
         return await await_audience_response(response)
 

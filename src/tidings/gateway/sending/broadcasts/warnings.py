@@ -2,13 +2,14 @@
 
 import re
 from collections.abc import Collection, Iterator, Mapping
+from datetime import datetime
 from typing import Final
 
 import msgspec
 
 from tidings.contracts.audiences import MAX_DETAILS, AudienceSummary
 from tidings.contracts.broadcast_changes import OUTDATED_TEMPLATE
-from tidings.contracts.broadcasts import PERSON, NewBroadcast
+from tidings.contracts.broadcasts import ONE_OFF_RECIPIENTS, PERSON, NewBroadcast
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT, InlineContent
 from tidings.contracts.notifications import NewNotification
@@ -22,6 +23,7 @@ from tidings.gateway.sending.accept.brands import brand_in, example_brand_warnin
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.unset_variables import unset_variable_warnings
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
+from tidings.gateway.sending.time_zones import BROADCAST_IN_UTC
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
@@ -31,7 +33,6 @@ from tidings.rendering.syntax.expressions import ITEM, VALUE, VariableUse
 READ_ONLY: Final = RequestWarning(
     code="read_only", field="$", message="Only its creator and admins can change this broadcast"
 )
-ONE_OFF_RECIPIENTS: Final = "one_off_recipients"
 MAX_QUOTED: Final = 5
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
 _LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
@@ -102,7 +103,9 @@ def missing_postal_address_warning(sender_id: str) -> RequestWarning:
 def audience_warnings(
     new: NewBroadcast, category: Category, audience: AudienceSummary
 ) -> Iterator[RequestWarning]:
-    """Warn about recipients who have not subscribed to the category of a broadcast."""
+    """Warn about recipients who have not subscribed to the category of a broadcast, or have no time zone."""
+    if audience.lacks_time_zones:
+        yield BROADCAST_IN_UTC
     if audience.category not in {None, category.id}:
         message = (
             f"The audience {new.audience} has the category {audience.category}, but the broadcast is in "
@@ -132,6 +135,16 @@ def one_off_warnings(new: NewBroadcast, count: int, *, exact: bool) -> Iterator[
             "as a receipt or an invitation, and never subscribed. To leave them out, set `skip_one_off`"
         )
         yield RequestWarning(code=ONE_OFF_RECIPIENTS, field="$.audience", message=message)
+
+
+def used_request_id_warning(used_at: datetime) -> RequestWarning:
+    """The warning that another API key has created a broadcast with the same `request_id` and audience."""
+    message = (
+        f"Another API key used this `request_id` for a broadcast to this audience on {used_at:%Y-%m-%d}. A "
+        "`request_id` only counts for its own key, so users can get the broadcast twice. If it is the same "
+        "broadcast, do not send this one, or stop it. Otherwise, use a new `request_id`"
+    )
+    return RequestWarning(code="request_id_used_by_other_key", field="$.request_id", message=message)
 
 
 def outdated_template_warning(template_id: str, *, kept: int, newest: int) -> RequestWarning:

@@ -76,6 +76,16 @@ class ScheduleStore(SqlStore):
             await record_audit(connection, caller.owner, "schedule.created", str(row["id"]), detail)
         return _schedule_from_row(row)
 
+    async def find_same(
+        self, owner: str | None, new: NewSchedule, first: Occurrence, *, sandbox: bool
+    ) -> UUID | None:
+        """An active schedule with the same name that sends the same notification at the same times."""
+        notification = msgspec.to_builtins(given(new.notification))
+        same: UUID | None = await self._database.fetchval(
+            _SAME, owner, sandbox, new.notification.user_id, notification, new.name, new.rrule, first.at
+        )
+        return same
+
     async def page(
         self,
         owner: str | None,
@@ -147,9 +157,19 @@ async def end_for_erased(connection: Connection, names: Sequence[str], *, actor:
     await _audit_ended_schedules(connection, rows, actor)
 
 
+async def end_for_owner(connection: Connection, owner: str, *, actor: str) -> None:
+    """End all schedules of an API key, in the transaction of `connection`."""
+    await connection.execute(_LOCK_OF_OWNER, owner)
+    rows = await connection.fetch(_END + "and owner = $2" + _ENDED, now(), owner)
+    await _audit_ended_schedules(connection, rows, actor)
+
+
 async def _audit_ended_schedules(connection: Connection, rows: Sequence[asyncpg.Record], actor: str) -> None:
-    for row in rows:
-        await record_audit(connection, actor, "schedule.ended", str(row["id"]), {"name": row["name"]})
+    actions = [
+        AuditedAction(action="schedule.ended", subject=str(row["id"]), detail={"name": row["name"]})
+        for row in rows
+    ]
+    await record_all(connection, actor, actions)
 
 
 def ordered_fields(row: asyncpg.Record) -> dict[str, Any]:
@@ -190,6 +210,12 @@ where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and
 order by id desc limit $4
 """
 _READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"
+_SAME = """
+select id from schedules
+where notification ->> 'user_id' = $3 and ($1::text is null or owner = $1) and sandbox = $2
+    and notification = $4 and name is not distinct from $5 and rrule = $6 and next_at = $7
+order by id limit 1
+"""
 _READ_OF_USER = f"""
 select {_SHOWN} from schedules
 where notification ->> 'user_id' = any($1::text[]) and (sandbox or not $2) order by id
@@ -215,6 +241,7 @@ _ENDED = " returning id, name"
 _LOCK_OF_USER = """
 select from schedules where notification ->> 'user_id' = any($1::text[]) order by id for update
 """
+_LOCK_OF_OWNER = "select from schedules where owner = $1 and status <> 'ended' order by id for update"
 _OF_USER = "and notification ->> 'user_id' = any($2::text[])"
 _FORGOTTEN = """(notification - 'content') || '{"variables": {}, "metadata": {}, "email": null}'"""
 # Only once: erasures are repeated for days, and an ended schedule is kept for a time after its last change.
