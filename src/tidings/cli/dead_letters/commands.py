@@ -137,6 +137,7 @@ async def edit(*, letter_id: UUID, as_json: bool, client: DeadLettersClient, **c
 @current_address_option
 @click.option("--everything", is_flag=True, help="Replay all, if you give no ids and no filter.")
 @click.option("--no-wait", is_flag=True, help="Print the id of the replay job and exit.")
+@click.option("--yes", is_flag=True, help="Do not ask, as without a terminal.")
 @json_option
 @target_options
 def replay(
@@ -150,6 +151,7 @@ def replay(
     to_current_address: bool | UnsetType,
     everything: bool,
     no_wait: bool,
+    yes: bool,
     as_json: bool,
     target: Target,
 ) -> None:
@@ -173,7 +175,7 @@ def replay(
         print_result(plan, tables.show_plan, as_json=as_json)
         return
     asked: list[RequestWarning] = []
-    if is_at_terminal():
+    if not yes and is_at_terminal():
         asked = target.call(DeadLettersClient.open, lambda client: client.plan(new_job)).warnings
         new_job = _ask_about(asked, new_job)
     if len(ids) == 1 and not (is_narrow(wanted) or expired):
