@@ -91,9 +91,7 @@ class RecipientFinder:
         if found.errors:
             raise invalid_fields(_field_errors_at(found, "$.to"))
         if found.user_id is None:
-            text = (
-                "No user has this `external_id`. To create the user, add an `email`, a `phone` or a `device`"
-            )
+            text = "No user has this `external_id`. Store the user first, with `identify` or an import"
             raise invalid_field("$.to.external_id", text, code="unknown_user")
         return str(found.user_id), found
 
