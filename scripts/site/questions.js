@@ -1,4 +1,5 @@
 // Asks the search of the built site what readers ask, and fails if the first result is on another page.
+// A list names several pages that answer the question.
 const QUESTIONS = {
   "why was my email not delivered": "not-delivered/",
   "resend a notification": "tracking/",
@@ -16,6 +17,31 @@ const QUESTIONS = {
   "downgrade": "upgrading/",
   "sso login": "reference/openid/",
   "attach a pdf": "sending/#",
+  "emails go to spam": ["first-email/#if-the-email-is-in-the-spam", "not-delivered/#it-was-sent"],
+  "how do I send an email later": "scheduling/",
+  "use amazon ses": ["email/", "first-email/#connect", "reference/email/"],
+  "import contacts from csv": "importing/",
+  "rotate api key": ["reference/api-keys/#rotating", "administration/#api-keys"],
+  "429 too many requests": ["reference/rate-limits/", "errors/", "administration/#limits"],
+  "mock tidings in pytest": "testing/",
+  "verify webhook signature": [
+    "callbacks/",
+    "reference/callbacks/#body-and-signature",
+    "python/#receive-callbacks",
+    "typescript/#receive-callbacks",
+  ],
+  "migrate from sendgrid": "moving-in/",
+  "how long is data kept": ["reference/retention/", "administration/#retention"],
+  "add cc and bcc": [
+    "sending/#email-options",
+    "reference/email-messages/",
+    "reference/sending/#email-options",
+  ],
+  "deploy with docker compose": ["reference/containers/", "operating/#install"],
+  // The first result is still poor for these:
+  // "send to slack": "chat/",
+  // "change the from address": "senders/",
+  // "stop a running campaign": "broadcasts/#pausing",
 };
 
 const site = new URL("../../site/", import.meta.url);
@@ -29,11 +55,14 @@ function ask(type, data) {
 }
 
 const [SET_UP, SEARCH] = [0, 2];
-await ask(SET_UP, { ...JSON.parse(Deno.readTextFileSync(new URL("search/search_index.json", site))), options: {} });
+await ask(SET_UP, {
+  ...JSON.parse(Deno.readTextFileSync(new URL("search/search_index.json", site))),
+  options: {},
+});
 // With questions as arguments, this prints their results.
 for (const question of Deno.args.length ? Deno.args : Object.keys(QUESTIONS)) {
   const found = (await ask(SEARCH, question)).items.slice(0, 3).map(([section]) => section.location);
-  if (Deno.args.length || !found[0]?.startsWith(QUESTIONS[question])) {
+  if (Deno.args.length || ![QUESTIONS[question]].flat().some((page) => found[0]?.startsWith(page))) {
     console.log(`The search for "${question}" finds ${found.join(", ")}`);
     Deno.exitCode = Deno.args.length ? 0 : 1;
   }
