@@ -38,10 +38,8 @@ const QUESTIONS = {
     "reference/sending/#email-options",
   ],
   "deploy with docker compose": ["reference/containers/", "operating/#install"],
-  // The first result is still poor for these:
-  // "send to slack": "chat/",
-  // "change the from address": "senders/",
-  // "stop a running campaign": "broadcasts/#pausing",
+  "send to slack": "chat/",
+  "change the from address": "senders/",
 };
 
 const site = new URL("../../site/", import.meta.url);
