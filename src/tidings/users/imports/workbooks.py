@@ -114,7 +114,7 @@ def read_sheet(
             workbook = CalamineWorkbook.from_filelike(BytesIO(content))
             name = _chosen(workbook, sheet)
             source = Sheet(archive, name)
-            cells = workbook.get_sheet_by_name(name)
+            cells = workbook.get_sheet_by_name(name, load_merged_cells=True)
             rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
             _fill_errors(rows, source.errors())
             _fill_merged(rows, cells.merged_cell_ranges or [])
@@ -200,7 +200,11 @@ def _chosen(workbook: "CalamineWorkbook", sheet: str | None) -> str:
     if sheet in workbook.sheet_names:
         return str(sheet)
     if sheet is None and len(names) > 1:
-        names = [name for name in names if workbook.get_sheet_by_name(name).start is not None] or names[:1]
+        names = [
+            name
+            for name in names
+            if workbook.get_sheet_by_name(name, load_merged_cells=False).start is not None
+        ] or names[:1]
     if sheet is None and len(names) == 1:
         return names[0]
     raise UnclearSheet(*names)
