@@ -344,6 +344,8 @@ class RequestResolver:
     ) -> list[RequestWarning]:
         named = None if category == DEFAULT_CATEGORY else category
         unknown = named if named and await self.senders.lacks_category(named, cached=cached) else None
+        if request.to is None and request.content is None and unknown is None:
+            return []
         return content_warnings(request, unknown)
 
     async def _find_delivery_warnings(
