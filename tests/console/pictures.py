@@ -12,6 +12,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from unicodedata import normalize
 
+import aiosmtplib
 import asyncpg
 from playwright.async_api import async_playwright
 
@@ -19,6 +20,9 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from console.conftest import open_context, sign_in
 from push.browser.chromium import chromium
+from support.bounce_mails import delivery_report, failure
+from support.polling import eventually
+from support.ports import free_port
 from support.stack import Stack, default_stack
 from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Channel, Status
@@ -70,7 +74,7 @@ async def fill(stack: Stack, chance: random.Random) -> None:
         for number, name in enumerate(PEOPLE.strip().replace("\n", " ").split(", ")):
             first, last = normalize("NFKD", name).lower().split(" ")
             host = LATE if number % 8 == 2 else "example.com"
-            address = f"{first}.{last}@{host}" if number else "bounced@simulator.tidings.test"
+            address = f"{first}.{last}@{host}"
             person = NewUser(
                 name=name, email=address.encode("ascii", "ignore").decode(), time_zone="Europe/Paris"
             )
@@ -98,6 +102,32 @@ async def fill(stack: Stack, chance: random.Random) -> None:
 
         await asyncio.gather(*map(send, range(120)))
     await count(stack, chance)
+
+
+async def bounce(stack: Stack, port: int) -> str:
+    """Send an invoice, and return it to the bounce mailbox at this port. Returns the notification's id."""
+    address = "amara.okafor@example.com"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        sample = (await tidings.authoring.template("invoice")).value.sample
+        request = NewNotification(
+            channel=Channel.EMAIL,
+            user_id="customer-1041",
+            template_id="invoice",
+            variables={**sample, "name": "Amara", "number": "2026-0043"},
+            request_id="invoice-80532",
+        )
+        sent = str((await tidings.notifications.send(request)).id)
+    await stack.wait_settled(sent)
+    email = next(one for one in await stack.inbox(to=address) if "2026-0043" in one["subject"])
+    report = delivery_report(failure(address, diagnostic="smtp; 550 5.1.1 The mailbox does not exist"))
+    async with aiosmtplib.SMTP(hostname="127.0.0.1", port=port, start_tls=False) as smtp:
+        await smtp.sendmail("", email["return_path"], report)
+
+    async def has_bounced() -> bool:
+        return bool((await stack.notification(sent))["status"] == Status.BOUNCED)
+
+    await eventually(has_bounced)
+    return sent
 
 
 def outcomes(chance: random.Random) -> Iterator[tuple[datetime, str, Status, int]]:
@@ -144,15 +174,14 @@ async def count(stack: Stack, chance: random.Random) -> None:
     await connection.close()
 
 
-async def pages_of(stack: Stack) -> dict[str, str]:
+async def pages_of(stack: Stack, bounced: str) -> dict[str, str]:
     """The main pages, by the names of their pictures."""
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        bounced = await anext(tidings.notifications.find(status=[Status.BOUNCED]))
         sent = Counter([one.user_id async for one in tidings.notifications.find()])
     return {
         "overview": "/",
         "results": "/results",
-        "notification": f"/notifications/{bounced.id}",
+        "notification": f"/notifications/{bounced}",
         "person": f"/people/{sent.most_common(1)[0][0]}",
         "dead-letters": "/dead-letters",
         "template": "/templates/invoice/edit",
@@ -160,9 +189,8 @@ async def pages_of(stack: Stack) -> dict[str, str]:
     }
 
 
-async def take(stack: Stack) -> None:
+async def take(stack: Stack, pages: dict[str, str]) -> None:
     """Take a picture of each page."""
-    pages = await pages_of(stack)
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--disable-gpu"])
         context = await open_context(stack, browser, viewport=SIZE, timezone_id="Europe/Paris")
@@ -179,9 +207,11 @@ async def take(stack: Stack) -> None:
 
 async def main() -> None:
     """Start the system, fill it, and take the pictures."""
-    async with default_stack() as stack:
+    port = free_port()
+    mailbox = {"TIDINGS_EMAIL_BOUNCE_DOMAIN": "bounces.example.com", "TIDINGS_EMAIL_BOUNCE_PORT": str(port)}
+    async with default_stack(**mailbox) as stack:
         await fill(stack, random.Random(7))  # noqa: S311 - the same pictures each time
-        await take(stack)
+        await take(stack, await pages_of(stack, await bounce(stack, port)))
 
 
 if __name__ == "__main__":
