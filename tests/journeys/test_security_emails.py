@@ -13,7 +13,7 @@ pytestmark = pytest.mark.journey
 
 DELIVERED = ("delivered", None)
 SUPPRESSED = ("suppressed", "address_suppressed")
-SECURITY_PASSES = "complaint. An email of the category `security` would be sent"
+REQUIRED_PASSES = "complaint. An email of a required category would be sent"
 OWN_LIST = "because the address is on its own suppression list"
 
 
@@ -82,20 +82,20 @@ async def complain_about_newsletter(world, address):
     await eventually(is_stored)
 
 
-async def test_complaint_about_newsletter_stops_all_but_security(world):
-    """The timeline says so. A complaint about the security email itself then stops these too."""
+async def test_complaint_about_newsletter_stops_only_optional_categories(world):
+    """The timeline says so. A complaint about a receipt then stops everything."""
     address = someone("complained")
     await world.until(await send(world, address, "marketing"), ("delivered", "complained"))
     entry = await entry_of(world, address)
-    assert (entry["allows"], entry["category"]) == ("security", "marketing")
-    for category in ("marketing", "transactional"):
+    assert (entry["allows"], entry["category"]) == ("required", "marketing")
+    for category in ("marketing", "general"):
         found = await world.until(await send(world, address, category), SUPPRESSED)
-        assert SECURITY_PASSES in str(found["timeline"])
+        assert REQUIRED_PASSES in str(found["timeline"])
     assert await dry_run(world, address) == "send"
-    await world.until(await send(world, address, "security"), DELIVERED, ("delivered", "complained"))
+    await world.until(await send(world, address, "transactional"), DELIVERED, ("delivered", "complained"))
     await world.until(await send(world, address, "security"), SUPPRESSED)
     found = await world.until(await send(world, address, "marketing"), SUPPRESSED)
-    assert SECURITY_PASSES not in str(found["timeline"])
+    assert REQUIRED_PASSES not in str(found["timeline"])
 
 
 async def test_one_security_email_is_tried_after_bounce(world):
@@ -205,6 +205,17 @@ async def test_try_bypasses_sendgrids_list_and_its_delivery_ends_the_entry(world
     await eventually(is_copy_dropped)
 
 
+async def test_confirmation_ends_a_bounce_without_delivery_reports(world):
+    """The verification email goes through a plain SMTP server. The receipt follows the confirmation."""
+    address = await bounced_at_relay(world)
+    await world.stack.faults()
+    await world.until(await send(world, address, "security", priority="bulk"), ("sent", None))
+    account = {"external_id": address, "email": address, "confirmed": True}
+    response = await world.stack.http.post(f"{world.stack.gateway}/v1/users/identify", json=account)
+    assert "Tidings-Warning" not in response.raise_for_status().headers
+    await world.until(await send(world, address, "transactional", priority="bulk"), ("sent", None))
+
+
 async def test_copy_of_security_email_gets_no_exception(world):
     """The copy does not use up the try of its address."""
     address, copy = someone("delivered"), someone("bounced")
@@ -214,12 +225,13 @@ async def test_copy_of_security_email_gets_no_exception(world):
     assert "next_try_at" not in await entry_of(world, copy)
 
 
-async def test_complaint_bypasses_sendgrids_list(world):
+@pytest.mark.parametrize("category", ["security", "transactional"])
+async def test_complaint_bypasses_sendgrids_list(world, category):
     """The entry stays, although the email is delivered."""
     address = someone("dropped-complaint")
     await complain_about_newsletter(world, address)
-    await world.until(await send(world, address, "security", priority="critical"), DELIVERED)
-    assert (await entry_of(world, address))["allows"] == "security"
+    await world.until(await send(world, address, category, priority="critical"), DELIVERED)
+    assert (await entry_of(world, address))["allows"] == "required"
 
 
 @pytest.mark.parametrize("kind", [one for one in API_KINDS if one != "sendgrid"])
@@ -237,4 +249,4 @@ async def test_providers_own_list_is_explained_and_widens_nothing(world, kind):
         assert kind in detail.lower()
     explained = await world.stack.http.get(f"{world.stack.gateway}/v1/notifications/{sent}/explain")
     assert "provider's own suppression list" in explained.text
-    assert (await entry_of(world, address))["allows"] == "security"
+    assert (await entry_of(world, address))["allows"] == "required"

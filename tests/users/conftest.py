@@ -22,6 +22,7 @@ from tidings.users.people.stopped_lists import ListChecker
 from tidings.users.people.store import Forget, UserStore
 from tidings.users.people.writes import UserWriter
 from tidings.users.settings import UsersSettings
+from tidings.users.suppressions.store import SuppressionStore
 
 ServiceDatabase = Callable[[str], Awaitable[str]]
 AddUser = Callable[..., Awaitable[str]]
@@ -36,7 +37,8 @@ def fresh_phone() -> str:
 
 def user_writer(database: Database, forget: Forget, opt_outs: OptOuts) -> UserWriter:
     """Stores users without the service."""
-    confirmer = Confirmer(forget, opt_outs, Merger(forget, opt_outs, MAX_DEVICES), UpgradeGate(None))
+    merger = Merger(forget, opt_outs, MAX_DEVICES)
+    confirmer = Confirmer(forget, opt_outs, merger, UpgradeGate(None), SuppressionStore(database, forget))
     list_checker = ListChecker(ContactStore(database, opt_outs).read, categories_by_id)
     return UserWriter(
         database, forget, opt_outs, UserStore(database, opt_outs), confirmer, Takeovers(), list_checker

@@ -80,7 +80,7 @@ def postmark_file(form: str, rows: list[tuple[str, str, str]]) -> tuple[str | by
         ({"means": "unsubscribes", "category": "newsletter"}, ALL - {"newsletter"}),
         ({"means": "bounces"}, {"security"}),
         ({"means": "complaints"}, set()),
-        ({"means": "complaints", "category": "newsletter"}, {"security"}),
+        ({"means": "complaints", "category": "newsletter"}, REQUIRED),
     ],
 )
 async def test_meaning_holds_in_any_order(users: httpx.AsyncClient, query: Any, expected: set[str]) -> None:

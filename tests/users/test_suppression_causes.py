@@ -1,6 +1,7 @@
-"""The cause of a suppression decides whether security emails are still sent."""
+"""The cause of a suppression decides which emails are still sent."""
 
 import asyncio
+import json
 from datetime import timedelta
 from functools import partial
 from uuid import uuid4
@@ -20,6 +21,8 @@ REQUIRED = {"category": "transactional"}
 DROP = {"is_drop": True}
 CATEGORIES = ("security", "transactional", "marketing")
 ALL_BUT_SECURITY = ["transactional", "marketing"]
+STOPPED_BY = {"complaint": ["marketing"], "hard_bounce": ALL_BUT_SECURITY}
+"""The categories that an entry with an exception stops."""
 
 
 async def report(users, address, reason, **cause):
@@ -51,6 +54,13 @@ async def stopped(users, address):
     return checked
 
 
+async def confirm(users, address):
+    """Confirm the address of its account; returns the warnings by their codes."""
+    account = {"external_id": address, "email": address, "confirmed": True}
+    response = (await users.post("/users/identify", json=account)).raise_for_status()
+    return {one["code"]: one["message"] for one in json.loads(response.headers.get("Tidings-Warning", "[]"))}
+
+
 @pytest.fixture
 def address():
     return fresh_address()
@@ -72,11 +82,11 @@ async def backdate(users_settings, address):
 @pytest.mark.parametrize(
     ("causes", "allows", "category"),
     [
-        ([OPTIONAL], "security", "marketing"),
-        ([{"category": "never-created"}], "security", "never-created"),
-        ([OPTIONAL, {"category": "general"}], "security", "marketing"),
-        ([OPTIONAL, DROP], "security", "marketing"),
-        ([{"is_category_pending": True}, OPTIONAL], "security", "marketing"),
+        ([OPTIONAL], "required", "marketing"),
+        ([{"category": "never-created"}], "required", "never-created"),
+        ([OPTIONAL, {"category": "general"}], "required", "marketing"),
+        ([OPTIONAL, DROP], "required", "marketing"),
+        ([{"is_category_pending": True}, OPTIONAL], "required", "marketing"),
         ([{"is_category_pending": True}, REQUIRED], None, "transactional"),
         ([REQUIRED], None, "transactional"),
         ([OPTIONAL, REQUIRED], None, "transactional"),
@@ -88,12 +98,12 @@ async def backdate(users_settings, address):
     ],
 )
 async def test_widest_complaint_decides(users, address, causes, allows, category):
-    """Security emails are sent as long as every complaint was about an optional category."""
+    """Required emails are sent as long as every complaint was about an optional category."""
     for cause in causes:
         await report(users, address, "complaint", **cause)
     (entry,) = await entries(users, address)
     assert (entry.get("allows"), entry.get("category")) == (allows, category)
-    assert await stopped(users, address) == (ALL_BUT_SECURITY if allows else list(CATEGORIES))
+    assert await stopped(users, address) == (["marketing"] if allows else list(CATEGORIES))
 
 
 @pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
@@ -104,7 +114,7 @@ async def test_added_and_imported_entries_stop_everything(users, address, reason
     entry = {"email": address, "reason": reason}
     if not is_first:
         await report(users, address, reason, **OPTIONAL)
-        assert await stopped(users, address) == ALL_BUT_SECURITY
+        assert await stopped(users, address) == STOPPED_BY[reason]
     if way == "add":
         (await users.post("/suppressions", json=entry)).raise_for_status()
     else:
@@ -179,14 +189,14 @@ async def test_expired_entry_does_not_widen_a_new_one(users, address, backdate):
 
 
 async def test_cause_is_exported_and_outlasts_the_user(users, address, add_user):
-    """After an erasure, a new user at the address still gets security emails only."""
+    """After an erasure, a new user at the address still gets required emails only."""
     user_id = await add_user(email=address)
     await report(users, address, "complaint", **OPTIONAL)
     assert (await users.get(f"/users/{user_id}/export")).json()["suppressions"] == await entries(
         users, address
     )
     (await users.delete(f"/users/{user_id}")).raise_for_status()
-    assert await stopped(users, address) == ALL_BUT_SECURITY
+    assert await stopped(users, address) == ["marketing"]
 
 
 @pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
@@ -201,7 +211,7 @@ async def test_setting_stops_security_emails(users, users_settings, service_toke
         assert await stopped(strict, address) == list(CATEGORIES)
         assert "allows" not in (await entries(strict, address))[0]
         assert "email_suppressions" not in (await strict.get(f"/users/{address}/contact")).json()
-    assert await stopped(users, address) == ALL_BUT_SECURITY
+    assert await stopped(users, address) == STOPPED_BY[reason]
 
 
 async def test_check_with_category_follows_the_rule_for_phones(users):
@@ -229,3 +239,61 @@ async def test_waiting_complaint_is_audited_once(users, address):
     (entry,) = await entries(users, address)
     log = (await users.get("/audit-log", params={"subject": entry["id"]})).json()
     assert [one["action"] for one in log["entries"]] == ["suppression.extended", "suppression.added"]
+
+
+@pytest.mark.parametrize("has_signed_up", [True, False])
+async def test_confirmation_after_the_try_ends_the_bounce(users, address, add_user, has_signed_up):
+    """The guest is then merged, and the audit log has the reason."""
+    guest = await add_user(email=address)
+    await report(users, address, "hard_bounce")
+    (entry,) = await entries(users, address)
+    if has_signed_up:
+        assert await stopped(users, address) == ALL_BUT_SECURITY
+    assert await try_email(users, address) is None
+    assert await confirm(users, address) == {}
+    assert await stopped(users, address) == []
+    assert (await users.get(f"/users/{guest}")).json()["external_id"] == address
+    log = (await users.get("/audit-log", params={"subject": entry["id"]})).json()
+    assert "confirmed the address" in log["entries"][0]["detail"]["why"]
+
+
+@pytest.mark.parametrize("cause", [None, {}, DROP], ids=["not tried", "bounced again", "dropped"])
+async def test_confirmation_without_proof_leaves_the_bounce_and_warns(users, address, cause):
+    """The warning names the entry, and a repeated call does not warn again."""
+    await report(users, address, "hard_bounce")
+    if cause is not None:
+        assert await try_email(users, address) is None
+        await report(users, address, "hard_bounce", **cause)
+    warnings = await confirm(users, address)
+    (entry,) = await entries(users, address)
+    assert f"DELETE /v1/suppressions/{entry['id']}" in warnings["address_suppressed"]
+    assert await confirm(users, address) == {}
+
+
+@pytest.mark.parametrize("way", ["repeat", "import", "all"])
+async def test_old_confirmation_does_not_end_a_tried_bounce(users, address, add_user, way):
+    """It says nothing about the email that was tried."""
+    await add_user(external_id=address, email=address)
+    if way == "repeat":
+        await confirm(users, address)
+    await report(users, address, "hard_bounce")
+    assert await try_email(users, address) is None
+    if way == "repeat":
+        await confirm(users, address)
+    elif way == "import":
+        line = json.dumps({"external_id": address, "email": address, "confirmed": True})
+        await users.post("/users/import", content=line, headers={"Content-Type": "application/x-ndjson"})
+    else:
+        page = {}
+        while cursor := (await users.post("/users/confirm", json=page)).json().get("next_cursor"):
+            page = {"cursor": cursor}
+    assert (await users.get(f"/users/{address}")).json()["confirmed"] == {"email": True}
+    assert len(await entries(users, address)) == 1
+
+
+@pytest.mark.parametrize(("cause", "codes"), [(OPTIONAL, []), (REQUIRED, ["address_suppressed"])])
+async def test_confirmation_warns_only_of_a_complaint_that_stops_receipts(users, address, cause, codes):
+    """No confirmation ends a complaint."""
+    await report(users, address, "complaint", **cause)
+    assert list(await confirm(users, address)) == codes
+    assert len(await entries(users, address)) == 1

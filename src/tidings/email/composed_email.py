@@ -11,7 +11,6 @@ from msgspec import structs
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.contracts.users import SuppressionReason
-from tidings.contracts.users.consent import SECURITY
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import Failed
 from tidings.email.senders.sender import EmailSender
@@ -106,8 +105,11 @@ def copies_of(outbound: OutboundEmail) -> dict[str, str]:
 
 
 def overridden_suppressions(outbound: OutboundEmail) -> set[SuppressionReason]:
-    """The reasons of the entries in spite of which this security email is sent. A copy overrides none."""
-    if outbound.only_copy is not None or outbound.content.category != SECURITY.id:
+    """The reasons of the entries in spite of which this email is sent. A copy overrides none.
+
+    The email has passed the check of consent, so each entry with an exception allows its category.
+    """
+    if outbound.only_copy is not None:
         return set()
     return {one.reason for one in outbound.contact.suppression_terms_on(Channel.EMAIL) if one.allows}
 

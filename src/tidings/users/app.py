@@ -76,10 +76,11 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         forget = contact_cache.forget
         opt_outs = OptOuts(settings.service_secrets, forget)
         merger = Merger(forget, opt_outs, max_devices=settings.max_devices)
-        confirmer = Confirmer(forget, opt_outs, merger, upgrade_gate)
+        stop_security = settings.suppressions_stop_security
+        suppressions = SuppressionStore(database, forget, stop_security=stop_security)
+        confirmer = Confirmer(forget, opt_outs, merger, upgrade_gate, suppressions)
         replies = ReplyStore(database, settings.retention_days)
         destinations = DestinationStore(database, forget, settings.service_secrets)
-        stop_security = settings.suppressions_stop_security
         preferences = PreferencesStore(database, forget, opt_outs, stop_security=stop_security)
         categories = CategoryStore(database, contact_cache.forget_all)
         senders = SenderStore(database, upgrade_gate, settings.sender_name)
@@ -87,7 +88,6 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
             database, opt_outs, stop_security=stop_security, default_time_zone=settings.default_zone_name
         )
         audiences = AudienceStore(database)
-        suppressions = SuppressionStore(database, forget, stop_security=stop_security)
         devices = DeviceStore(database, forget, most=settings.max_devices)
         mutes = MuteStore(database, forget)
         gateway = settings.gateway_url and ServiceHttp(

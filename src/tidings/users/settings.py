@@ -45,7 +45,7 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
     suppressions_stop_security: Annotated[
         bool,
         about(
-            "whether every bounce and complaint also stops emails of the category `security`",
+            "whether every bounce and complaint also stops `security` emails and other required ones",
             "true",
         ),
     ] = False

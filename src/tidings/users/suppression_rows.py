@@ -12,7 +12,7 @@ from tidings.kit.ids import now
 
 @dataclass(frozen=True, slots=True)
 class SuppressionRowReader:
-    """Converts rows. With `stop_security`, entries allow no security emails, whatever their cause."""
+    """Converts rows. With `stop_security`, entries make no exceptions, whatever their cause."""
 
     stop_security: bool
 

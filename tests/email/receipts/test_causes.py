@@ -22,10 +22,10 @@ NOT_FOUND = '{"status": 404, "title": "Not found", "detail": "Not found", "code"
 @pytest.mark.parametrize(
     ("response", "age_hours", "is_retried", "allows"),
     [
-        (http(200, '{"category": "marketing"}', **JSON), 0, False, "security"),
+        (http(200, '{"category": "marketing"}', **JSON), 0, False, "required"),
         (http(404, NOT_FOUND, Content_Type="application/problem+json"), 0, False, None),
-        (http(503), 0, True, "security"),
-        (NOT_STORED, 0, True, "security"),
+        (http(503), 0, True, "required"),
+        (NOT_STORED, 0, True, "required"),
         (NOT_STORED, 1, False, None),
     ],
     ids=["known", "deleted", "outage", "overtaken", "lost"],
@@ -33,7 +33,7 @@ NOT_FOUND = '{"status": 404, "title": "Not found", "detail": "Not found", "code"
 async def test_complaint_never_waits_for_its_category(
     *, world, users, address, response, age_hours, is_retried, allows
 ):
-    """Until the category is known, the entry stops all but security emails, and the report is retried."""
+    """Until the category is known, the entry stops all but required emails, and the report is retried."""
     at = now() - timedelta(hours=age_hours)
     receipt = Receipt(
         event_id="1", kind=ReceiptKind.COMPLAINT, notification_id=new_id(), at=at, provider="main"

@@ -60,6 +60,8 @@ def confirm(world: World, user: User, address: Place, *, merges: bool) -> None:
     with world.consent.following(user):
         user.unconfirmed.discard(address)
     user.states_addresses = True
+    if address not in user.confirmed:
+        world.consent.suppressions.confirm(address)
     world.confirmations += 1
     user.confirmed.setdefault(address, world.confirmations)
     release_former(world, address)

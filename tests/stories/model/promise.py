@@ -139,7 +139,10 @@ class Message:
 def open_places(message: Message, consent: Consent, now: float) -> set[Place]:
     def is_open(place: Place) -> bool:
         entries = consent.suppressions.stopping(place, now, required=message.required)
-        return all(message.is_security_email and one.lets_through(now) for one in entries)
+        return all(
+            one.lets_through(now, required=message.required, is_security=message.is_security_email)
+            for one in entries
+        )
 
     return set(filter(is_open, message.places))
 

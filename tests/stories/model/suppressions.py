@@ -1,4 +1,4 @@
-"""The suppression list, and the `security` emails that it lets through (docs/reference/bounces.md)."""
+"""The suppression list, and the emails that it lets through (docs/reference/bounces.md)."""
 
 import math
 from dataclasses import dataclass, field
@@ -15,7 +15,7 @@ class Allows(IntEnum):
 
     NOTHING = auto()
     ONE_SECURITY_A_DAY = auto()
-    SECURITY = auto()
+    REQUIRED = auto()
 
 
 @dataclass
@@ -23,12 +23,14 @@ class Entry:
     allows: Allows
     until: float
     next_try: float = 0
+    is_tried: bool = False
+    """A `security` email was sent since the last bounce."""
 
-    def lets_through(self, now: float) -> bool:
-        """Whether a `security` email may be attempted."""
+    def lets_through(self, now: float, *, required: bool, is_security: bool) -> bool:
+        """Whether an email may be attempted."""
         if self.allows is Allows.ONE_SECURITY_A_DAY:
-            return self.next_try <= now
-        return self.allows is Allows.SECURITY
+            return is_security and self.next_try <= now
+        return required and self.allows is Allows.REQUIRED
 
 
 @dataclass
@@ -43,7 +45,7 @@ class SuppressionList:
         return {reason: entry for reason, entry in own.items() if now < entry.until}
 
     def stopping(self, place: Place, now: float, *, required: bool) -> list[Entry]:
-        """The entries that stop a message, unless it is a `security` email."""
+        """The entries that stop a message, unless they make an exception for it."""
         entries = self.of(place, now).items()
         return [entry for reason, entry in entries if not (required and reason == "unsubscribe")]
 
@@ -52,6 +54,7 @@ class SuppressionList:
         if entry := self.of(place, now).get(reason):
             entry.allows = min(entry.allows, allows)
             entry.until = max(entry.until, until)
+            entry.is_tried = False
         else:
             self.entries[place, reason] = Entry(allows, until)
 
@@ -67,3 +70,9 @@ class SuppressionList:
 
     def use_try(self, place: Place, now: float) -> None:
         self.entries[place, "hard_bounce"].next_try = now + DAY
+        self.entries[place, "hard_bounce"].is_tried = True
+
+    def confirm(self, place: Place) -> None:
+        """A new confirmation shows that the email which was tried has arrived."""
+        if (entry := self.entries.get((place, "hard_bounce"))) and entry.is_tried:
+            self.remove(place, "hard_bounce")

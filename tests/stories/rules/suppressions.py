@@ -21,7 +21,7 @@ PROBES = [*resets("m", "n"), Send("order", category="transactional"), Send("news
 """The emails that show what an entry allows."""
 
 SUPPRESSIONS = [
-    story("a complaint about news allows security emails", *COMPLAINED, *PROBES),
+    story("a complaint about news allows required emails", *COMPLAINED, *PROBES),
     story("a complaint about a broadcast", Broadcast("b"), Report("b", "complained"), *PROBES),
     story(
         "a complaint about a digest",

@@ -41,7 +41,7 @@ class Report(Step):
             email.state = State.FAILED
             suppressions.add_bounce(place, world.now)
         else:
-            allows = Allows.NOTHING if email.required else Allows.SECURITY
+            allows = Allows.NOTHING if email.required else Allows.REQUIRED
             suppressions.add(place, "complaint", world.now, allows)
 
 

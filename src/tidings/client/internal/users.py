@@ -254,7 +254,7 @@ class UsersClient:
 
         Adding it twice is not an error. The reason decides whether it stays for 30 days or permanently.
         `source` is shortened if it is too long, and ends with the id of the notification. Only with a
-        `cause` can the entry of an email address allow security emails.
+        `cause` can the entry of an email address allow some emails.
 
         Raises:
             RemoteProblem: the address is not valid.

@@ -8,7 +8,7 @@ from typing import Final, Literal
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Category, Contact, SuppressionReason, User
-from tidings.contracts.users.consent import SECURITY, ObstacleReason, find_obstacle
+from tidings.contracts.users.consent import ANY_REQUIRED, SECURITY, ObstacleReason, find_obstacle
 
 MAX_SHOWN: Final = 3
 """How many categories are named before the others are only counted."""
@@ -23,12 +23,14 @@ class UnreachableChannel:
     """The reason why a person gets nothing on a channel. `since` is the day on which they opted out.
 
     `reason` is why their address is suppressed. `gets_security`: a security email would be sent anyway.
+    `gets_required`: so would an email of any other required category.
     """
 
     why: Why
     since: datetime | None = None
     reason: SuppressionReason | None = None
     gets_security: bool = False
+    gets_required: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,8 +76,11 @@ def _lack(user: User, contact: Contact | None, channel: Channel) -> UnreachableC
         since = _refused_since(user, None, channel)
         return UnreachableChannel("refused" if since else "off", since)
     gets_security = find_obstacle(contact, SECURITY, channel, ANY_SENDER) is None
+    gets_required = find_obstacle(contact, ANY_REQUIRED, channel, ANY_SENDER) is None
     reason = contact.suppression_on(channel)
-    return UnreachableChannel("suppressed", reason=reason, gets_security=gets_security)
+    return UnreachableChannel(
+        "suppressed", reason=reason, gets_security=gets_security, gets_required=gets_required
+    )
 
 
 def _switched_off(

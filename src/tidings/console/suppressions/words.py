@@ -48,8 +48,8 @@ _ABOUT = re.compile(r" \(notification ([0-9a-f-]{36})\)$")
 
 def words_of_exception(entry: Suppression) -> str:
     """The emails that an entry with `allows` does not stop."""
-    if entry.allows is AllowedEmails.SECURITY:
-        return "Security emails, such as password resets, are still sent"
+    if entry.allows is AllowedEmails.REQUIRED:
+        return "Required emails, such as receipts and password resets, are still sent"
     if entry.next_try_at:
         return "A security email was tried in the last 24 hours, so others are stopped for now"
     return "The next security email, such as a password reset, is tried immediately (at most one a day)"

@@ -18,6 +18,8 @@ from tidings.kit.ids import now
 
 SECURITY: Final = Category(id="security", name="Security", required=True)
 """The built-in category of codes and password resets, without which users are locked out."""
+ANY_REQUIRED: Final = Category(id="transactional", name="Transactional", required=True)
+"""Stands for every required category other than `security`, to ask whether receipts would arrive."""
 
 
 class ObstacleReason(StrEnum):
@@ -109,13 +111,16 @@ def find_suppression(
 ) -> Obstacle | None:
     """The first of an address's entries that stops a notification `at` that time, by default now.
 
-    An unsubscription does not stop required categories. The reply STOP does, because providers and carriers
-    then block the number anyway. Without a `notification_id`, the answer is for a new notification.
+    Neither an unsubscription nor a complaint about an optional category stops required categories. The reply
+    STOP does, because providers and carriers then block the number anyway. Without a `notification_id`, the
+    answer is for a new notification.
     """
     is_required = category is not None and category.required
     is_security = category is not None and category.id == SECURITY.id
     for entry in entries:
         if is_required and entry.reason is SuppressionReason.UNSUBSCRIBE:
+            continue
+        if is_required and entry.allows is AllowedEmails.REQUIRED:
             continue
         message = f"{ON_SUPPRESSION_LIST}{entry.reason}"
         if not (is_security and entry.allows):
@@ -130,6 +135,7 @@ def _find_end_of_other_try(
     entry: SuppressionTerms, at: datetime, notification_id: UUID | None
 ) -> datetime | None:
     """The time until which another notification has the address's one try; None if none has."""
-    if entry.allows is not AllowedEmails.ONE_SECURITY_A_DAY or entry.tried_by == notification_id:
+    is_own_try = notification_id is not None and entry.tried_by == notification_id
+    if entry.allows is not AllowedEmails.ONE_SECURITY_A_DAY or is_own_try:
         return None
     return entry.next_try_at if entry.next_try_at and entry.next_try_at > at else None

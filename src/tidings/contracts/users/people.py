@@ -155,7 +155,7 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     """The address is not the account's own, so the message's links must not open the account."""
     last_notifications: list[UUID] | UnsetType = UNSET
     email_suppressions: list[SuppressionTerms] | UnsetType = UNSET
-    """All entries of the email address, if any of them allows security emails."""
+    """All entries of the email address, if any of them allows some emails."""
 
     def is_blocked_by_erasure(self, notification_id: UUID) -> bool:
         """Whether the user's erasure only waits for other notifications, so this one must not be sent."""

@@ -35,9 +35,9 @@ class SuppressionReason(StrEnum):
 
 
 class AllowedEmails(StrEnum):
-    """The emails of the category `security` that an entry does not stop: all, or one in 24 hours."""
+    """The emails that an entry does not stop: all required ones, or one `security` email in 24 hours."""
 
-    SECURITY = "security"
+    REQUIRED = "required"
     ONE_SECURITY_A_DAY = "one_security_a_day"
 
 

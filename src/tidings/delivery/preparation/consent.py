@@ -10,8 +10,15 @@ from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import NO_CATEGORY, Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
-from tidings.contracts.users.consent import SECURITY, Obstacle, ObstacleReason, find_refusal, find_suppression
-from tidings.contracts.users.suppressions import AllowedEmails
+from tidings.contracts.users.consent import (
+    ANY_REQUIRED,
+    SECURITY,
+    Obstacle,
+    ObstacleReason,
+    find_refusal,
+    find_suppression,
+)
+from tidings.contracts.users.suppressions import AllowedEmails, SuppressionTerms
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
 from tidings.delivery.preparation.visibility import SHOWS_NOTHING
 from tidings.kit.formats.datetimes import format_time
@@ -24,9 +31,11 @@ _SKIPPED_IF_REQUIRED = [
     for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS)
 ]
 _EXCEPTIONS = {
-    AllowedEmails.SECURITY: "a complaint about an optional category does not stop security emails",
+    AllowedEmails.REQUIRED: "a complaint about an optional category does not stop required categories",
     AllowedEmails.ONE_SECURITY_A_DAY: "after a bounce, one security email a day is tried",
 }
+_REQUIRED_PASSES = "An email of a required category"
+_SECURITY_PASSES = f"An email of the category `{SECURITY.id}`"
 REASON_BY_OBSTACLE: dict[str, Reason] = {
     **{listed.value: Reason.ADDRESS_SUPPRESSED for listed in SuppressionReason},
     ObstacleReason.CHANNEL_SWITCHED_OFF: Reason.CHANNEL_SWITCHED_OFF,
@@ -73,9 +82,7 @@ def check_consent(
     entries = contact.suppression_terms_on(channel)
     if obstacle and obstacle.is_suppression:
         trace.note(Step.SUPPRESSION, Verdict.STOPPED, obstacle.reason)
-        has_exception = any(one.allows for one in entries)
-        security_passes = has_exception and find_suppression(entries, SECURITY, at=at) is None
-        return _suppress(obstacle, category, security_passes=security_passes)
+        return _suppress(obstacle, category, passing=_describe_passing(entries, at))
     if entries:
         exceptions = [_EXCEPTIONS[one.allows] for one in entries if one.allows]
         trace.note(Step.SUPPRESSION, Verdict.SKIPPED, "; ".join(exceptions) or REQUIRED)
@@ -93,11 +100,24 @@ def check_consent(
     return _check_quiet_hours(message, contact, channel, at, trace)
 
 
-def _suppress(obstacle: Obstacle, category: Category, *, security_passes: bool = False) -> Suppressed:
+def _describe_passing(entries: list[SuppressionTerms], at: datetime) -> str | None:
+    """The emails that the exceptions of an address's entries let through; None if there are none."""
+    if not any(one.allows for one in entries):
+        return None
+    if find_suppression(entries, ANY_REQUIRED, at=at) is None:
+        return _REQUIRED_PASSES
+    return _SECURITY_PASSES if find_suppression(entries, SECURITY, at=at) is None else None
+
+
+def _suppress(obstacle: Obstacle, category: Category, *, passing: str | None = None) -> Suppressed:
     detail = obstacle.message
-    if security_passes:
-        detail += f". An email of the category `{SECURITY.id}` would be sent"
-    spares_required = not obstacle.is_suppression or obstacle.reason == SuppressionReason.UNSUBSCRIBE
+    if passing:
+        detail += f". {passing} would be sent"
+    spares_required = (
+        not obstacle.is_suppression
+        or obstacle.reason == SuppressionReason.UNSUBSCRIBE
+        or passing == _REQUIRED_PASSES
+    )
     if spares_required and isinstance(category, PlaceholderCategory):
         detail += f". {NO_CATEGORY}{category.id}"
     return Suppressed(REASON_BY_OBSTACLE[obstacle.reason], detail)

@@ -110,7 +110,7 @@ _DETAILS = f"select asked_id::text, {DETAILS} from {_ASKED}, lateral (select * {
 class ContactStore:
     """Reads contacts. Under the id of a merged user, it returns the contact of the remaining user.
 
-    With `stop_security`, suppressions allow no security emails, whatever their cause. The contact of a user
+    With `stop_security`, suppressions make no exceptions, whatever their cause. The contact of a user
     without a time zone has the `default_time_zone`, so the gateway and all workers agree on it.
     """
 

@@ -27,7 +27,7 @@ _CAUSES = {
 class Effects:
     """Counts the people of one import. It keeps hashes, because a file can have 250,000 lines.
 
-    With `stop_security`, suppressions allow no security emails, whatever their cause.
+    With `stop_security`, suppressions make no exceptions, whatever their cause.
     """
 
     def __init__(self, subject: Subject, *, stop_security: bool) -> None:
@@ -105,17 +105,19 @@ class Effects:
             return nothing
         if reason is SuppressionReason.HARD_BOUNCE:
             return (
-                f"{stopped}. One password reset or other security email a day is still tried. If it arrives, "
-                "they get all emails again."
+                f"{stopped}. One password reset or other security email a day is still tried. They get all "
+                "emails again when your provider reports its delivery, or when they then confirm the address "
+                "in your application."
             )
         if reason is not SuppressionReason.COMPLAINT:
             return nothing
         if self._subject.category:
-            return f"{stopped}, except for password resets and other security emails."
+            return f"{stopped}, except for receipts, password resets and other required emails."
         if self._subject.means is ImportMeaning.COMPLAINTS:
             return (
-                f"{nothing} To allow those, say which emails they complained about: add category=<id>. If "
-                "you have imported the file already, first remove these addresses from the suppression list."
+                f"{nothing} To allow required emails, say which emails they complained about: add "
+                "category=<id>. If you have imported the file already, first remove these addresses from the "
+                "suppression list."
             )
         return nothing
 

@@ -130,7 +130,7 @@ async def _forecast(
 async def _warn_of_stricter_entries(
     connection: Connection, rows: Sequence[Row], cause: SuppressionCause
 ) -> list[ImportFault]:
-    """Warnings for lines that would allow security emails, but whose address has an entry that does not."""
+    """Warnings for lines that would allow some emails, but whose address has an entry that does not."""
     allowing = [
         (row.line, row.person.email, reason)
         for row in rows

@@ -19,6 +19,7 @@ from tidings.contracts.users import (
     Identification,
     IdentifiedUser,
     NewUser,
+    Suppression,
     User,
     UserExport,
     UserPatch,
@@ -301,11 +302,21 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
             )
             warnings.append(RequestWarning(code="guest_not_merged", field="$.confirmed", message=message))
     if caller.may(Scope.USERS_READ):
+        warnings += [_warn_of_suppression(one) for one in written.suppressions]
         warnings += [warn_of_stopped_list("$.confirmed", one) for one in written.stopped_audiences]
     if written.gained_opt_outs and caller.may(Scope.USERS_READ):
         message = "The address has opt-outs, which stay with the user until the recipient subscribes again"
         warnings.append(RequestWarning(code="address_opted_out", field="$", message=message))
     return warning_headers(warnings + _warn_of_imported_details(written, sent))
+
+
+def _warn_of_suppression(entry: Suppression) -> RequestWarning:
+    message = (
+        f"The confirmed address is on the suppression list ({entry.reason}), so even receipts and reminders "
+        "are stopped. If the address works and the person wants them, call "
+        f"DELETE /v1/suppressions/{entry.id}"
+    )
+    return RequestWarning(code="address_suppressed", field="$.email", message=message)
 
 
 def _warn_of_imported_details(written: WrittenUser, sent: NewUser | UserPatch) -> list[RequestWarning]:

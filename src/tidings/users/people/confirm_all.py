@@ -62,7 +62,8 @@ async def confirm_users(
         page = [row["id"] for row in await connection.fetch(_PAGE, data.cursor or UUID(int=0), data.limit)]
         accounts = await (_read_unstated if dry_run else _lock_unstated)(connection, page)
         statements = {
-            user_id: statements_of(one, actor=actor, sandbox=False) for user_id, one in accounts.items()
+            user_id: statements_of(one, actor=actor, sandbox=False, is_past=True)
+            for user_id, one in accounts.items()
         }
         if dry_run:
             matches = await match_guests(connection, statements)

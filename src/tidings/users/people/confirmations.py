@@ -6,12 +6,13 @@ A transaction calls `lock_with_guests`, writes its users, calls `store_statement
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 from uuid import UUID
 
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users.people import NewUser, UnmergedGuest, UnmergedReason
+from tidings.contracts.users.suppressions import Suppression
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import (
@@ -109,7 +110,10 @@ _MATCHES = " union all ".join(
 
 @dataclass(frozen=True, slots=True)
 class AddressStatement:
-    """A caller says whether an address is confirmed. With `no_merge`, its guests stay for that reason."""
+    """A caller says whether an address is confirmed. With `no_merge`, its guests stay for that reason.
+
+    `may_end_bounce` is false for confirmations from the past, and for those of test keys.
+    """
 
     kind: AddressKind
     address: str
@@ -117,6 +121,7 @@ class AddressStatement:
     actor: str
     no_merge: UnmergedReason | None = None
     is_imported: bool = False
+    may_end_bounce: bool = False
 
     def is_about(self, account: Mapping[str, Any]) -> bool:
         """Whether a row of `users` has this address."""
@@ -144,9 +149,12 @@ class GuestMatch:
 
 
 def statements_of(
-    person: NewUser, *, actor: str, sandbox: bool, is_imported: bool = False
+    person: NewUser, *, actor: str, sandbox: bool, is_imported: bool = False, is_past: bool = False
 ) -> list[AddressStatement]:
-    """A statement for each address in a request with `confirmed`. `sandbox` means a test key."""
+    """A statement for each address in a request with `confirmed`. `sandbox` means a test key.
+
+    With `is_past` or `is_imported`, the user may have confirmed the address long ago.
+    """
     if not isinstance(person.confirmed, bool):
         return []
     no_merge: UnmergedReason | None = None
@@ -154,8 +162,9 @@ def statements_of(
         no_merge = "merge_off"
     elif sandbox:
         no_merge = "test_key"
+    may_end_bounce = person.confirmed and not (sandbox or is_imported or is_past)
     return [
-        AddressStatement(kind, address, person.confirmed, actor, no_merge, is_imported)
+        AddressStatement(kind, address, person.confirmed, actor, no_merge, is_imported, may_end_bounce)
         for kind, address in person.addresses.items()
     ]
 
@@ -212,6 +221,16 @@ def unmerged_among(matches: Iterable[GuestMatch]) -> list[UnmergedGuest]:
     return [UnmergedGuest(id=one.guest_id, reason=one.reason) for one in matches if one.reason]
 
 
+class SuppressionList(Protocol):
+    """The methods of `SuppressionStore` that confirmations need. Its package imports this one."""
+
+    async def end_tried_bounces(
+        self, connection: Connection, emails: Sequence[str], *, actor: str
+    ) -> None: ...
+
+    async def find_stopping_required(self, connection: Connection, email: str) -> list[Suppression]: ...
+
+
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Confirmer:
     """Applies statements to locked accounts, inside the caller's transaction."""
@@ -220,6 +239,7 @@ class Confirmer:
     opt_outs: OptOuts
     merger: Merger
     upgrade_gate: UpgradeGate
+    suppressions: SuppressionList
 
     async def store_statements(self, connection: Connection, statements: Statements) -> set[UUID]:
         """Store whether addresses are confirmed; returns the accounts that have changed.
@@ -245,6 +265,10 @@ class Confirmer:
             await release_former_addresses(connection, [address for _, address in confirmed])
             await keep_confirmed_details(connection, confirmed)
             await self.opt_outs.spread(connection, {user_id for user_id, _ in confirmed})
+        proofs = [one for _, one in changes if one.may_end_bounce and one.kind.name == "email"]
+        for actor in dict.fromkeys(one.actor for one in proofs):
+            emails = [one.address for one in proofs if one.actor == actor]
+            await self.suppressions.end_tried_bounces(connection, emails, actor=actor)
         changed = {user_id for user_id, _ in changes}
         await self.forget(connection, changed.union(*(accounts[one]["paired_with"] for one in changed)))
         return changed

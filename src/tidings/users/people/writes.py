@@ -14,7 +14,15 @@ from msgspec.structs import asdict, replace
 from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.decoding import convert
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME, ColumnKind
-from tidings.contracts.users import Identification, NewUser, Preferences, UnmergedGuest, User, UserPatch
+from tidings.contracts.users import (
+    Identification,
+    NewUser,
+    Preferences,
+    Suppression,
+    UnmergedGuest,
+    User,
+    UserPatch,
+)
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict, FieldFault, invalid_fields
 from tidings.kit.formats.json_values import is_same_json
@@ -75,6 +83,7 @@ class WrittenUser:
     `by_merged_id`: the write has named a merged account, so it has only filled gaps.
     `unreadable`: imported attributes whose new text is not of their kind.
     `lost_name_parts`: imported first or last names that the user had, and that the new name does not contain.
+    `suppressions`: the entries that stop even required emails to a newly confirmed address.
     """
 
     user: User
@@ -84,6 +93,7 @@ class WrittenUser:
     stopped_audiences: list[str]
     unreadable: list[tuple[str, ColumnKind]]
     lost_name_parts: list[str]
+    suppressions: list[Suppression]
     by_merged_id: bool = False
 
 
@@ -334,6 +344,9 @@ class UserWriter:
         matches = await self.confirmer.merge_guests(connection, {before["id"]: statements})
         user = await self.users.read_user(connection, before["id"])
         stopped = await self.list_checker.find_stopped(connection, received)
+        suppressions = []
+        if email := _newly_confirmed_email(before, user):
+            suppressions = await self.confirmer.suppressions.find_stopping_required(connection, email)
         return WrittenUser(
             user,
             unmerged_among(matches),
@@ -342,7 +355,15 @@ class UserWriter:
             stopped,
             list(find_unreadable(read_edits(before["readings"], user.attributes))),
             _find_lost_name_parts(before, user),
+            suppressions,
         )
+
+
+def _newly_confirmed_email(before: Record, user: User) -> str | None:
+    if not (user.email and (user.confirmed or {}).get("email")):
+        return None
+    was_confirmed = confirmed_in(dict(before)).get("email") and before["email"].lower() == user.email.lower()
+    return None if was_confirmed else user.email
 
 
 def _find_lost_name_parts(before: Record, user: User) -> list[str]:

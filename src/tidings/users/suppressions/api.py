@@ -162,7 +162,7 @@ async def add_suppression(
 ) -> Response[Suppression]:
     """Adds an address to the suppression list. From the next notification on, it gets nothing.
 
-    This also applies if the address has an entry with the same reason that allowed security emails.
+    This also applies if the address has an entry with the same reason that allowed some emails.
     """
     new = checked_suppression(data, phone_numbers)
     suppression, is_new = await suppression_store.add(new, actor=request.user.owner)

@@ -1,4 +1,4 @@
-"""SQL for the causes of suppressed email addresses, which decide whether security emails are still sent."""
+"""SQL for the causes of suppressed email addresses, which decide which emails are still sent."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -30,6 +30,7 @@ _ALLOWS_ANY = f"""
 """
 _IS_REQUIRED = "select exists (select from categories where id = $1 and required)"
 # An entry keeps the cause that stops most. Assigning `source` would fire the trigger that clears the cause.
+# After another bounce, the try stays used, but without `tried_by` a confirmation does not end the entry.
 _ADD = """
     insert into suppressions as held (id, email, reason, source, created_at, expires_at, allows, category)
     select distinct on (lower(email), reason) id, email, reason, source, $1, expires_at, allows, category
@@ -38,6 +39,7 @@ _ADD = """
     order by lower(email), reason
     on conflict (lower(email), reason) do update set
         allows = case when held.allows is not null then excluded.allows end,
+        tried_by = null,
         category = case
             when held.allows is null then held.category
             when excluded.allows is null then excluded.category
@@ -54,6 +56,9 @@ _CLAIM_TRY = f"""
     where {_AT_ADDRESS} and allows = 'one_security_a_day' and (next_try_at is null or next_try_at <= $3)
     returning *
 """
+_FAIL_TRY = (
+    f"update suppressions set tried_by = null where {_AT_ADDRESS} and tried_by is not null returning *"
+)
 _RELEASE_TRY = f"""
     update suppressions set tried_by = null, next_try_at = null where {_AT_ADDRESS} and tried_by = $2
     returning *
@@ -73,6 +78,8 @@ class CauseStore:
         async with self._database.transaction() as connection:
             # A provider drops the very emails that an entry allows, which is no news about the address.
             if cause.is_drop and await connection.fetchval(_ALLOWS_ANY, new.email, now()):
+                if failed := await connection.fetch(_FAIL_TRY, new.email):
+                    await self._suppressions.forget_owners(connection, failed)
                 return
             (row,) = await _add(connection, {entry_id: new}, cause)
             is_new = row["id"] == entry_id

@@ -54,15 +54,15 @@ def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppres
 def allowed_after(
     reason: SuppressionReason, cause: SuppressionCause, *, is_required: bool
 ) -> AllowedEmails | None:
-    """The security emails that a reported entry allows. `is_required` is about the category of the cause.
+    """The emails that a reported entry allows. `is_required` is about the category of the cause.
 
-    An entry never allows more later, so a complaint allows them while its category is still being read.
+    An entry never allows more later, so a complaint allows required ones while its category is being read.
     """
     if reason is SuppressionReason.HARD_BOUNCE:
         return AllowedEmails.ONE_SECURITY_A_DAY
     is_optional = cause.category is not None and not is_required
     if reason is SuppressionReason.COMPLAINT and (is_optional or cause.is_category_pending):
-        return AllowedEmails.SECURITY
+        return AllowedEmails.REQUIRED
     return None
 
 

@@ -11,7 +11,7 @@ from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS, SINGLE_KIND
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.push import DEVICE
 from tidings.contracts.users import Category, NewSuppression, Suppression, SuppressionReason
-from tidings.contracts.users.consent import find_suppression
+from tidings.contracts.users.consent import ANY_REQUIRED, find_suppression
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
 from tidings.kit.ids import new_id, now
@@ -83,6 +83,17 @@ _USERS_OF = f"""
     union select user_id from destinations where key = any($2::text[])
 """
 _REMOVE = "delete from {} where {} returning *"
+_REMOVE_TRIED = _REMOVE.format(
+    "suppressions",
+    """id = any(array(
+        select (select id from suppressions where lower(email) = lower(given) and reason = 'hard_bounce')
+        from unnest($1::text[]) as given
+    )) and tried_by is not null""",
+)
+_AT_EMAIL = """
+    select * from suppressions where lower(email) = lower($1) and (expires_at is null or expires_at > $2)
+    order by id
+"""
 _REMOVE_ONE = [_REMOVE.format(table, "id = $1") for table in SUPPRESSION_TABLES]
 
 
@@ -100,7 +111,7 @@ class SuppressionStore:
     """Suppressed addresses.
 
     Code that changes the list must call `forget` with the affected users just before it commits, so that no
-    cached contact is outdated. With `stop_security`, entries allow no security emails, whatever their cause.
+    cached contact is outdated. With `stop_security`, entries make no exceptions, whatever their cause.
     """
 
     def __init__(self, database: Database, forget: Forget, *, stop_security: bool = False) -> None:
@@ -205,6 +216,22 @@ class SuppressionStore:
         """Delete the entries that an arrived message disproves: hard bounces and invalid addresses."""
         statement = _REMOVE.format(kind.suppression_table, f"{is_address(kind, '$1')} and reason = any($2)")
         await self._take_off(actor, [statement], address, list(PRESUMED_DEAD))
+
+    async def end_tried_bounces(self, connection: Connection, emails: Sequence[str], *, actor: str) -> None:
+        """Delete the bounces of newly confirmed addresses that got a security email since they last bounced.
+
+        The confirmation shows that this email has arrived, even if no provider reports deliveries.
+        """
+        if not self.rows.stop_security:
+            gone = await connection.fetch(_REMOVE_TRIED, emails)
+            why = "The recipient confirmed the address after a security email"
+            await self._record_removals(connection, gone, actor, why)
+
+    async def find_stopping_required(self, connection: Connection, email: str) -> list[Suppression]:
+        """The entries of an address that stop even receipts and other required emails."""
+        rows = await connection.fetch(_AT_EMAIL, email, now())
+        stopping = [row for row in rows if find_suppression([self.rows.to_terms(row)], ANY_REQUIRED)]
+        return [self.rows.to_entry(row) for row in stopping]
 
     async def end_unsubscription(
         self, connection: Connection, kind: AddressKind, address: str, *, actor: str
