@@ -132,7 +132,7 @@ async def test_earlier_entry_that_stops_resets(
     await users.delete(f"/suppressions/{entry['id']}")
     for _ in range(2):
         assert (await imported(users, file, **second))["warnings"] == ""
-    assert await arriving(users, address) == {"security"}
+    assert await arriving(users, address) == (REQUIRED if "category" in second else {"security"})
 
 
 async def test_subscribers_is_the_default(users: httpx.AsyncClient) -> None:
