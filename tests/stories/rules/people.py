@@ -68,6 +68,11 @@ _CONFIRMED = [
         NEWSLETTER,
     ),
     story("a guest whose address has bounced stays", Trouble("home", "bounce"), ORDER, CONFIRM),
+    story(
+        "a confirmation after a security email ends the bounce",
+        *[Trouble("home", "bounce"), ORDER, Trouble("home", None)],
+        *[Send("link", GUEST, category="security"), CONFIRM, Send("receipt", GUEST, category="receipts")],
+    ),
     story("a former address means the account", CONFIRM, CHANGE, ORDER, Export("ada")),
     story(
         "a link to a former address spares the account",
