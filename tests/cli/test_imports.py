@@ -84,3 +84,14 @@ async def test_empty_cells_option(stack: Stack, tmp_path: Path) -> None:
     await run("pro")
     assert "--empty-cells clear" in await run("")
     assert "1 stored value cleared" in await run("", "--empty-cells", "clear")
+
+
+async def test_frequent_warning_hides_no_other_kind(stack: Stack, tmp_path: Path) -> None:
+    """The warning about the last line is shown, although each line before it has one about its phone."""
+    tag, file = uuid4().hex, tmp_path / "people.csv"
+    lines = [f"{tag}-{number}@example.com,0171 23456{number:02}" for number in range(25)]
+    file.write_text("\n".join(["email,phone", *lines, f"{tag}-0@example.com,"]))
+    options = ("--dry-run", "--other-columns", "ignore", "--home", str(stack.home))
+    _, shown = await run_command("users", "import", str(file), *options)
+    assert "And 22 more warnings of this kind" in shown
+    assert "Line 27, warning: Line 2 means the same user" in shown

@@ -311,6 +311,22 @@ async def test_import_counts_addresses_of_erased_users(users):
     assert "adjustments" not in await imported(users, content)
 
 
+async def test_import_counts_erased_users_who_came_back_when_it_adds_them_to_a_list(users):
+    """The new account has not subscribed. An import that adds no member gives no warning."""
+    email = fresh_address()
+    name, audience = uuid4().hex, f"news-{uuid4().hex}"
+    await users.put(f"/audiences/{audience}", json={"name": "News"})
+    await identify(users, name, email=email, confirmed=True)
+    assert (await users.post("/users/erase", json={"external_id": name})).is_success
+    await identify(users, uuid4().hex, email=email, confirmed=True)
+    content = f"email\n{email}"
+    assert "adjustments" not in await imported(users, content)
+    result = await tried_and_imported(users, content, audience=audience)
+    assert result["adjustments"] == {"erased_addresses": 1}
+    assert "remove the user from the list" in result["warnings"][0]
+    assert "adjustments" not in await imported(users, content, audience=audience)
+
+
 async def test_import_that_corrects_an_address_drops_the_details_that_put_kept(users):
     """Correcting a mistyped address removes the name that the account took from the guest there."""
     name = uuid4().hex

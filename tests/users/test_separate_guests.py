@@ -1,29 +1,120 @@
-"""Requests for an account say when they leave out a guest at its address."""
+"""An account's opt-outs stop the guest at its unconfirmed address. Its export leaves that guest out."""
 
 from uuid import uuid4
 
 import pytest
 
 from support.world import fresh_address
+from users.conftest import fresh_phone
+from users.obstacles import choose, obstacles_of
 from users.test_erasing_people import identify
+from users.test_subscriptions import OFF, change, lists_of
+
+
+@pytest.fixture
+async def news(users):
+    name = f"news-{uuid4().hex}"
+    (await users.put(f"/audiences/{name}", json={"name": "News", "category": "marketing"})).raise_for_status()
+    return name
+
+
+@pytest.fixture
+def email():
+    return fresh_address()
+
+
+@pytest.fixture
+async def guest(users, news, email):
+    return (await change(users, "subscribe", email, news))["user_id"]
+
+
+@pytest.fixture
+async def ada(users, email):
+    return await identify(users, email=email.upper(), confirmed=False)
+
+
+async def by_call(users, news, account, *, wanted):
+    action = "subscribe" if wanted else "unsubscribe"
+    return await users.post(f"/audiences/{news}/{action}", json={"to": account["id"]})
+
+
+async def by_switch(users, _news, account, *, wanted):
+    body = {"categories": {"marketing": {"email": wanted}}}
+    return await users.patch(f"/users/{account['id']}/preferences?by=recipient", json=body)
+
+
+EVERY_WAY = pytest.mark.parametrize("turn", [by_call, by_switch])
+
+
+@EVERY_WAY
+async def test_opt_out_stops_the_guest_until_the_account_takes_it_back(
+    *, users, news, email, guest, ada, turn
+):
+    """Other accounts at the address are not stopped, and there is no warning."""
+    others = [await identify(users, email=email, confirmed=one, merge=False) for one in (False, True)]
+    assert await obstacles_of(users, guest) == {}
+    assert "Tidings-Warning" not in (await turn(users, news, ada, wanted=False)).raise_for_status().headers
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert [await obstacles_of(users, one["id"]) for one in others] == [{}, {}]
+    assert "Tidings-Warning" not in (await turn(users, news, ada, wanted=True)).raise_for_status().headers
+    assert [await obstacles_of(users, one) for one in (guest, ada["id"])] == [{}, {}]
+    assert await lists_of(users, guest) == [news]
+
+
+@pytest.mark.parametrize("is_guest_first", [True, False])
+async def test_account_cannot_end_the_guests_own_opt_out(users, news, guest, ada, is_guest_first):
+    """It does not matter who opted out first."""
+    for to in (guest, ada["id"]) if is_guest_first else (ada["id"], guest):
+        await change(users, "unsubscribe", to, news)
+    assert (await change(users, "subscribe", ada["id"], news))["obstacle"]["reason"] == OFF
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+
+
+@pytest.mark.parametrize("returns", [True, False])
+async def test_latest_choice_holds_after_the_confirmation(*, users, news, email, guest, ada, returns):
+    """The merge brings back no opt-out that the account has ended."""
+    await change(users, "unsubscribe", ada["id"], news)
+    if returns:
+        await change(users, "subscribe", ada["id"], news)
+    await users.post(
+        "/users/identify", json={"external_id": ada["external_id"], "email": email, "confirmed": True}
+    )
+    assert (await users.get(f"/users/{guest}")).json()["id"] == ada["id"]
+    assert await obstacles_of(users, ada["id"]) == ({} if returns else {"marketing": OFF})
+
+
+async def test_guest_stays_stopped_when_the_account_changes_its_address(users, news, email, guest, ada):
+    """The owner of the address can subscribe again, which leaves the account's opt-out alone."""
+    await change(users, "unsubscribe", ada["id"], news)
+    body = {"external_id": ada["external_id"], "email": fresh_address()}
+    (await users.post("/users/identify", json=body)).raise_for_status()
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert (await change(users, "subscribe", email, news))["obstacle"] is None
+    assert await obstacles_of(users, ada["id"]) == {"marketing": OFF}
+
+
+async def test_opt_out_only_stops_the_guest_on_its_own_channel(users, add_user, email, guest):
+    """An opt-out from text messages stops the guest at the number, and not the one at the email address."""
+    phone = fresh_phone()
+    by_phone = await add_user(phone=phone)
+    account = await identify(users, email=email, phone=phone, confirmed=False)
+    await choose(users, account["id"], sms=False)
+    switches = [(await users.get(f"/users/{one}/preferences")).json()["sms"] for one in (by_phone, guest)]
+    assert switches == [False, True]
+
+
+async def test_guest_leaves_the_list_of_a_required_category(users, news, guest, ada):
+    """No opt-out could stop that list."""
+    await change(users, "unsubscribe", ada["id"], news, category="transactional")
+    assert await lists_of(users, guest) == []
 
 
 @pytest.mark.parametrize("confirmed", [False, True])
-async def test_opt_outs_and_export_warn_of_a_separate_guest(users, add_user, confirmed):
-    """Only an unconfirmed address leaves a guest, and only its channel counts."""
-    email = fresh_address()
-    guest = await add_user(email=email)
-    ada = (await identify(users, email=email, confirmed=confirmed))["external_id"]
-    audience = f"/audiences/news-{uuid4().hex}"
-    preferences = f"/users/{ada}/preferences?by=recipient"
-    await users.put(audience, json={"name": "News", "category": "marketing"})
-    for response in (
-        await users.post(f"{audience}/unsubscribe", json={"to": ada}),
-        await users.patch(preferences, json={"email": False}),
-        await users.get(f"/users/{ada}/export"),
-    ):
-        assert (guest in response.raise_for_status().headers.get("Tidings-Warning", "")) != confirmed
-    assert "Tidings-Warning" not in (await users.patch(preferences, json={"sms": False})).headers
+async def test_export_warns_of_a_separate_guest(users, email, guest, confirmed):
+    """Only an unconfirmed address leaves a guest."""
+    account = await identify(users, email=email, confirmed=confirmed)
+    response = (await users.get(f"/users/{account['id']}/export")).raise_for_status()
+    assert (guest in response.headers.get("Tidings-Warning", "")) != confirmed
 
 
 async def test_export_and_merge_by_address_ask_for_an_id(users, add_user):

@@ -180,13 +180,13 @@ async def test_former_address_unsubscribes_the_account_and_subscribes_a_guest(us
 
 
 async def test_unconfirmed_account_subscribes_only_itself(users):
-    """An account changes neither the guest nor the suppression at its unconfirmed address."""
+    """An account can stop the guest at its unconfirmed address, but cannot end a suppression there."""
     name = uuid4().hex
     address = new_address()
     guest = (await change(users, "subscribe", address))["user_id"]
     await identify(users, name, email=address)
     await change(users, "unsubscribe", {"external_id": name, "email": address})
-    assert (await obstacles_of(users, guest), await lists_of(users, guest)) == ({}, ["weekly"])
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
     await suppress(users, address, "unsubscribe")
     assert (await change(users, "subscribe", name))["obstacle"]["reason"] == "unsubscribe"
 

@@ -27,6 +27,7 @@ from tidings.kit.formats.spreadsheets import table_text
 PROGRESS_SECONDS = 1.0
 
 MAX_SHOWN = 20
+MAX_SHOWN_OF_KIND = 3
 NO_HEADER = "The file has no header"
 WITHOUT_CATEGORY = (
     "The new list {} has no category. If it is a newsletter, import the file with --category <id>, so that "
@@ -253,7 +254,7 @@ def show_result(result: Imported, *, dry_run: bool) -> None:
     if result.columns:
         table([("COLUMN", "READ AS", "FIRST CELLS"), *map(_column, result.columns)])
     ended = result.ended_by
-    _show_faults(result.warnings, "warning", "yellow")
+    _show_warnings(result.warnings)
     _show_faults(result.errors[:-1] if ended else result.errors, "error", "red")
     _show_faults([ended] if ended else [], "error", "red")
     for sentence in result.effects:
@@ -272,8 +273,20 @@ def _column(column: ImportColumn) -> tuple[str, str, str]:
     return column.name, f"{meaning} ({kind})" if kind else meaning, ", ".join(map(repr, column.examples))
 
 
-def _show_faults(faults: Sequence[ImportFault], noun: str, style: str) -> None:
-    for fault in faults[:MAX_SHOWN]:
+def _show_warnings(warnings: Sequence[ImportFault]) -> None:
+    """Print the first warnings of each kind, so that a frequent kind hides no other."""
+    by_kind: dict[str, list[ImportFault]] = {}
+    for one in warnings:
+        by_kind.setdefault(one.kind or one.message, []).append(one)
+    most = MAX_SHOWN if len(warnings) <= MAX_SHOWN else MAX_SHOWN_OF_KIND
+    for alike in by_kind.values():
+        _show_faults(alike, "warning", "yellow", most=most, which=" of this kind")
+
+
+def _show_faults(
+    faults: Sequence[ImportFault], noun: str, style: str, *, most: int = MAX_SHOWN, which: str = ""
+) -> None:
+    for fault in faults[:most]:
         out(f"Line {fault.line}, {noun}: {as_options(fault.message)}", style=style)
-    if more := len(faults[MAX_SHOWN:]):
-        out(f"And {counted(more, f'more {noun}')}. To see all, add --json", style=style)
+    if more := len(faults[most:]):
+        out(f"And {counted(more, f'more {noun}')}{which}. To see all, add --json", style=style)

@@ -32,7 +32,7 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.CHANGED_ADDRESSES: ("contact detail", "replaced"),
     Adjustment.CHANGED_DETAILS: ("line", "with another name, locale or time zone for an account"),
     Adjustment.FORMER_ADDRESSES: ("new user", "at a former address of an account"),
-    Adjustment.ERASED_ADDRESSES: ("new user", "at the address of an erased user"),
+    Adjustment.ERASED_ADDRESSES: ("user", "added at the address of an erased user"),
     Adjustment.KEPT_DETAILS: ("line", "with details that the account does not take"),
     Adjustment.KEPT_VALUES: ("stored value", "kept despite an empty cell"),
     Adjustment.CLEARED_VALUES: ("stored value", "cleared by an empty cell"),

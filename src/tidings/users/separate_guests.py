@@ -1,14 +1,12 @@
-"""Warns of guests and replies at an account's unconfirmed addresses, which its requests do not cover."""
+"""Finds guests and replies at an account's unconfirmed addresses, which its export does not cover."""
 
 from collections.abc import Iterable
 from uuid import UUID
 
 from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.codes import Channel
-from tidings.contracts.scopes import Scope
 from tidings.contracts.warnings import RequestWarning
-from tidings.kit.postgres.database import Database
-from tidings.kit.security.auth import Principal
+from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import compared, is_unconfirmed
 from tidings.users.replies.store import has_shared_replies, has_unconfirmed_replies
 
@@ -23,22 +21,23 @@ _GUESTS = " union ".join(
 )
 
 
-async def warn_of_separate_guests(
-    database: Database, caller: Principal, user_id: UUID | None, channels: Iterable[Channel]
-) -> list[RequestWarning]:
-    """A warning for each guest at the user's unconfirmed addresses on these channels."""
+async def find_separate_guests(
+    connection: Connection, user_id: UUID, channels: Iterable[Channel]
+) -> list[UUID]:
+    """The guests at the user's unconfirmed addresses on these channels."""
     fields = [kind.name for channel in channels if (kind := CHANNELS[channel].single_kind)]
-    if not (user_id and fields and caller.may(Scope.USERS_READ)):
-        return []
+    return [row["id"] for row in await connection.fetch(_GUESTS, user_id, fields)] if fields else []
+
+
+async def warn_of_separate_guests(database: Database, user_id: UUID) -> list[RequestWarning]:
+    """A warning for each guest whom the user's export leaves out."""
     async with database.connection(by_key=True) as connection:
-        rows = await connection.fetch(_GUESTS, user_id, fields)
+        guests = await find_separate_guests(connection, user_id, Channel)
     message = (
         "This request does not cover a guest at the account's unconfirmed address. If it is the same person, "
         "repeat the request for the user"
     )
-    return [
-        RequestWarning(code="guest_not_covered", field="$", message=f"{message} {row['id']}") for row in rows
-    ]
+    return [RequestWarning(code="guest_not_covered", field="$", message=f"{message} {one}") for one in guests]
 
 
 async def warn_of_separate_replies(database: Database, user_id: UUID) -> list[RequestWarning]:

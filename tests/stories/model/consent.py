@@ -38,6 +38,21 @@ class Consent:
     def opt_out(self, user: User, switch: Switch, *addresses: Place) -> None:
         present = set() if user.erased else user.addresses_for(switch)
         self.refusals.append(Refusal(switch, user.number, {user.number}, {*present, *addresses}))
+        self.spread_from_guest(user)
+
+    def stop_guest(self, guest: User, switch: Switch, account: User) -> None:
+        """An account's opt-out holds for the guest at its unconfirmed address, but not for the address."""
+        self.refusals.append(Refusal(switch, account.number, {guest.number}, set()))
+
+    def has_stopped(self, account: User, guest: User, switch: Switch) -> bool:
+        own = [one for one in self.refusals if (one.switch, one.author) == (switch, account.number)]
+        return guest.is_guest and guest is not account and any(guest.number in one.users for one in own)
+
+    def spread_from_guest(self, user: User) -> None:
+        """Such an opt-out reaches the address when the guest opts out of anything, or is erased."""
+        for refusal in self.refusals:
+            if user.is_guest and not user.erased and user.number in refusal.users:
+                refusal.addresses |= user.addresses_for(refusal.switch)
 
     def opt_out_address(self, address: Place, switch: Switch) -> None:
         self.refusals.append(Refusal(switch, None, set(), {address}))

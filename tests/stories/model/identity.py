@@ -120,6 +120,14 @@ def _merge_choices(user: User, other: User) -> None:
     user.is_one_off &= other.is_one_off
 
 
+def opt_out(world: World, user: User, switch: Switch, *addresses: Place) -> None:
+    """The recipient's opt-out, which also stops the guest at an unconfirmed address on its channel."""
+    world.consent.opt_out(user, switch, *addresses)
+    for address in set() if user.erased else user.places_on(switch.channel) & user.unconfirmed:
+        if guest := find_guest(world, address):
+            world.consent.stop_guest(guest, switch, user)
+
+
 def subscribe(world: World, user: User, switch: Switch, other_categories: set[str]) -> None:
     """Turn one category on. If its whole channel was off, the other categories stay off."""
     user.is_subscriber = True
@@ -134,14 +142,18 @@ def subscribe(world: World, user: User, switch: Switch, other_categories: set[st
     if user.switches.pop(whole_channel, True) is False:
         user.switches |= dict.fromkeys(others, False)
     if any(one.switch == whole_channel and one.binds(user) for one in world.consent.refusals):
+        stopped = [one for one in world.stored_users if world.consent.has_stopped(user, one, whole_channel)]
         for other in others:
             world.consent.opt_out(user, other)
+            for guest in stopped:
+                world.consent.stop_guest(guest, other, user)
         world.consent.opt_in(user, whole_channel, world.sharing_with(user))
     user.switches[switch] = True
     world.consent.opt_in(user, switch, world.sharing_with(user))
 
 
 def erase(world: World, user: User) -> None:
+    world.consent.spread_from_guest(user)
     for one in world.users:
         one.erased |= one.remaining is user
     world.cancel(world.of(user))

@@ -43,6 +43,10 @@ _UNCONFIRMED = [
         "an account cannot end the opt-out from a link at its unconfirmed address",
         [Identify("ada", "home"), Send("m"), Unsubscribe("ada"), Subscribe("ada"), Send("n")],
     ),
+    Story(
+        "an unconfirmed account stops its guest until it subscribes again",
+        [SUBSCRIBE, MISTYPE, Leave("bo"), NEWSLETTER, Turn("bo", True, category="news"), Send("m", GUEST)],
+    ),
     story("a stranger adds no opt-out", CONFIRM, MISTYPE, Turn("bo", False), Send("m", BOTH)),
     story("a stranger keeps no opt-out of the owner", CONFIRM, NO, MISTYPE, CORRECT, Send("m", BOTH)),
     Story("a stranger's erasure leaves the guest", [REMINDER, MISTYPE, Forget("bo")]),

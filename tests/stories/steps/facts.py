@@ -99,7 +99,7 @@ class Turn(Step):
     def apply(self, world):
         user, switch = world.user(self.who), Switch(self.channel, self.category)
         if self.by_recipient and not self.on:
-            world.consent.opt_out(user, switch)
+            identity.opt_out(world, user, switch)
             return
         user.switches[switch] = self.on
         if self.by_recipient:
@@ -133,10 +133,10 @@ class Unsubscribe(Step):
         email = self._email(world)
         switch = Switch("email", email.category)
         if email.link_is_for_user and email.arrival.place in email.user.unconfirmed:
-            world.consent.opt_out(email.user, switch)
+            identity.opt_out(world, email.user, switch)
             world.consent.opt_out_address(email.arrival.place, switch)  # The account cannot end this one.
         elif email.link_is_for_user:
-            world.consent.opt_out(email.user, switch, email.arrival.place)
+            identity.opt_out(world, email.user, switch, email.arrival.place)
         else:
             world.consent.opt_out_address(email.arrival.place, switch)
 

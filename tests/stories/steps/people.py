@@ -143,7 +143,7 @@ class Leave(_Subscription):
                 user.switches.get(Switch(channel, self.category)) and self._arrives(world, user, channel)
                 for channel in {place.channel for place in user.places} - {self.channel, "inbox"}
             )
-        world.consent.opt_out(user, switch, *addresses)
+        identity.opt_out(world, user, switch, *addresses)
 
 
 class Export(Step):

@@ -218,7 +218,7 @@ async def import_users(
     overlaps = Overlaps(empty_cells)
     store: Store[Row]
     if subject.adds_users and dry_run:
-        store = partial(import_store.dry_run, overlaps=overlaps, forecast=ImportForecast())
+        store = partial(import_store.dry_run, overlaps=overlaps, forecast=ImportForecast(), audience=audience)
     elif subject.adds_users:
         store = partial(import_store.store, overlaps=overlaps, caller=request.user, audience=audience)
     elif dry_run:

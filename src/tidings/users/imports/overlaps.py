@@ -55,9 +55,17 @@ _SECOND_USER = (
     "is the same person, merge the added user into that one"
 )
 _ERASED = (
-    "This line adds a user at the address of an erased user. If the file is older than the erasure, erase "
-    "the user again"
+    "This line adds a user at the address of an erased user. If the file is older than the erasure, leave "
+    "the line out. If you have imported it already, erase the user again"
 )
+_RETURNED = (
+    "This line adds a user to the list who has come back after an erasure. If the file is older than the "
+    "erasure, leave the line out. If you have imported it already, remove the user from the list"
+)
+_MEMBERS = """
+    select user_id from audience_members join audiences on number = audience
+    where audiences.id = $1 and user_id = any($2)
+"""
 _UNMERGED = (
     "The guest {} has an address of this account, but is not merged ({}). If it is the same person, merge "
     "the guest into the account"
@@ -160,7 +168,11 @@ def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
 
 
 async def compare_with_stored(
-    connection: Connection, rows: Sequence[Row], overlaps: Overlaps, keys: Sequence[bytes]
+    connection: Connection,
+    rows: Sequence[Row],
+    overlaps: Overlaps,
+    keys: Sequence[bytes],
+    audience: str | None,
 ) -> tuple[list[Row], list[ImportFault]]:
     """The rows as they are stored, and the warnings. `keys` are those of `OptOuts`."""
     named = [(row.line, row.person) for row in rows if row.person]
@@ -178,6 +190,9 @@ async def compare_with_stored(
     notes += await replaced_details(connection, people, replacing)
     new = {line: person for line, person in people.items() if line not in stored}
     notes += await _warn_of_erased_addresses(connection, new, keys)
+    if audience:
+        by_address = {line: people[line] for line in stored if people[line].external_id is None}
+        notes += await _warn_of_returned_users(connection, by_address, ids, audience, keys)
     fitted = {row.line: overlaps.keep_confirmed_addresses(row) for row in rows}
     for line, user in stored.items():
         notes += warn_of_kept_details(line, people[line], fitted[line].readings, user)
@@ -220,6 +235,20 @@ async def _warn_of_erased_addresses(
     return [
         note(Adjustment.ERASED_ADDRESSES, line, _ERASED, f"$.{kind.name}") for line, kind in kinds.items()
     ]
+
+
+async def _warn_of_returned_users(
+    connection: Connection,
+    people: Mapping[int, NewUser],
+    ids: Mapping[int, UUID],
+    audience: str,
+    keys: Sequence[bytes],
+) -> list[ImportFault]:
+    """Warnings for stored users at the address of an erased user who are not yet on the list."""
+    found = await _warn_of_erased_addresses(connection, people, keys)
+    rows = await connection.fetch(_MEMBERS, audience, [ids[one.line] for one in found]) if found else []
+    members = {row["user_id"] for row in rows}
+    return [replace(one, message=_RETURNED) for one in found if ids[one.line] not in members]
 
 
 def warn_of_unmerged_guests(matches: Sequence[GuestMatch], lines: Mapping[UUID, int]) -> list[ImportFault]:

@@ -106,7 +106,7 @@ class ImportStore:
         async with self._database.connection() as connection:
             await settle_placeholders(connection, people)
         async with self.transaction() as connection:
-            rows, notes = await compare_with_stored(connection, rows, overlaps, self._opt_outs.keys)
+            rows, notes = await compare_with_stored(connection, rows, overlaps, self._opt_outs.keys, audience)
             for pause in LOCK_PAUSES:
                 await asyncio.sleep(pause)
                 with suppress(asyncpg.LockNotAvailableError):
@@ -119,14 +119,20 @@ class ImportStore:
         raise Unavailable(message, code="database_unavailable")
 
     async def dry_run(
-        self, rows: Sequence[Row], _import_id: UUID, *, overlaps: Overlaps, forecast: ImportForecast
+        self,
+        rows: Sequence[Row],
+        _import_id: UUID,
+        *,
+        overlaps: Overlaps,
+        forecast: ImportForecast,
+        audience: str | None,
     ) -> Stored:
         """The result that `store` would have."""
         people = list(_one_each(rows).values())
         # This is the order in which they are stored.
         people.sort(key=lambda one: (one.person.external_id is None, one.person.email is None))
         async with self.transaction() as connection:
-            rows, notes = await compare_with_stored(connection, rows, overlaps, self._opt_outs.keys)
+            rows, notes = await compare_with_stored(connection, rows, overlaps, self._opt_outs.keys, audience)
             found = await find_ids(connection, [one.person for one in people])
         created = sum(forecast.creates(one.person, found.get(place)) for place, one in enumerate(people))
         for one in _only_ids(_rejected(rows)).values():

@@ -15,6 +15,7 @@ from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import address_columns, is_address, is_unconfirmed
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
+from tidings.users.separate_guests import find_separate_guests
 
 SPREAD_AT_ONCE = 500
 
@@ -86,6 +87,15 @@ _REFUSE = """
     insert into opt_outs (subject, channel, category)
     select uuid_send(id), given.* from users, unnest($2::text[], $3::text[]) as given
     where id = $1 and erased_at is null on conflict do nothing
+"""
+
+# `said_by` lets the account take its own opt-out back. A trigger clears it if anyone else opts out too.
+_REFUSE_FOR_GUESTS = """
+    insert into opt_outs (subject, channel, category, said_by)
+    select uuid_send(guest), given.*, $1::uuid
+    from unnest($2::uuid[]) as guest, unnest($3::text[], $4::text[]) as given
+    order by 1, 2, 3
+    on conflict do nothing
 """
 
 _REFUSE_MANY = """
@@ -287,6 +297,7 @@ class OptOuts:
         An opt-out also applies to `address`, which the user may not have any more. An opt-in ends the
         opt-outs at the user's present addresses. Anywhere else it only ends the user's own.
         A choice only reaches an unconfirmed address if its owner made it, so if it is `address`.
+        But an opt-out always stops the guest at that address.
         """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
         if refused := [choice for choice in choices if not choice.wanted]:
@@ -294,6 +305,8 @@ class OptOuts:
                 await self._refuse_at(connection, kind, [(user_id, address, refused)])
             await connection.execute(_REFUSE, user_id, *_columns(refused))
             await self.spread(connection, [user_id])
+            if any(row["id"] == user_id and row["is_unconfirmed"] for row in rows):
+                await _refuse_for_guests(connection, user_id, refused)
         if wanted := [choice for choice in choices if choice.wanted]:
             for kind in SINGLE_KINDS:
                 sharing = [row for row in rows if row["kind"] == kind.name]
@@ -415,6 +428,14 @@ async def extend_opt_outs(connection: Connection, category: Category) -> bool:
     """Turn a new category off for recipients who want only certain ones; returns whether there are any."""
     sender = sender_key(category.sender or DEFAULT_SENDER)
     return await connection.execute(_EXTEND, category.id, sender) != "INSERT 0 0"
+
+
+async def _refuse_for_guests(connection: Connection, account_id: UUID, refused: Collection[Choice]) -> None:
+    """Copy opt-outs to the guests at an account's unconfirmed addresses, each on its own channel alone."""
+    for channel in sorted({one.channel for one in refused}):
+        if guests := await find_separate_guests(connection, account_id, [channel]):
+            choices = [one for one in refused if one.channel == channel]
+            await connection.execute(_REFUSE_FOR_GUESTS, account_id, guests, *_columns(choices))
 
 
 async def _keep_exceptions(

@@ -12,7 +12,6 @@ from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
 
 from tidings.contracts.channels import SINGLE_FIELDS
-from tidings.contracts.codes import Channel
 from tidings.contracts.readings import describe_unreadable
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import (
@@ -270,7 +269,7 @@ async def export_user(
     if include_paired:
         paired = [await export_of(one) for one in export.user.paired_with]
         export = msgspec.structs.replace(export, paired=paired)
-    warnings = await warn_of_separate_guests(store.database, request.user, export.user.id, Channel)
+    warnings = await warn_of_separate_guests(store.database, export.user.id)
     if not request.user.sandbox:
         warnings += await warn_of_separate_replies(store.database, export.user.id)
     return Response(export, headers=warning_headers(warnings))

@@ -1,6 +1,6 @@
 """Preferences over HTTP."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, Literal
 
@@ -22,19 +22,18 @@ from tidings.contracts.users import (
     StoredChoice,
     StoredQuietHours,
 )
-from tidings.contracts.warnings import RequestWarning, warning_headers
+from tidings.contracts.warnings import warning_headers
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users.categories.store import CategoryStore
-from tidings.users.opt_outs.rules import choices_in, refuse_test_key
+from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore
 from tidings.users.preferences.effects import check_switches, implied_choices, usual_sender_of
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
-from tidings.users.separate_guests import warn_of_separate_guests
 
 EXAMPLE = Preferences(
     categories={"marketing": StoredChoice(push=False)},
@@ -132,13 +131,10 @@ async def change_preferences(
         refuse_test_key(request.user)
         implied = partial(implied_choices, data, categories, usual_sender_of(request.user))
         changed = await preferences_store.choose(person, implied, patch=data, actor=actor, if_match=if_match)
-        turned_off = {one.channel for one in choices_in(data) if not one.wanted}
-        warnings = await warn_of_separate_guests(store.database, request.user, person, turned_off)
     else:
         changed = await preferences_store.change(person, data, actor=actor, if_match=if_match)
-        warnings = []
     contact = await preferences_store.read_contact(person)
-    return _respond(changed, data, contact, categories, request.user, other_warnings=warnings)
+    return _respond(changed, data, contact, categories, request.user)
 
 
 def _respond(
@@ -147,11 +143,9 @@ def _respond(
     contact: Contact,
     categories: Mapping[str, Category],
     caller: Principal,
-    *,
-    other_warnings: Sequence[RequestWarning] = (),
 ) -> Response[Preferences]:
     """The preferences as they are now; without `users:read`, only what the caller has just sent."""
-    warnings = [*other_warnings, *check_switches(sent, contact, categories, usual_sender_of(caller))]
+    warnings = check_switches(sent, contact, categories, usual_sender_of(caller))
     headers = {"ETag": tag_of(stored), **warning_headers(warnings)}
     if caller.may(Scope.USERS_READ):
         return Response(stored, headers=headers)

@@ -15,7 +15,6 @@ from tidings.users import examples
 from tidings.users.audiences.api import checked_audience_id
 from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.preferences.effects import usual_sender_of, warn_of_obstacle
-from tidings.users.separate_guests import warn_of_separate_guests
 from tidings.users.subscriptions.store import SubscriptionStore
 
 CHANGE = SubscriptionRequest(to="ada@example.com", category="marketing")
@@ -89,10 +88,7 @@ async def unsubscribe_user(
     subscription = await subscriptions.unsubscribe(
         checked_audience_id(audience_id), data, actor=request.user.owner
     )
-    warnings = await warn_of_separate_guests(
-        subscriptions.database, request.user, subscription.user_id, [subscription.channel]
-    )
-    warnings += await _check_other_lists(subscriptions, subscription)
+    warnings = await _check_other_lists(subscriptions, subscription)
     return Response(subscription, headers=warning_headers(warnings))
 
 
