@@ -142,7 +142,7 @@ async def test_borrowed_phone_leaves_no_preference(users, ada, add_user, off):
 
 @pytest.mark.parametrize("then", ["corrects it", "is erased"])
 async def test_unconfirmed_account_shares_no_opt_outs(users, ada, address, then):
-    """Those of the address only stop the emails to it."""
+    """Those of the address only stop the emails to it. His own also stop the guest there."""
     name = uuid4().hex
     await choose(users, ada, push=False, categories=NEWS_OFF)
     bob = await identify(users, name, email=address)
@@ -150,14 +150,14 @@ async def test_unconfirmed_account_shares_no_opt_outs(users, ada, address, then)
     assert (await users.get(f"/users/{bob}")).json()["opt_outs"] == []
     assert await obstacles_of(users, bob, "push") == {}
     warned = await choose(users, bob, categories=NEWS_ON | {"general": {"email": False}})
-    assert warned == ["$", NEWS_FIELD]  # The first says that his opt-out does not cover the guest.
+    assert warned == [NEWS_FIELD]
     assert email_switches_on(await save(users, bob, None, marketing_email=True)) == {"email"}
     if then == "corrects it":
         await identify(users, name, email=new_address())
         assert await obstacles_of(users, bob) == {"general": OFF}
     else:
         (await users.delete(f"/users/{bob}")).raise_for_status()
-    assert await obstacles_of(users, ada) == {"marketing": OFF}
+    assert await obstacles_of(users, ada) == {"marketing": OFF, "general": OFF}
 
 
 async def test_link_acts_for_an_unconfirmed_address(users, ada, address):
