@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from support.commands import run_command
+from tidings.rendering.engine.operators import lines_without_coercion
 from tidings.rendering.engine.sandbox import Engine
 from tidings.rendering.handlebars.translation import Dialect, translate
 
@@ -16,7 +17,7 @@ ORDER = {"order": {"lines": [{"name": "Tea", "tags": ["hot"]}, {"name": "Cup", "
 def converted_text(source: str, dialect: Dialect, variables: dict[str, Any], *, html: bool = False) -> str:
     """The text that the translated source renders."""
     translated, errors = translate(source, dialect, html=html)
-    assert errors == []
+    assert (errors, lines_without_coercion(translated)) == ([], [])
     engine = Engine()
     return engine.render(engine.compile(translated, html=html), {"person": {}, **variables})
 

@@ -123,6 +123,21 @@ async def test_invalid_category_is_rejected(tmp_path):
         ("{{#if first_name}}{{first_name}}{{else}}you{{/if}}", {"person": NOBODY}, "you"),
         ('{{insert first_name "default=you"}}', {"person": ADA}, "Ada"),
         ('{{insert first_name "default=you"}}', {"person": NOBODY}, "you"),
+        ('{{{insert last_name "default=you"}}}', {"person": {"name": "A <i>"}}, "<i>"),
+        ('a {{~insert last_name "default=you"}}', {"person": ADA}, "aLovelace"),
+        ('{{insert first_name "default=you"}} {{first_word_1}}', {"person": ADA, "first_word_1": 1}, "Ada 1"),
+        ("{{length first_name}}{{lookup o last_name}}", {"person": ADA, "o": {"Lovelace": "!"}}, "3!"),
+        ("{{#and first_name last_name email name}}all{{/and}}", {"person": ADA}, "all"),
+        ("{{#and first_name last_name city name}}all{{else}}some{{/and}}", {"person": ADA}, "some"),
+        ("{{#or city country postal_code first_name}}one{{/or}}", {"person": ADA}, "one"),
+        (
+            "{{#if a}}{{#if b}}1{{/if}}{{else notEquals first_name last_name}}2{{/if}}",
+            {"person": ADA},
+            "2",
+        ),
+        ("{{#each l}}[{{a.b.c.d.e.f}}]{{/each}}", {"l": [{}, {"a": {"b": {}}}]}, "[][]"),
+        ("{{#if a.b.c.d.e}}{{a.b.c.d.e}}{{/if}}", {"a": {"b": {"c": {"d": {"e": 1}}}}}, "1"),
+        ("{{#if a.b.c.d.e}}1{{else}}none{{/if}}", {}, "none"),
         ("{{#each l}}[{{name}}] {{@root.name}}{{/each}}", {"person": ADA, "l": [{}]}, "[] Ada Lovelace"),
         ("{{#name}}Hi {{.}}{{/name}}<!-- {{{ pm:unsubscribe }}} -->", {"person": ADA}, "Hi Ada Lovelace"),
         ("{{person}}[{{name}}]", {"person": "Bo"}, "Bo[]"),
@@ -144,7 +159,21 @@ async def test_contact_fields_come_from_the_recipient(tmp_path, html, variables,
 
     template = LocalTemplate.compile("hi", Folder(folder).read())
 
-    assert template.render("en", variables).email.text.strip() == text
+    rendered = template.render("en", variables)
+    assert rendered.email.text.strip() == text
+    assert [one.message for one in rendered.warnings if one.code == "not_compiled"] == []
+
+
+async def test_subject_with_a_default_passes_lint(tmp_path):
+    """The command writes nothing that `lint` calls too complex."""
+    (tmp_path / "hi.html").write_text("<p>Hi</p>")
+    folder = ("--folder", str(tmp_path / "templates"))
+    subject = ("--subject", 'For {{insert first_name "default=you"}}')
+    await run_command("templates", "convert", *folder, str(tmp_path / "hi.html"), *subject)
+
+    code, shown = await run_command("templates", "lint", *folder)
+
+    assert (code, "1 template" in shown, "too complex" in shown) == (0, True, False)
 
 
 async def test_contact_fields_are_printed_and_leave_the_sample(convert):

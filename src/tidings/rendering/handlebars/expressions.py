@@ -108,9 +108,10 @@ def translate_condition(value: Value, scope: NameScope, line: int) -> str:
         case (_, 2) if name in _OPERATORS:
             translated = _translate_comparison(_OPERATORS[name], arguments, scope, line)
         case _ if name in _JOINED:
-            translated = _JOINED[name].join(
-                _translate_nested_condition(each, scope, line) for each in arguments
-            )
+            # The engine copies the left side of each `and` and `or`, so a flat chain is soon too complex.
+            *others, last = (_translate_nested_condition(each, scope, line) for each in arguments)
+            opened = "(".join(one + _JOINED[name] for one in others)
+            translated = opened + last + ")" * (len(others) - 1)
         case _:
             translated = _reject_unknown_helper(name, arguments, scope, line)
     return translated

@@ -16,6 +16,7 @@ from tidings.rendering.handlebars.expressions import (
 )
 from tidings.rendering.handlebars.go import GoTags, is_go, is_go_source
 from tidings.rendering.handlebars.scopes import NameScope, ValuePath
+from tidings.rendering.handlebars.splitting import split_complex_tags
 from tidings.rendering.handlebars.tokens import ConvertError, Token, strip_standalone_lines, tokenize
 from tidings.rendering.lint.listmonk import TRACK_LINK, translate_listmonk_value
 from tidings.rendering.lint.merge_tags import (
@@ -117,7 +118,7 @@ class _Translator:
 
     def run(self) -> tuple[str, list[ConvertError]]:
         """Return the translated source, and an error for each tag that cannot be translated."""
-        written = "".join(self._translate_tokens())
+        written = split_complex_tags("".join(self._translate_tokens()))
         for block in self.blocks:
             self.errors.append(ConvertError(f"{{{{#{block.name}…}}}} is not closed", block.line))
         return written, [*self.errors, *(self.go.unclosed() if self.go else ())]
