@@ -134,3 +134,52 @@ async def test_email_without_a_link_to_unsubscribe(publish, category, text, warn
 
     expected = ("missing_unsubscribe_link", "$.content.en.email.text")
     assert [(one["code"], one["field"]) for one in warnings] == [expected] * warns
+
+
+def reminder(text, subject="Soon"):
+    return {"category": "transactional", "content": {"en": {"email": {"subject": subject, "text": text}}}}
+
+
+@pytest.mark.parametrize(
+    "shown",
+    [
+        'datetime("short", recipient_time_zone)',
+        "time(zone=recipient_time_zone)",
+        "time(format='h a', zone=recipient_time_zone)",
+        """datetime("d MMMM 'zur Zeit' HH:mm", recipient_time_zone)""",
+    ],
+)
+async def test_time_in_an_unnamed_zone(publish, shown):
+    """A time in the recipient's zone gets a warning, and the tag that the warning shows ends it."""
+    text = f"Hello\n{{{{ at|date('long', recipient_time_zone) }}}} {{{{ at|{shown} }}}}"
+
+    (warning,) = await publish(reminder(text))
+
+    assert (warning["code"], warning["field"]) == ("unnamed_time_zone", "$.content.en.email.text")
+    assert warning["message"].startswith("line 2 ")
+    assert await publish(reminder(text + warning["message"].split("`")[3])) == []
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '{{ at|datetime("short", "Europe/London") }}',
+        '{{ at|datetime("short", zone) }}',
+        '{{ at|datetime("short") }}',
+        '{{ at|datetime("long", recipient_time_zone) }}',
+        '{{ at|datetime("d MMMM, HH:mm (zzzz)", recipient_time_zone) }}',
+        '{{ at|datetime("d MMMM", recipient_time_zone) }} {{ at|date("short", recipient_time_zone) }}',
+        '{{ at|time("short", recipient_time_zone) }} {{ recipient_time_zone|default("UTC") }}',
+        '{{ "Morning" if at|time("H", recipient_time_zone)|int < 12 }}',
+        '{# {{ at|time("short", recipient_time_zone) }} #}Hello',
+    ],
+)
+async def test_times_without_a_warning(publish, text):
+    """The zone of a place, a local time, a named zone and a date alone are correct."""
+    assert await publish(reminder(text)) == []
+
+
+async def test_body_names_the_zone_of_the_subject(publish):
+    """A message needs to name its zone only once."""
+    subject = 'At {{ at|time("short", recipient_time_zone) }}'
+    assert await publish(reminder('{{ at|time("long", recipient_time_zone) }}', subject)) == []

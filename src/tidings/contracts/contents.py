@@ -116,6 +116,7 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "unmarked_secret",
         "less_protection",
         "empty_link",
+        "unnamed_time_zone",
     ]
     field: str
     message: str

@@ -18,6 +18,7 @@ from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.mistakes import explain_error, find_unnoticed_mistake
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
+from tidings.rendering.lint.unnamed_zones import line_of_unnamed_zone
 from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
@@ -217,8 +218,8 @@ class TemplateReader:
         """Warn about template text that may not render as its author expects.
 
         This covers the syntax of other services or libraries, expressions that are too complex for automatic
-        type conversion, a `+` that could add or concatenate, and links that cannot work. `locales`
-        limits the check to one locale for each channel.
+        type conversion, a `+` that could add or concatenate, links that cannot work, and times without
+        their zone. `locales` limits the check to one locale for each channel.
         """
         for field in self._fields:
             if field.is_generated or (locales is not None and locales.get(field.channel) != field.locale):
@@ -246,6 +247,21 @@ class TemplateReader:
                     "quotation marks. To join, write `a ~ b`"
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
+            if line := line_of_unnamed_zone(field.source, self._sources_of_message(field)):
+                message = (
+                    f"line {line} of the {field.name} ({field.locale}) shows a time in `recipient_time_zone` "
+                    "without naming the zone. A user's zone can be unknown or outdated, so the hour can "
+                    'mislead. Add `{{ at|time("zzzz", recipient_time_zone) }}`, with your variable for `at`. '
+                    'For an event at a place, use its zone instead, such as "Europe/London"'
+                )
+                yield RenderWarning(code="unnamed_time_zone", field=field.path, message=message)
+
+    def _sources_of_message(self, field: _Field) -> Iterator[str]:
+        """The sources that a recipient reads together with a field, including its own."""
+        yield from self._partials.values()
+        for other in self._fields:
+            if (other.locale, other.channel) == (field.locale, field.channel):
+                yield other.source
 
     def _all_variable_uses(self) -> Iterator[VariableUse]:
         for source in (*(field.source for field in self._fields), *self._partials.values()):
