@@ -187,7 +187,7 @@ DefaultTimeZone = Annotated[
     str | None,
     about(
         "time zone of users without one, for local times, schedules, quiet hours, digests and "
-        "templates; if it is not set, UTC is assumed",
+        "templates; without it, times are planned in UTC, and shown as you sent them",
         "Europe/Lisbon",
         extra=SHARED,
     ),
