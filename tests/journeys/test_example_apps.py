@@ -218,3 +218,20 @@ async def test_django_example(stack: Stack, tmp_path: Path) -> None:
         await eventually(lambda: is_erased(stack, address))
         assert (await http.get("/inbox-token")).status_code == 401
     assert "tidings.W001" not in (tmp_path / "shown.txt").read_text()
+
+
+async def test_django_example_deletes_unconfirmed_accounts(stack: Stack, tmp_path: Path) -> None:
+    """The customer reads that the address's emails stay, also if Tidings no longer has the account."""
+    await put_newsletter(stack)
+    async with running("django", tmp_path, stack) as http:
+        for is_second_try in (False, True):
+            address = f"{secrets.token_hex(6)}@example.com"
+            assert await _submit(http, "/signup", email=address, name="Ada", password=PASSWORD) == 302
+            await email_to(stack, address, "Confirm")
+            if is_second_try:
+                found = await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})
+                erasure = {"external_id": found.json()["users"][0]["external_id"]}
+                (await stack.http.post(f"{stack.gateway}/v1/users/erase", json=erasure)).raise_for_status()
+            assert await _submit(http, "/delete-account") == 302
+            assert "You never confirmed your address" in (await http.get("/")).text
+            assert await is_erased(stack, address)

@@ -143,4 +143,7 @@ async def test_nextjs_example(shop: tuple[Stack, httpx.AsyncClient]) -> None:
         await page.get_by_role("button", name="Unread: 1").click()
         await expect(page.get_by_role("listitem")).to_have_count(1)
         await expect(page.get_by_text(f"Our email to {BOUNCES} was returned.")).to_be_visible()
+        await page.reload()  # the open bell may cover the button
+        await page.get_by_role("button", name="Delete account").click()
+        await expect(page.get_by_text("You never confirmed your address")).to_be_visible()
         assert errors == []

@@ -14,8 +14,12 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_POST
 
 from shop.forms import SignupForm
-from tidings_client import tidings
+from tidings_client import Refused, tidings
 
+ADDRESS_STAYS = (
+    "We have deleted your account. You never confirmed your address, so we may still have emails that we "
+    "sent to it. Ask us to delete them."
+)
 CONFIRMED = "confirmed"
 """The group of the customers who have confirmed their address."""
 LINK_HOURS = 24
@@ -126,7 +130,14 @@ def delete_account(request: HttpRequest) -> HttpResponse:
         )
         tidings.erase(user.pk, addresses=[user.email], after=goodbye)
     else:
-        tidings.erase(user.pk)  # the address may be a stranger's
+        # The address may be a stranger's, so its own history stays. Its newsletter ends anyway.
+        try:
+            tidings.unsubscribe(NEWSLETTER, user.pk)
+        except Refused as refused:
+            if refused.code != "unknown_user":  # after an outage, Tidings may not have the account
+                raise
+        tidings.erase(user.pk)
+        messages.warning(request, ADDRESS_STAYS)
     user.delete()
     logout(request)
     return redirect("/")

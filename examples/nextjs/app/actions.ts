@@ -1,5 +1,6 @@
 "use server";
 // Each action returns the text that its form shows.
+import { redirect } from "next/navigation";
 import { Refused, Unavailable } from "tidings-client";
 import { askToConfirm, erase, subscribe, unsubscribe } from "./notifications";
 import { type Customer, currentCustomer, deleteCustomer, newCustomer } from "./session";
@@ -46,6 +47,8 @@ async function change(customer: Customer, button: string): Promise<string> {
       // In this order, the customer can try again after an outage.
       await erase(customer);
       await deleteCustomer(customer);
+      // The form disappears with the account, so the page shows this notice.
+      if (!customer.confirmed) redirect("/?deleted=unconfirmed");
       return "";
     default:
       return "Please use one of the buttons.";

@@ -1,7 +1,7 @@
 // The calls to Tidings in a customer's life. Each function is safe to call again after an outage.
 import { randomUUID } from "node:crypto";
 import { render } from "react-email";
-import { tidings } from "tidings-client";
+import { Refused, tidings } from "tidings-client";
 import Welcome from "../emails/welcome";
 import type { Customer } from "./session";
 
@@ -50,7 +50,12 @@ export async function unsubscribe({ id }: Customer) {
 /** Says goodbye, and erases the customer once that email is sent. */
 export async function erase({ id, email, confirmed }: Customer) {
   if (!confirmed) {
-    await tidings.erase({ external_id: id }); // the address may be a stranger's
+    // The address may be a stranger's, so its own history stays. Its newsletter ends anyway.
+    await tidings.unsubscribe(NEWSLETTER, { external_id: id }).catch((error) => {
+      // After an outage, Tidings may not have the account.
+      if (!(error instanceof Refused && error.code === "unknown_user")) throw error;
+    });
+    await tidings.erase({ external_id: id });
     return;
   }
   const goodbye = await tidings.send({ external_id: id }, {
