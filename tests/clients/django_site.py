@@ -14,8 +14,7 @@ from django.db import connections
 HAS_MAILERS = django.VERSION >= (6, 1)
 
 
-def mail_settings() -> dict[str, object]:
-    backend = "tidings_client.django.EmailBackend"
+def mail_settings(backend: str = "tidings_client.django.EmailBackend") -> dict[str, object]:
     return {"MAILERS": {"default": {"BACKEND": backend}}} if HAS_MAILERS else {"EMAIL_BACKEND": backend}
 
 

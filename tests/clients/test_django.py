@@ -17,6 +17,7 @@ from django.core import mail
 from django.core.management import call_command
 from django.db import connections, transaction
 from django.test import Client, override_settings
+from django.urls import set_script_prefix
 from django.utils.safestring import SafeString
 from django.utils.translation import gettext_lazy
 
@@ -30,6 +31,8 @@ from tidings_client.django.senders import selection
 from tidings_client.testing import fake_tidings
 
 BATCH = Reply({"accepted": 2, "refused": 0, "items": []}, 202)
+TOKEN = "MQ/cz0abc-0123456789abcdef0123456789abcdef"
+RESET = f"https://shop.example/own/reset/{TOKEN}/"
 
 both_backends = pytest.mark.parametrize("backend", [EmailBackend, OutboxEmailBackend])
 # Django 6 warns about `MIMEBase`, which applications still attach.
@@ -86,10 +89,83 @@ async def test_a_forgotten_password(remote: Remote, page: str) -> None:
 
     assert await in_django(forget) == 302
     (asked,) = remote.asked
-    assert (asked.body["to"], asked.body["category"]) == (address, "transactional")
+    assert (asked.body["to"], asked.body["category"]) == (address, "security")
     email = asked.body["content"]["email"]
     assert "password" in email["subject"].lower()
     assert "http://testserver/" in email["text"]
+
+
+@both_backends
+@pytest.mark.parametrize(
+    ("body", "category"),
+    [
+        (f"Open this page ({RESET}).", "security"),
+        (f'<a href="{RESET}?next=/">Reset</a>', "security"),
+        (f"https://shop.example/de/staff/reset/{TOKEN}/", "security"),
+        (f"https://shop.example/en-us/staff/reset/{TOKEN}/", "security"),
+        (f"https://shop.example/mounted/own/reset/{TOKEN}/", "security"),
+        (f"https://shop.example/renamed/{TOKEN}", "security"),
+        ("https://shop.example/accounts/confirm-email/MQ%3A1tabcd%3A0123456789abcdef0123456789/", "security"),
+        ("Forgot it? https://shop.example/accounts/password/reset/", "transactional"),
+        (f"https://shop.example/orders/{TOKEN}/", "transactional"),
+    ],
+)
+async def test_links_that_make_a_reset(remote: Remote, backend: type, body: str, category: str) -> None:
+    """A link counts in text and HTML, and with a language, a namespace, a script prefix or a subclass."""
+    message = mail.EmailMessage("Hallo", body, to=["ada@example.com"])
+    message.content_subtype = "html" if body.startswith("<") else "plain"
+
+    def send_below_prefix() -> None:
+        set_script_prefix("/mounted/")
+        try:
+            backend().send_messages([message])
+        finally:
+            set_script_prefix("/")
+
+    await in_django(send_below_prefix)
+    (asked,) = remote.asked
+    assert (asked.body["category"], asked.body.get("metadata")) == (category, None)
+
+
+@pytest.mark.usefixtures("remote")
+@pytest.mark.parametrize(
+    ("fields", "changed"),
+    [
+        ({}, {"TIDINGS_EMAIL": {"category": "transactional"}}),
+        ({"headers": {"X-Tidings-Category": "transactional"}}, {}),
+        ({"cc": ["bo@example.com"]}, {}),
+        ({}, {"ROOT_URLCONF": None}),
+    ],
+)
+async def test_reset_link_that_stays_transactional(fields: dict, changed: dict) -> None:
+    """A chosen category has priority. Emails with copies, and sites without a URLconf, keep the default."""
+    with override_settings(**changed), fake_tidings() as fake:
+        await send(EmailBackend, mail.EmailMessage("Hi", RESET, to=["ada@example.com"], **fields))
+    assert {one["category"] for one in fake.sent} == {"transactional"}
+
+
+@both_backends
+async def test_reset_with_a_key_for_other_senders(remote: Remote, backend: type) -> None:
+    """If the API key cannot use the sender of `security`, the reset is sent as `transactional`."""
+    remote.replies(problem(403, "sender_not_allowed"), ACCEPTED)
+    assert await send(backend, mail.EmailMessage("Hi", RESET, to=["ada@example.com"])) == 1
+    assert [one.body["category"] for one in remote.asked] == ["security", "transactional"]
+
+
+@pytest.mark.usefixtures("remote")
+async def test_reset_for_the_relay() -> None:
+    """The relay gets a reset as `security` only with a sender, so that the key's limit cannot reject it."""
+    message = mail.EmailMessage("Hi", RESET, to=["ada@example.com"])
+
+    def send() -> list[tuple[str]]:
+        with override_settings(TIDINGS_OUTBOX_TABLE="resets"), connections["default"].cursor() as cursor:
+            cursor.execute("create table resets (request text)")
+            RelayEmailBackend().send_messages([message])
+            RelayEmailBackend(sender="default").send_messages([message])
+            return cursor.execute("select request from resets").fetchall()
+
+    requests = [msgspec.json.decode(text, type=NewNotification) for (text,) in await in_django(send)]
+    assert [(one.category, one.metadata) for one in requests] == [("transactional", {}), ("security", {})]
 
 
 async def test_all_parts_of_a_django_message(remote: Remote) -> None:
@@ -406,13 +482,15 @@ async def test_texts_that_json_lacks(backend: type) -> None:
 
 
 async def test_default_from_email_without_a_sender(remote: Remote, caplog: pytest.LogCaptureFixture) -> None:
-    """The site's own address may be the default sender, so it is no warning. Django's is not logged."""
+    """The site's own address gets one warning with the remedy. Django's default is not logged."""
     caplog.set_level("INFO", "tidings_client")
     await send(EmailBackend, mail.EmailMessage("Hello", "Hello", to=["bob@example.com"]))
     with override_settings(DEFAULT_FROM_EMAIL="Shop <hello@own.example>"):
-        await send(EmailBackend, mail.EmailMessage("Hello", "Hello", to=["bob@example.com"]))
+        for _ in range(2):
+            await send(EmailBackend, mail.EmailMessage("Hello", "Hello", to=["bob@example.com"]))
     (logged,) = caplog.records
-    assert (logged.levelname, "h…@own.example" in logged.message) == ("INFO", True)
+    assert (logged.levelname, "h…@own.example" in logged.message) == ("WARNING", True)
+    assert "PUT /v1/senders/" in logged.message
     assert "reply_to" not in remote.asked[-1].body["email"]
 
 

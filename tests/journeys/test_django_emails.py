@@ -8,9 +8,12 @@ from uuid import uuid4
 
 import asyncpg
 import pytest
+from django.contrib.auth import get_user_model
+from django.core import mail
 from django.core.mail import EmailMessage
+from django.test import Client, override_settings
 
-from clients.django_site import in_django, set_up_site, waiting_emails
+from clients.django_site import in_django, mail_settings, set_up_site, waiting_emails
 from support.stack import Stack
 from support.timeouts import TIMEOUT
 from tidings_client import Refused, Tidings
@@ -18,6 +21,7 @@ from tidings_client.django import EmailBackend, OutboxEmailBackend
 from tidings_client.django.outbox import send_waiting
 
 pytestmark = pytest.mark.journey
+RESET = "https://shop.example/own/reset/MQ/cz0abc-0123456789abcdef0123456789abcdef/"
 both_backends = pytest.mark.parametrize("backend", [EmailBackend, OutboxEmailBackend])
 
 
@@ -159,6 +163,47 @@ async def test_message_for_a_mail_server(site: Site, backend) -> None:
     (notification,) = await site.notifications(cy)
     shown = await site.stack.http.get(f"{site.stack.gateway}/v1/notifications/{notification['id']}/content")
     assert (shown.status_code, "b7cf0" in shown.text) == (200, False)
+
+
+@both_backends
+@pytest.mark.parametrize("page", ["/own/password_reset/", "/accounts/password/reset/", "/accounts/signup/"])
+async def test_reset_reaches_bounced_address(site: Site, backend, page) -> None:
+    """The resets of Django and allauth, and allauth's confirmation, are sent despite an imported bounce."""
+    stack, (ada,) = site.stack, addresses("ada")
+    imported = await stack.http.post(
+        f"{stack.gateway}/v1/users/import",
+        params={"means": "bounces"},
+        content=f"email\n{ada}\n",
+        headers={"Content-Type": "text/csv"},
+    )
+    assert imported.is_success, imported.text
+
+    def submit() -> EmailMessage:
+        password = "a long password"
+        if "signup" not in page:
+            get_user_model().objects.create_user(ada, ada, password)
+        fields = {"email": ada, "username": ada, "password1": password, "password2": password}
+        with override_settings(**mail_settings("django.core.mail.backends.locmem.EmailBackend")):
+            assert Client().post(page, fields).status_code == 302
+        return mail.outbox.pop()
+
+    await site.send(backend, EmailMessage("Receipt", "Thank you", to=[ada]))
+    assert [one["status"] for one in await site.notifications(ada)] == ["suppressed"]
+    await site.send(backend, await in_django(submit))
+    (email,) = await site.emails(ada)
+    assert "http://testserver/" in email.get_body().get_content()
+
+
+@both_backends
+async def test_reset_that_release_1_0_has_sent(site: Site, backend) -> None:
+    """The repeat of a reset that was `transactional` counts as sent, and does not arrive again."""
+    (ada,), key = addresses("ada"), str(uuid4())
+    for options in ({"category": "transactional"}, {}):
+        message = EmailMessage("Reset", RESET, to=[ada])
+        message.tidings = {"request_id": key, **options}
+        assert await site.send(backend, message) == 1
+    assert len(await site.emails(ada)) == 1
+    assert not await in_django(lambda: waiting_emails().exists())
 
 
 async def test_dedupe_key_of_another_recipient(site: Site, caplog) -> None:

@@ -13,8 +13,9 @@ from django.core.mail import EmailMessage
 from tidings_client.django.addresses import Mailbox, is_public, mailbox_of
 from tidings_client.django.files import attachment_of, file_of
 from tidings_client.django.headers import accepted, on_one_line, options_in
-from tidings_client.django.parts import first_key, recipients_of
-from tidings_client.django.senders import addresses_in, one_or_all, with_from
+from tidings_client.django.parts import DEFAULT_CATEGORY, first_key, recipients_of
+from tidings_client.django.resets import has_reset_link
+from tidings_client.django.senders import RECOGNISED, addresses_in, one_or_all, with_from
 from tidings_client.options import (
     PROTECTIONS,
     TIDINGS_ID,
@@ -43,7 +44,7 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
     Raises:
         Refused: `invalid_request`: a header for Tidings is not valid.
     """
-    options: dict[str, Any] = {"category": "transactional"}
+    options: dict[str, Any] = {}
     for given in (getattr(settings, "TIDINGS_EMAIL", None), of_mailer, getattr(message, "tidings", None)):
         kept = {name: options[name] for name in options.keys() & {*PROTECTIONS, SEPARATE}}
         options.update(given or {})
@@ -62,6 +63,12 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
     text, files = _content(message)
     shown: EmailOptions = {"shown_to": _shown(message, "to", to), "shown_cc": _shown(message, "cc", cc)}
     email = options_of(message, of_mailer) | text
+    if not email.get("category"):
+        email["category"] = DEFAULT_CATEGORY
+        # An email with several recipients only quotes such a link, as a report of an error does.
+        if len(everyone) == 1 and any(map(has_reset_link, (text.get("text") or "", text.get("html") or ""))):
+            email["category"] = "security"
+            email["metadata"] = {**(email.get("metadata") or {}), RECOGNISED: "yes"}
     is_separate = cast("dict[str, Any]", email).pop(SEPARATE, None)
     if len(to) > 1:
         if is_separate:

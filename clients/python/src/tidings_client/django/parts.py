@@ -17,7 +17,7 @@ from uuid import NAMESPACE_URL, UUID, uuid5
 import msgspec
 
 from tidings_client.django.addresses import mailbox_of, masked
-from tidings_client.django.senders import KEY_FOR_EACH, selection
+from tidings_client.django.senders import KEY_FOR_EACH, RECOGNISED, selection
 from tidings_client.errors import Fault, Refused, TidingsError
 from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
@@ -27,6 +27,7 @@ MAX_TOGETHER = 100
 """The limit of a batch with `all_or_nothing`, which stores the attachments once."""
 OTHER_RECIPIENT = "deduplicated_for_other_recipient"
 REUSED = "idempotency_key_reused"
+DEFAULT_CATEGORY = "transactional"
 
 _RECIPIENT = re.compile(r"\$(?:\.notifications\[(\d+)\])?\.(?:to|user_id)\b")
 
@@ -81,6 +82,16 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
     Raises:
         TidingsError: the gateway rejects it, or is not responding.
     """
+    try:
+        return _send(part, tidings)
+    except Refused as refused:
+        # Release 1.0 may have sent this reset already. Or `security` has a sender that the key cannot use.
+        if RECOGNISED not in part.get("metadata", {}) or refused.code not in {REUSED, "sender_not_allowed"}:
+            raise
+    return _send(part | {"category": DEFAULT_CATEGORY}, tidings)
+
+
+def _send(part: NewNotification, tidings: Tidings) -> UUID | None:
     common, notifications = selection.apply(part, tidings), notifications_of(part)
     if len(notifications) == 1:
         try:

@@ -11,8 +11,8 @@ from django.db import connection
 from tidings_client.answers import SentCount
 from tidings_client.django.backend import TidingsBackend
 from tidings_client.django.messages import as_row, can_arrive, options_of
-from tidings_client.django.parts import notifications_of, parts_of
-from tidings_client.django.senders import KEY_FOR_EACH, as_sent
+from tidings_client.django.parts import DEFAULT_CATEGORY, notifications_of, parts_of
+from tidings_client.django.senders import KEY_FOR_EACH, RECOGNISED, as_sent
 from tidings_client.options import NewNotification, as_notification
 from tidings_client.values import without_nul
 
@@ -52,6 +52,9 @@ def _requests(email: NewNotification, key: str | None) -> list[str]:
     content = as_row([texts, email["email"]["attachments"]]) if needs_key else None
     if email.get("replace_key"):  # a row's `created_at` is only the start of its transaction
         email.setdefault("written_at", datetime.now(UTC))
+    # The relay would not try again if `security` had a sender that its API key cannot use.
+    if RECOGNISED in email["metadata"] and not (email.get("sender") or email["email"].get("sender")):
+        email["category"] = DEFAULT_CATEGORY
     requests = []
     for part in parts_of(email):
         for own in notifications_of(part):

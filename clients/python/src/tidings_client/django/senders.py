@@ -18,6 +18,8 @@ FROM: Final = "tidings_client.from"
 GETS_REPLIES: Final = "tidings_client.from_gets_replies"
 KEY_FOR_EACH: Final = "tidings_client.key_for_each"
 MAILER: Final = "tidings_client.mailer"
+RECOGNISED: Final = "tidings_client.recognised"
+"""The category is `security` because of a link, and not because the application has chosen it."""
 
 KEPT_SECONDS: Final = 60.0
 MAX_KEPT: Final = 1_000
@@ -46,7 +48,7 @@ def as_sent(notification: NewNotification) -> NewNotification:
     options = plain.get("email", EmailOptions()).items()
     kept = {name: value for name, value in options if value or not name.startswith("shown_")}
     plain["email"] = cast("EmailOptions", kept)
-    notes = {FROM, GETS_REPLIES, KEY_FOR_EACH, MAILER}
+    notes = {FROM, GETS_REPLIES, KEY_FOR_EACH, MAILER, RECOGNISED}
     own = {name: text for name, text in plain.pop("metadata", {}).items() if name not in notes}
     return plain | {"metadata": own} if own else plain
 
@@ -112,11 +114,11 @@ class SenderSelection:
         if address in self._logged or len(self._logged) >= MAX_KEPT:
             return
         self._logged.add(address)
-        # The site's own address is usually the default sender, whose address the API does not show.
-        _log.log(
-            logging.INFO if address in _usual() else logging.WARNING,
-            "Tidings has no stored sender with the address %s, so it chooses the sender of these emails. To "
-            "send from this address, add it as a sender, unless it is TIDINGS_EMAIL_SENDER in Tidings",
+        # The API does not show the address of the default sender, which may be the same.
+        _log.warning(
+            "Tidings has no stored sender with the address %s, so it chooses the From address of these "
+            "emails, usually its TIDINGS_EMAIL_SENDER. To keep your address, add it under Senders in the "
+            "console, or with PUT /v1/senders/{id}",
             masked(address),
         )
 
