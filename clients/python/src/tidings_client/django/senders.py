@@ -114,11 +114,11 @@ class SenderSelection:
         if address in self._logged or len(self._logged) >= MAX_KEPT:
             return
         self._logged.add(address)
-        # The API does not show the address of the default sender, which may be the same.
-        _log.warning(
-            "Tidings has no stored sender with the address %s, so it chooses the From address of these "
-            "emails, usually its TIDINGS_EMAIL_SENDER. To keep your address, add it under Senders in the "
-            "console, or with PUT /v1/senders/{id}",
+        # The site's own address is usually the default sender, whose address the API does not show.
+        _log.log(
+            logging.INFO if address in _usual() else logging.WARNING,
+            "Tidings has no stored sender with the address %s, so it chooses the sender of these emails. To "
+            "send from this address, add it as a sender, unless it is TIDINGS_EMAIL_SENDER in Tidings",
             masked(address),
         )
 
