@@ -12,6 +12,7 @@ from packaging.version import Version
 
 from deploy.test_version import ENVIRON, ROOT, git, run, uv
 from docs.markdown import blocks
+from docs.release import RELEASE
 from support.commands import folder_for_homes, up_arguments
 from support.connections import http_client
 from support.npm import NODE
@@ -20,6 +21,7 @@ from support.ports import free_port_base
 from support.programs import require_program
 from support.servers import PATIENCE
 from support.stack import PATIENT, Stack
+from typescript.package import PACKAGE, TSC, build
 
 pytestmark = pytest.mark.long
 
@@ -43,6 +45,15 @@ inbox.subscribe(({ items, error }) => {
   process.exit();
 });
 await inbox.open();
+"""
+# It compiles and runs both as an ES module and as CommonJS.
+TYPESCRIPT = """
+import { Tidings } from "tidings-client";
+import * as testing from "tidings-client/testing";
+
+// @ts-expect-error: without the package's types, this line would compile
+const wrong = () => new Tidings({ url: 1 });
+console.log(typeof Tidings, Object.keys(testing).length > 0);
 """
 
 
@@ -167,3 +178,32 @@ async def test_git_urls_deliver_an_email(version_from_git, folder):
     assert installed == {f"tidings-{version_from_git}", f"tidings_client-{version_from_git}"}
     async with start_installed(folder) as stack:
         await assert_email_arrives(stack, folder)
+
+
+def test_git_url_installs_the_typescript_client(folder):
+    """The package has only the client and the licence, with types and both module forms, after `npm ci`."""
+    require_program("npm")
+    # npm clones the repository three times, so leave out its history.
+    git(folder, "clone", "--depth", "1", "--no-tags", ROOT.as_uri(), "clone")
+    pin = {"REPOSITORY": (folder / "clone").as_uri(), "COMMIT": run("git", "-C", ROOT, "rev-parse", "HEAD")}
+    (folder / "package.json").write_text("{}")
+    client = read_commands("typescript.md", "git+")
+    # With a cache of its own, `npm ci` builds the package again, as on another machine.
+    run_commands(folder, client, "npm ci --cache ~/cache", "rm -rf clone", **pin)
+
+    build()
+    installed = folder / "node_modules/tidings-client"
+    assert list(installed.parent.glob("[!.]*")) == [installed]
+    files = {path.relative_to(installed) for path in installed.rglob("*") if path.is_file()}
+    built = {path.relative_to(ROOT) for path in (PACKAGE / "dist").rglob("*") if path.is_file()}
+    others = {"LICENSE", "README.md", "package.json", "clients/typescript/package.json"}
+    assert set(map(str, files ^ built)) == others
+    assert (installed / "README.md").read_bytes() == (PACKAGE / "README.md").read_bytes()
+    assert json.loads((installed / "package.json").read_text())["version"] == RELEASE
+
+    sources = [folder / "main.mts", folder / "main.cts"]
+    for source in sources:
+        source.write_text(TYPESCRIPT)
+    run(*TSC, "--strict", "--skipLibCheck", "--module", "node16", "--lib", "es2022,webworker", *sources)
+    for program in ("main.mjs", "main.cjs"):
+        assert run(NODE, folder / program, NO_COLOR="1") == "function true"
