@@ -49,7 +49,7 @@ async def test_replacing_the_made_up_brand(stack, page, check, tidings):
     async def shows_the_brand():
         address = f"reader-{uuid4().hex[:8]}@brand.example"
         request = NewNotification(
-            request_id=address, to=address, template_id="digest", variables=newsletter.sample
+            request_id=uuid4().hex, to=address, template_id="digest", variables=newsletter.sample
         )
         assert (await tidings.notifications.send(request)).warnings == []
         await eventually(lambda: stack.inbox(address))

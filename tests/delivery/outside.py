@@ -75,8 +75,9 @@ def sendgrid(name: str, url: str) -> str:
 def provider_of(kind: str, simulator: Simulator, **more: object) -> str:
     """Any kind of provider in a simulator."""
     url = f"{str(simulator.http.base_url).rstrip('/')}/{kind}"
-    config = msgspec.to_builtins(config_of(kind, url=url, smtp_port=simulator.smtp_port)) | more
-    return _provider(kind, **{name: one for name, one in config.items() if one is not None})
+    config = msgspec.to_builtins(config_of(kind, url=url, smtp_port=simulator.smtp_port))
+    del config["expect_reports"]  # workers of earlier releases read these files too
+    return _provider(kind, **{name: one for name, one in (config | more).items() if one is not None})
 
 
 def _provider(name: str, **fields: object) -> str:
