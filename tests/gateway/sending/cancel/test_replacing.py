@@ -170,6 +170,17 @@ async def test_same_instants_with_another_offset(booking):
     assert (await booking.post(written_in(1)))["id"] == first["id"]
 
 
+async def test_retry_with_another_offset(caller):
+    """A used `request_id` is rejected, and the error names the notification and advises against a new key."""
+    at = now() + timedelta(hours=19)
+    body = caller.new_body(send_at=at.astimezone(timezone(timedelta(hours=1))).isoformat())
+    first = (await caller.http.post(PATH, json=body)).json()
+    problem = (await caller.http.post(PATH, json=body | {"send_at": at.isoformat()})).json()
+    assert problem["code"] == "idempotency_key_reused"
+    assert f"was accepted as notification {first['id']}" in problem["detail"]
+    assert "do not send it again" in problem["detail"]
+
+
 async def test_local_time_in_a_new_time_zone(booking):
     """The same request replaces a waiting reminder if the user's time zone has changed."""
     ada = {"external_id": f"own-{uuid4()}", "email": fresh_address()}
@@ -257,6 +268,7 @@ async def test_notification_that_is_being_sent(booking, ledger):
     assert await ledger.claim(UUID(first["id"]), "email", "smtp") is Claim.GRANTED
     second = await booking.post(booking.body(20))
     assert (codes(second), second.get("replaced")) == (["earlier_not_cancelled"], None)
+    assert "Redis" not in second["warnings"][0]["message"]
 
 
 async def test_redis_is_down(open_gateway, own_valkey, new_body, world):

@@ -87,8 +87,8 @@ class IdempotencyMiddleware:
             hours = self._store.lifetime.total_seconds() / 3600
             raise Unprocessable(
                 f"The key {key!r} was used for another request within the last {hours:g} hours. A "
-                "repeated request must have the same method, path, query and body. For a new "
-                "request, use a new key",
+                "repeated request must have the same method, path, query and body. If this is a retry, "
+                "the first request may already have taken effect. Use a new key only for a different request",
                 code="idempotency_key_reused",
             )
         if earlier.sealed is None:

@@ -37,8 +37,7 @@ NEWER_EXISTS: Final = RequestWarning(
 NOT_CANCELLED: Final = RequestWarning(
     code="earlier_not_cancelled",
     field="$.replace_key",
-    message="An earlier notification with this key may still arrive. A worker has begun to send it, or it is "
-    "due and Redis is not responding",
+    message="An earlier notification with this key was already on its way, so both may arrive",
 )
 
 

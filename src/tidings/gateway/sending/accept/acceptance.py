@@ -434,8 +434,10 @@ class RequestAcceptor:
             return None
         hours = self._store.lifetime.total_seconds() / 3600
         return Unprocessable(
-            f"The key {one.key!r} was used for another request within the last {hours:g} hours; it became "
-            f"notification {one.receipt.notification_id}. Use a new key for a new notification",
+            f"The key {one.key!r} was used for another request within the last {hours:g} hours. That "
+            f"request was accepted as notification {one.receipt.notification_id}. If this is a retry in "
+            "which a value has changed, such as a time's UTC offset, do not send it again. Use a new key "
+            "only for a different notification",
             code=KEY_REUSED,
         )
 

@@ -176,7 +176,7 @@ async def send_broadcast(
     if earlier.fingerprint != fingerprint_of(data):
         raise Unprocessable(
             f"The key {key!r} was used for another request, which created broadcast {earlier.broadcast.id}. "
-            "Use a new key for a new broadcast",
+            "If this is a retry, do not send it again. Use a new key only for a different broadcast",
             code="idempotency_key_reused",
         )
     return _accepted_response(earlier.broadcast, request.user, replayed=True)
