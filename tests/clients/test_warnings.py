@@ -55,6 +55,16 @@ async def test_other_warnings_are_not_logged(ask: Both, remote: Remote, caplog, 
     assert not logged(caplog)
 
 
+async def test_warning_of_a_cancel_by_key(ask: Both, remote: Remote, caplog) -> None:
+    """The warning is in the result, and is logged without an id."""
+    warning = new_warning()
+    nothing = {"cancelled": 0, "refused": 0, "left": 0, "unknown": [], "items": []}
+    remote.replies(Reply(nothing | {"warnings": [warning]}))
+    result = await ask("cancel_many", filter={"replace_key": "booking-17"})
+    assert [one.code for one in result.warnings] == [warning["code"]]
+    assert logged(caplog) == [f"Tidings warns of {warning['code']} at $.category: {warning['message']}"]
+
+
 async def test_changing_messages_hide_no_other_warning(ask: Both, remote: Remote, caplog) -> None:
     """Each code has its own limit."""
     code, other = f"code_{uuid4().hex}", new_warning()

@@ -24,8 +24,9 @@ export function logHeader(warnings: unknown): void {
 export function logBody(request: string, body: unknown): void {
   if (!SENDING.test(request)) return;
   for (const { id, warnings } of objectsIn([body, ...objectsIn(Object(body).items)])) {
+    const suffix = id ? ` (id ${id})` : "";
     for (const { code, field, message } of objectsIn(warnings)) {
-      if (isNew(`${code}`, `${message}`)) console.warn(`Tidings warns of ${code} at ${field}: ${message} (id ${id})`);
+      if (isNew(`${code}`, `${message}`)) console.warn(`Tidings warns of ${code} at ${field}: ${message}${suffix}`);
     }
   }
 }

@@ -39,6 +39,14 @@ test("A repeated warning of a send, a batch, a broadcast or a cancel is logged o
   }
 });
 
+test("The warning of a cancel by a key is logged without an id", async () => {
+  const warning = newWarning();
+  const client = replying({ cancelled: 0, refused: 0, left: 0, unknown: [], items: [], warnings: [warning] });
+  assert.deepEqual(await logOf(() => client.cancelMany({ filter: { replace_key: "booking-17" } })), [
+    `Tidings warns of unknown_category at $.category: ${warning.message}`,
+  ]);
+});
+
 test("The warnings of dry runs, reads and tokens are not logged", async () => {
   const client = replying({ warnings: [newWarning()] });
   const lines = await logOf(async () => {

@@ -84,7 +84,7 @@ class CancelItem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     problem: CancelProblem | None = None
 
 
-class CancelAnswer(Outgoing, frozen=True, kw_only=True):
+class CancelAnswer(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The results for up to 1,000 notifications: first those that were waiting, then the oldest.
 
     `left` counts the notifications that are still waiting, up to 10,000. To cancel them, repeat the request;
@@ -97,3 +97,4 @@ class CancelAnswer(Outgoing, frozen=True, kw_only=True):
     left: int
     unknown: list[str]
     items: list[CancelItem]
+    warnings: list[RequestWarning] = []

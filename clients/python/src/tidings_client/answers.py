@@ -141,6 +141,7 @@ class Cancels(msgspec.Struct, frozen=True, kw_only=True):
     refused: int
     left: int
     items: list[Cancel]
+    warnings: list[RequestWarning] = []
 
 
 class Sent(msgspec.Struct, frozen=True, kw_only=True):

@@ -101,4 +101,5 @@ def log_unknown(changed: ChangedMembers, added: Collection[str], target: str) ->
 def _log_new_warnings(result: _Result) -> None:
     for one in result.warnings:
         if _recent.add(one):
-            _log.warning("Tidings warns of %s at %s: %s (id %s)", one.code, one.field, one.message, result.id)
+            suffix = f" (id {result.id})" if result.id else ""
+            _log.warning("Tidings warns of %s at %s: %s%s", one.code, one.field, one.message, suffix)

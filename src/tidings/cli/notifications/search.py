@@ -104,7 +104,9 @@ async def cancel(
         )
     matching = NotificationFilter(**await _with_user_id(client, wanted))
     if dry_run:
-        left = (await client.notifications.cancel_many(NewCancels(filter=matching, dry_run=True))).left
+        planned = await client.notifications.cancel_many(NewCancels(filter=matching, dry_run=True))
+        tables.show_warnings(planned.warnings)
+        left = planned.left
         out(f"{'At least ' * (left >= MAX_LEFT)}{counted(left, 'notification')} would be cancelled")
     else:
         await _cancel_all(client, matching, reason)
@@ -120,6 +122,7 @@ async def _cancel_all(client: Tidings, matching: NotificationFilter, reason: str
         )
         cancelled = cancelled + part.cancelled
         refused = refused + part.refused
+        tables.show_warnings(part.warnings)
         for one in part.items:
             if one.problem:
                 click.echo(f"{one.id}  {one.problem.detail} ({one.problem.code})", err=True)

@@ -367,6 +367,65 @@ async def test_key_belongs_to_api_key_and_recipient(booking, admin, world):
     assert [one["id"] for one in cancelled["items"]] == [foreign["id"]]
 
 
+async def test_send_warns_of_another_api_key(booking, admin, world):
+    """A send and its dry run warn while another key's notification waits for the user, and hide its id."""
+    new_key = await add_key(admin, "notifications:write")
+    first = await booking.post(booking.body(19))
+    assert not codes(await booking.post(booking.body(20), key=TEST_API_KEY))
+    other_user = await world.add_user(email=fresh_address())
+    assert not codes(await booking.post(booking.body(20, user_id=other_user), key=new_key))
+    # The second round is a duplicate of the first.
+    for path in ("/dry-run", "") * 2:
+        moved = await booking.post(booking.body(20), path, new_key)
+        assert codes(moved) == ["other_api_key_waits"]
+        assert first["id"] not in json.dumps(moved)
+    late = await booking.post(booking.body(21, written_at=booking.written(1)), key=new_key)
+    assert codes(late) == ["newer_request_exists"]
+    await booking.post({}, f"/{first['id']}/cancel", new_key)
+    again = await booking.post(booking.body(22), key=new_key)
+    assert (codes(again), again["replaced"]) == ([], [moved["id"]])
+
+
+async def test_cancel_warns_of_another_api_key(booking, admin, world):
+    """A cancel by the key that finds nothing warns only if it misses a notification of another API key."""
+    new_key = await add_key(admin, "notifications:write")
+
+    async def cancel(path="/cancel", key=new_key, **more):
+        return await booking.post({"filter": {"replace_key": booking.key} | more}, path, key)
+
+    first = await booking.post(booking.body(19))
+    for result in (await cancel(), await cancel("/cancel/dry-run"), await cancel(user_id=booking.user_id)):
+        assert (result["cancelled"], codes(result)) == (0, ["other_api_key_waits"])
+        assert first["id"] not in json.dumps(result)
+    assert "warnings" not in await cancel(user_id=await world.add_user(email=fresh_address()))
+    assert "warnings" not in await cancel(channel="email")
+    assert "warnings" not in await cancel(key=TEST_API_KEY)
+    await booking.post({}, f"/{first['id']}/cancel")
+    await booking.post(booking.body(20), key=TEST_API_KEY)
+    assert "warnings" not in await cancel()
+
+
+async def test_second_api_key_with_the_same_name(booking):
+    """The name of an active key gets a warning. Rotating, which it advises, keeps the key's reminders."""
+    http = booking.caller.http
+    wanted = {"name": booking.key, "scopes": ["notifications:write"]}
+
+    async def create(**changed):
+        response = (await http.post("/v1/api-keys", json=wanted | changed)).raise_for_status()
+        warnings = json.loads(response.headers.get("tidings-warning", "[]"))
+        return response.json(), [one["code"] for one in warnings]
+
+    (old, of_old), (new, of_new), (_, of_test) = await create(), await create(), await create(mode="test")
+    assert (of_old, of_new, of_test) == ([], ["key_name_in_use"], [])
+    first = await booking.post(booking.body(19), key=old["key"])
+    rotated = (await http.post(f"/v1/api-keys/{old['id']}/rotate")).json()
+    moved = await booking.post(booking.body(20), key=rotated["key"])
+    assert (codes(moved), moved["replaced"]) == ([], [first["id"]])
+    for one in (old, new):
+        (await http.delete(f"/v1/api-keys/{one['id']}")).raise_for_status()
+    assert (await create())[1] == []
+
+
 async def test_booking_is_called_off_and_made_again(booking):
     """The same request schedules a cancelled reminder again, but a retry from before the cancel does not."""
     first = await booking.post(booking.named(19))

@@ -19,9 +19,9 @@ from tidings.contracts.keys import (
     NewApiKey,
 )
 from tidings.contracts.scopes import Scope
-from tidings.contracts.warnings import warning_headers
+from tidings.contracts.warnings import RequestWarning, warning_headers
 from tidings.gateway.access.credentials.management import ApiKeyManager, with_secret
-from tidings.gateway.access.credentials.rules import warn_of_live_data
+from tidings.gateway.access.credentials.rules import NAME_IN_USE, warn_of_live_data
 from tidings.gateway.access.credentials.sessions.checks import SessionManager
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.upgrades import IntakeGate
@@ -90,6 +90,7 @@ async def create_api_key(
     data: JSONBody[NewApiKey],
     request: AuthenticatedRequest,
     key_management: Management,
+    key_store: Store,
     intake_gate: NamedDependency[IntakeGate],
     settings: NamedDependency[GatewaySettings],
     allow_live_data: AllowLiveData = False,
@@ -100,10 +101,11 @@ async def create_api_key(
     """
     if data.smtp_confidential:
         await intake_gate.require("`smtp_confidential`")
+    is_name_in_use = await key_store.is_name_in_use(data.name, sandbox=data.mode == "test")
     made = await key_management.create(data, request.user)
-    headers = SHOWN_ONCE | {"Location": f"/v1/api-keys/{made.id}"}
-    if not allow_live_data:
-        headers |= _live_data_headers(made, settings)
+    warnings = [] if allow_live_data else _live_data_warnings(made, settings)
+    warnings += [NAME_IN_USE] if is_name_in_use else []
+    headers = SHOWN_ONCE | {"Location": f"/v1/api-keys/{made.id}"} | warning_headers(warnings)
     return Response(made, status_code=201, headers=headers)
 
 
@@ -176,7 +178,8 @@ async def change_api_key(
         await intake_gate.require("`smtp_confidential`")
     changed = await key_management.change(key_id, data, request.user, force=force)
     should_warn = bool(data.scopes or data.role) and not allow_live_data
-    return Response(changed, headers=_live_data_headers(changed, settings) if should_warn else {})
+    warnings = _live_data_warnings(changed, settings) if should_warn else []
+    return Response(changed, headers=warning_headers(warnings))
 
 
 @routes.post(
@@ -202,9 +205,9 @@ async def rotate_api_key(
     )
 
 
-def _live_data_headers(key: ApiKey, settings: GatewaySettings) -> dict[str, str]:
+def _live_data_warnings(key: ApiKey, settings: GatewaySettings) -> list[RequestWarning]:
     # On a developer's machine, a test key with all scopes is the usual case.
-    return warning_headers(warn_of_live_data(key) if settings.environment == "production" else ())
+    return warn_of_live_data(key) if settings.environment == "production" else []
 
 
 internal_routes = Routes(

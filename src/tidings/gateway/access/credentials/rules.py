@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from datetime import datetime
+from typing import Final
 
 from msgspec import UNSET, structs
 
@@ -13,6 +14,14 @@ from tidings.kit.errors import Conflict, Forbidden, Unauthenticated, invalid_fie
 from tidings.kit.formats.datetimes import format_time, storable_time
 from tidings.kit.ids import now
 from tidings.kit.security.auth import Principal
+
+NAME_IN_USE: Final = RequestWarning(
+    code="key_name_in_use",
+    field="$.name",
+    message="An active API key already has this name. The new key does not take over its reminders, request "
+    "ids or callback endpoints. To keep those and get a new secret, send POST /v1/api-keys/{id}/rotate for "
+    "the old key, and revoke the new one",
+)
 
 
 def check_grantable_scopes(caller: Principal, scopes: Iterable[str]) -> None:

@@ -132,6 +132,10 @@ class KeyStore(SqlStore):
         rows = await self._database.fetch("select id, name from api_keys where id = any($1)", list(ids))
         return {str(row["id"]): row["name"] for row in rows}
 
+    async def is_name_in_use(self, name: str, *, sandbox: bool) -> bool:
+        """Whether a valid live key has this name; with `sandbox`, a valid test key."""
+        return bool(await self._database.fetchval(_NAME_IN_USE, name, sandbox, now()))
+
     async def list_keys_with_sender(self, sender_id: str) -> list[str]:
         """The names of the valid API keys whose list of permitted senders contains `sender_id`."""
         rows = await self._database.fetch(_WITH_SENDER, sender_id, now())
@@ -236,6 +240,12 @@ insert into api_keys (id, name, prefix, digest, scopes, sandbox, created_at)
 select $1, 'bootstrap', $2, $3, $4, $5, $6
 where not exists (select from replaced_secrets where digest = $3)
 on conflict (digest) do nothing
+"""
+_NAME_IN_USE = """
+select exists (
+    select from api_keys
+    where name = $1 and sandbox = $2 and revoked_at is null and (expires_at is null or expires_at > $3)
+)
 """
 _WITH_SENDER = """
 select distinct name from api_keys

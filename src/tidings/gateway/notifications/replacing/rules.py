@@ -39,6 +39,23 @@ NOT_CANCELLED: Final = RequestWarning(
     field="$.replace_key",
     message="An earlier notification with this key was already on its way, so both may arrive",
 )
+_OTHER_KEY_REMEDY: Final = (
+    "To cancel it, find it with GET /v1/notifications?replace_key=..., and cancel it by its id. Use one API "
+    "key for these notifications. If that key needs a new secret, send POST /v1/api-keys/{id}/rotate instead "
+    "of creating another key"
+)
+NOT_REPLACED_FOR_OTHER_KEY: Final = RequestWarning(
+    code="other_api_key_waits",
+    field="$.replace_key",
+    message="A notification of another API key has this `replace_key` and recipient, and still waits. It is "
+    f"not replaced, so both will arrive. {_OTHER_KEY_REMEDY}",
+)
+NOT_CANCELLED_FOR_OTHER_KEY: Final = RequestWarning(
+    code="other_api_key_waits",
+    field="$.filter.replace_key",
+    message="A notification of another API key has this `replace_key`, and still waits. It is not cancelled, "
+    f"so it will arrive. {_OTHER_KEY_REMEDY}",
+)
 
 
 class Slot(NamedTuple):
@@ -94,12 +111,14 @@ class ReplaceDecision:
 
     `to_store` is the request without the `duplicates`, the users whose latest request is the same. `outdated`
     are its own notifications that lose to a later write, and `replaced` the earlier ones that it cancels.
+    With `other_key_waits`, a recipient also gets a notification of another API key with the same key.
     """
 
     to_store: ResolvedRequest
     duplicates: dict[str, DedupeHolder] = field(default_factory=dict)
     outdated: list[UUID] = field(default_factory=list)
     replaced: list[UUID] = field(default_factory=list)
+    other_key_waits: bool = False
 
 
 class ReplacePlan:
@@ -111,6 +130,7 @@ class ReplacePlan:
     def __init__(self, histories: Mapping[Slot, KeyHistory], persons: Mapping[str, str]) -> None:
         self._histories = defaultdict(KeyHistory, histories)
         self._persons = persons
+        self._owners = {slot.owner for slot in histories}
         self.successors: dict[UUID, UUID | None] = {}
         """The notifications to cancel, each with the one that replaces it; None if its key was cancelled."""
         self.superseded: list[UUID] = []
@@ -142,6 +162,7 @@ class ReplacePlan:
     def apply(self, request: ResolvedRequest, *, is_retry: bool) -> ReplaceDecision:
         """Decide about a new request, or a retry that `renews`. Later requests see its effect."""
         decision = ReplaceDecision(request)
+        self._owners.add(request.owner)
         recipients = [
             replace(one, rows=self._apply_to_recipient(request, one, decision, is_retry=is_retry))
             for one in request.recipients
@@ -149,7 +170,18 @@ class ReplacePlan:
         decision.to_store = replace(request, recipients=recipients).without(
             decision.duplicates, "deduplicated"
         )
+        outdated = set(decision.outdated)
+        decision.other_key_waits = any(
+            self._waits_for_other_key(slot_of(request, one, self._persons))
+            for one in request.recipients
+            if one.rows[0].message.notification_id not in outdated
+        )
         return decision
+
+    def _waits_for_other_key(self, slot: Slot) -> bool:
+        """Whether a notification waits in a slot that differs from this one only in its API key."""
+        others = (self._histories.get(slot._replace(owner=one)) for one in self._owners - {slot.owner})
+        return any(history and history.waiting for history in others)
 
     def _apply_to_recipient(
         self,
@@ -241,6 +273,7 @@ def receipt_of(
     warnings = [*response.warnings]
     warnings += [NEWER_EXISTS] if decision.outdated else []
     warnings += [NOT_CANCELLED] if len(replaced) < len(decision.replaced) else []
+    warnings += [NOT_REPLACED_FOR_OTHER_KEY] if decision.other_key_waits else []
     response = replace(response, replaced=replaced[:MAX_IN_LIST], warnings=warnings)
     if response.id in decision.outdated:
         others = [replace(one, status=Status.CANCELLED) for one in response.others]

@@ -80,7 +80,7 @@ async def read_plan(connection: Connection, requests: Sequence[ResolvedRequest])
     others = await map_other_ids(connection, [user_id for one in requests for user_id in one.user_ids])
     persons = {one: min(user_id, *ids) for user_id, ids in others.items() for one in (user_id, *ids)}
     wanted = {
-        (request.owner, request.replacement.key, one)
+        (request.replacement.key, one)
         for request in requests
         if request.replacement
         for user_id in request.user_ids
@@ -142,15 +142,16 @@ select pg_advisory_xact_lock(hashtext(current_schema || '.replace_keys'), number
 # A notification that was not needed has reached its user on another channel, so a repeat must not send it.
 _IS_CANCELLED = "status = 'cancelled' and reason is distinct from 'not_needed'"
 # `offset 0` keeps one look-up in the index for each recipient, whatever the statistics say.
+# The notifications of other API keys are only read for a warning.
 _READ = f"""
-select found.* from unnest($1::text[], $2::text[], $3::text[]) as wanted (owner, key, user_id)
+select found.* from unnest($1::text[], $2::text[]) as wanted (key, user_id)
 cross join lateral (
     select id, owner, (message ->> 'sandbox')::boolean as sandbox, replace_key, user_id, request_id, status,
         fallback_of, greatest(accepted_at, send_at) as due_at, written_at, replace_fingerprint,
         {_IS_CANCELLED} as is_cancelled
     from notifications n
-    where n.replace_key = wanted.key and n.user_id = wanted.user_id and n.owner = wanted.owner
-        and (replace_fingerprint is not null or status = any($4::text[]) or request_id = any($5::text[]))
+    where n.replace_key = wanted.key and n.user_id = wanted.user_id
+        and (replace_fingerprint is not null or status = any($3::text[]) or request_id = any($4::text[]))
     offset 0
 ) as found
 order by found.id

@@ -16,7 +16,7 @@ from tidings.contracts.notifications import MAX_IN_LIST, NewNotification
 from tidings.contracts.users import Contact
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
-from tidings.gateway.notifications.replacing.rules import NEWER_EXISTS
+from tidings.gateway.notifications.replacing.rules import NEWER_EXISTS, NOT_REPLACED_FOR_OTHER_KEY
 from tidings.gateway.notifications.storage.resolved import (
     AcceptReceipt,
     NewRow,
@@ -201,6 +201,9 @@ class DryRunner:
             return _dry_run_for_used_key(earlier, resolved.fingerprint)
         decision = plan.apply(resolved, is_retry=earlier is not None)
         resolved = decision.to_store
+        if decision.other_key_waits:
+            warnings = [*resolved.warnings, NOT_REPLACED_FOR_OTHER_KEY]
+            resolved = msgspec.structs.replace(resolved, warnings=warnings)
         if not resolved.recipients:
             same = next(iter(decision.duplicates.values())).notification_id
             detail = f"The latest request with this `replace_key` is the same: {same}"

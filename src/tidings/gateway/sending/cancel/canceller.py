@@ -13,8 +13,10 @@ from prometheus_client import Counter
 
 from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, CancelProblem, NewCancels
 from tidings.contracts.codes import Status
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.notifications.progress import LockedNotification
+from tidings.gateway.notifications.replacing.rules import NOT_CANCELLED_FOR_OTHER_KEY
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
@@ -50,7 +52,8 @@ class Canceller:
         """Cancel up to 1,000 of the selected notifications, independently of each other."""
         if wanted.dry_run:
             waiting = await self._store.count(wanted, caller)
-            return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[])
+            warnings = [] if waiting else await self._warn_of_other_key(wanted, caller)
+            return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[], warnings=warnings)
         await self._store.cancel_key(wanted, caller)
         found = await self._store.select(wanted, caller)
         terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _audit_subject(wanted))
@@ -58,7 +61,12 @@ class Canceller:
         refused = sum(item.problem is not None for item in items)
         cancelled = len(items) - refused
         return CancelAnswer(
-            cancelled=cancelled, refused=refused, left=found.left, unknown=found.unknown, items=items
+            cancelled=cancelled,
+            refused=refused,
+            left=found.left,
+            unknown=found.unknown,
+            items=items,
+            warnings=[] if items else await self._warn_of_other_key(wanted, caller),
         )
 
     async def cancel_each(self, ids: Sequence[UUID], terms: CancelTerms) -> list[CancelItem]:
@@ -84,6 +92,9 @@ class Canceller:
         if stopped := await self._ledger.stop_retries(ids):
             await self._store.bar_retries(stopped)
         return stopped
+
+    async def _warn_of_other_key(self, wanted: NewCancels, caller: Principal) -> list[RequestWarning]:
+        return [NOT_CANCELLED_FOR_OTHER_KEY] if await self._store.waits_for_other_key(wanted, caller) else []
 
     async def _try_cancel(
         self, ids: Sequence[UUID], terms: CancelTerms

@@ -154,6 +154,27 @@ class CancelStore:
                 await lock_keys(connection, [key])
                 await record_cancel(connection, key, owner=owner_filter_for(caller), user=user, at=at)
 
+    async def waits_for_other_key(self, wanted: NewCancels, caller: Principal) -> bool:
+        """Whether a cancel by a `replace_key` misses a waiting notification of another API key.
+
+        Call it if the caller has none of their own. Filters with more than the key and a user are not
+        checked, because the result would reveal details of that notification.
+        """
+        chosen = wanted.filter
+        if chosen is None or chosen.replace_key is None or owner_filter_for(caller) is None:
+            return False
+        if chosen != NotificationFilter(replace_key=chosen.replace_key, user_id=chosen.user_id):
+            return False
+        waiting = msgspec.structs.replace(chosen, status=list(WAITING), sandbox=caller.sandbox)
+        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+            other_ids = await read_other_ids(connection, chosen.user_id)
+            search = SearchQueryBuilder(
+                waiting, before=wanted.before, only_tests=caller.sandbox, limit=1, other_ids=other_ids
+            )
+            await connection.execute(search.settings)
+            row = await connection.fetchrow(f"select owner from {search.source}", *search.values)
+        return row is not None and row["owner"] != caller.owner
+
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
         """Select the notifications that a bulk cancellation names: waiting ones first, then the oldest first.
 
