@@ -242,6 +242,19 @@ async def test_move_and_cancel_by_replace_key(stack: Stack) -> None:
     assert (code, shown.strip()) == (0, "1 notification would be cancelled")
 
 
+@pytest.mark.parametrize("more", [(), ("--dry-run",)])
+async def test_cancel_shows_warnings(more: tuple[str, ...]) -> None:
+    """A cancel that finds nothing shows the gateway's warning."""
+    warning = {"code": "other_api_key_waits", "field": "$.filter.replace_key", "message": "It will arrive"}
+    nothing = {"cancelled": 0, "refused": 0, "left": 0, "unknown": [], "items": []}
+    async with running_server() as server:
+        remote = server.fresh()
+        remote.replies(Reply(nothing | {"warnings": [warning]}))
+        where = ("--url", remote.url, "--api-key", "tdg_live_x")
+        code, shown = await run_command("cancel", *where, "--replace-key", "table-17", *more)
+    assert (code, "It will arrive" in shown) == (0, True), shown
+
+
 async def test_dry_run(stack: Stack) -> None:
     """Every decision is shown and nothing is sent; exit code 1 and why, where it would not be."""
     more = ("--fallback", "push", "--request-id", "never", "--dry-run")

@@ -1,12 +1,18 @@
 """Warnings about keys and tokens that can do more than their creator may expect."""
 
 import json
+from uuid import uuid4
 
 import pytest
 
 KEYS = "/v1/api-keys"
 LIVE_DATA = ["test_key_changes_live_data"]
 ALLOWED = {"allow_live_data": "true"}
+
+
+def new_test_key(**fields):
+    """A request with a name of its own, because a used name gets a warning too."""
+    return {"name": f"ci-{uuid4()}", "mode": "test"} | fields
 
 
 def codes(response):
@@ -27,10 +33,9 @@ def codes(response):
 )
 async def test_test_key_that_changes_live_data(gateway, new_key, permissions, expected):
     """Granting such scopes to a test key warns, unless the request allows it. Other changes do not."""
-    wanted = {"name": "ci", "mode": "test", **permissions}
-    assert codes(await gateway.post(KEYS, json=wanted)) == expected
-    assert codes(await gateway.post(KEYS, json=wanted, params=ALLOWED)) == []
-    assert codes(await gateway.post(KEYS, json=wanted | {"mode": "live"})) == []
+    assert codes(await gateway.post(KEYS, json=new_test_key(**permissions))) == expected
+    assert codes(await gateway.post(KEYS, json=new_test_key(**permissions), params=ALLOWED)) == []
+    assert codes(await gateway.post(KEYS, json=new_test_key(**permissions, mode="live"))) == []
     path = f"{KEYS}/{(await new_key('users:read', mode='test'))['id']}"
     assert codes(await gateway.patch(path, json=permissions)) == expected
     assert codes(await gateway.patch(path, json=permissions, params=ALLOWED)) == []
@@ -40,7 +45,7 @@ async def test_test_key_that_changes_live_data(gateway, new_key, permissions, ex
 async def test_no_warning_about_test_keys_in_development(open_gateway):
     """A developer's installation has no live data to protect."""
     async with open_gateway(environment="development") as gateway:
-        assert codes(await gateway.post(KEYS, json={"name": "ci", "mode": "test", "role": "admin"})) == []
+        assert codes(await gateway.post(KEYS, json=new_test_key(role="admin"))) == []
 
 
 async def test_token_with_all_scopes(gateway):
