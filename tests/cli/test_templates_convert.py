@@ -280,3 +280,10 @@ async def test_refused_template_is_not_written(tmp_path: Path) -> None:
     code, shown = await _convert(tmp_path / "templates", str(source), "--subject", "Hi")
     assert (code, f"{source}:2: `shout` is not a helper" in shown) == (1, True)
     assert not (tmp_path / "templates").exists()
+
+
+def test_long_comment_with_open_quotation_marks():
+    """A search from each of the marks to the end of the comment would take minutes."""
+    source = "{{!-- " + '\\"' * 200_000 + " --}}Hi"
+
+    assert converted_text(source, "sendgrid", {}) == "Hi"

@@ -27,6 +27,8 @@ def split_complex_tags(source: str) -> str:
     open_ifs = list[int]()
     done = 0
     for found in TAGS.finditer(source):
+        if found[0].startswith("{#"):
+            continue  # a comment can have open quotation marks, and each would start a new search
         word = Statement(found[0]).word
         tag, assignments = _split_tag(found[0], numbers)
         pieces += [source[done : found.start()], "", tag]
