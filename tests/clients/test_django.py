@@ -482,7 +482,7 @@ async def test_texts_that_json_lacks(backend: type) -> None:
 
 
 async def test_default_from_email_without_a_sender(remote: Remote, caplog: pytest.LogCaptureFixture) -> None:
-    """The site's own address may be the default sender, so it is no warning. Django's default is not logged."""
+    """The site's own address may be the default sender, so it gets `INFO`. Django's default is not logged."""
     caplog.set_level("INFO", "tidings_client")
     await send(EmailBackend, mail.EmailMessage("Hello", "Hello", to=["bob@example.com"]))
     with override_settings(DEFAULT_FROM_EMAIL="Shop <hello@own.example>"):

@@ -252,7 +252,7 @@ class TemplateReader:
                     f"line {line} of the {field.name} ({field.locale}) shows a time in `recipient_time_zone` "
                     "without naming the zone. A user's zone can be unknown or outdated, so the hour can "
                     'mislead. Add `{{ at|time("zzzz", recipient_time_zone) }}`, with your variable for `at`. '
-                    'For an event at a place, use its zone instead, such as "Europe/London"'
+                    'For an event at a place, use the zone of that place instead, such as "Europe/London"'
                 )
                 yield RenderWarning(code="unnamed_time_zone", field=field.path, message=message)
 
