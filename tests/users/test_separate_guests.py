@@ -103,6 +103,48 @@ async def test_opt_out_only_stops_the_guest_on_its_own_channel(users, add_user, 
     assert switches == [False, True]
 
 
+async def import_subscriber(users, news, email):
+    """Import one address into the list; returns the id of its guest."""
+    headers = {"Content-Type": "text/csv"}
+    params = {"audience": news}
+    response = await users.post("/users/import", params=params, content=f"email\n{email}\n", headers=headers)
+    response.raise_for_status()
+    found = (await users.get("/users", params={"email": email})).json()["users"]
+    (guest,) = [one["id"] for one in found if one["external_id"] is None]
+    return guest
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+async def test_earlier_opt_out_stops_an_imported_guest(*, users, add_user, news, email, ada, is_stored):
+    """The guest may be new, or stored since the opt-out. The account can still take its opt-out back."""
+    await change(users, "unsubscribe", ada["id"], news)
+    await choose(users, ada["id"], sms=False)
+    if is_stored:
+        await obstacles_of(users, await add_user(email=email))
+    for _ in range(2):
+        guest = await import_subscriber(users, news, email)
+        assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert (await users.get(f"/users/{guest}/preferences")).json()["sms"] is True
+    await change(users, "subscribe", ada["id"], news)
+    assert await obstacles_of(users, guest) == {}
+
+
+async def test_import_does_not_stop_a_guest_who_has_subscribed_since(users, news, email, ada):
+    """The later choice holds."""
+    await change(users, "unsubscribe", ada["id"], news)
+    await change(users, "subscribe", email, news)
+    assert await obstacles_of(users, await import_subscriber(users, news, email)) == {}
+
+
+async def test_opt_outs_of_two_accounts_stop_an_imported_guest(users, news, email, ada):
+    """One account cannot end the opt-out of the other."""
+    for account in (ada, await identify(users, email=email, confirmed=False)):
+        await change(users, "unsubscribe", account["id"], news)
+    guest = await import_subscriber(users, news, email)
+    await change(users, "subscribe", ada["id"], news)
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+
+
 async def test_guest_leaves_the_list_of_a_required_category(users, news, guest, ada):
     """No opt-out could stop that list."""
     await change(users, "unsubscribe", ada["id"], news, category="transactional")

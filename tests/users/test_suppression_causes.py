@@ -10,9 +10,10 @@ import asyncpg
 import msgspec
 import pytest
 
-from support.servers import client_of
+from support.servers import SERVICE_SECRET, client_of
 from support.world import fresh_address
 from tidings.kit.ids import now
+from tidings.kit.security.auth import ServiceTokens
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
 
@@ -296,4 +297,57 @@ async def test_confirmation_warns_only_of_a_complaint_that_stops_receipts(users,
     """No confirmation ends a complaint."""
     await report(users, address, "complaint", **cause)
     assert list(await confirm(users, address)) == codes
+    assert len(await entries(users, address)) == 1
+
+
+async def send_confirmed(users, address, *, sandbox=False, dry_run=False):
+    """Look up the recipient of a send that confirms the address, as the gateway does."""
+    to = {"external_id": address, "email": address, "confirmed": True}
+    body = {"recipients": [{"to": to, "actor": "test", "sandbox": sandbox}], "dry_run": dry_run}
+    (await users.post("/recipients", json=body)).raise_for_status()
+
+
+@pytest.mark.parametrize("has_signed_up", [True, False])
+async def test_confirming_send_ends_a_tried_bounce(users, address, add_user, has_signed_up):
+    """The guest is then merged. A dry run of the send changes nothing."""
+    guest = await add_user(email=address)
+    await report(users, address, "hard_bounce")
+    if has_signed_up:
+        assert await stopped(users, address) == ALL_BUT_SECURITY
+    assert await try_email(users, address) is None
+    await send_confirmed(users, address, dry_run=True)
+    assert len(await entries(users, address)) == 1
+    await send_confirmed(users, address)
+    assert await stopped(users, address) == []
+    assert (await users.get(f"/users/{guest}")).json()["external_id"] == address
+
+
+@pytest.mark.parametrize("way", ["send", "identify"])
+async def test_test_key_does_not_end_a_tried_bounce(users, address, way):
+    """The entry also stops live emails."""
+    await report(users, address, "hard_bounce")
+    assert await try_email(users, address) is None
+    if way == "send":
+        await send_confirmed(users, address, sandbox=True)
+    else:
+        token = ServiceTokens("tests", SERVICE_SECRET).sign("users", ["*"], on_behalf_of="key", sandbox=True)
+        account = {"external_id": address, "email": address, "confirmed": True}
+        headers = {"Authorization": f"Bearer {token}"}
+        await users.post("/users/identify", json=account, headers=headers, auth=None)
+    assert (await users.get(f"/users/{address}")).json()["confirmed"] == {"email": True}
+    assert len(await entries(users, address)) == 1
+
+
+async def test_setting_keeps_a_tried_bounce_after_a_confirmation(
+    users, users_settings, service_token, address
+):
+    """The email was tried before the setting was turned on. The confirmation warns."""
+    await report(users, address, "hard_bounce")
+    assert await try_email(users, address) is None
+    settings = msgspec.structs.replace(users_settings, suppressions_stop_security=True)
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, partial(service_token, "users")) as strict,
+    ):
+        assert list(await confirm(strict, address)) == ["address_suppressed"]
     assert len(await entries(users, address)) == 1

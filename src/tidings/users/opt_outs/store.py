@@ -107,6 +107,30 @@ _REFUSE_MANY = """
 """
 
 
+# A guest with preferences may have subscribed since the account opted out.
+_COPIES_FOR_GUESTS = " union ".join(
+    f"""
+    select uuid_send(guest.id), channel, category, said_at, account.id, narrowed_from
+    from unnest($1::uuid[]) as given (id), lateral (
+        select * from users where id = given.id and external_id is null and preferences = '{{}}' offset 0
+    ) as guest, lateral (
+        select id from users
+        where {is_address(kind, f"guest.{kind.name}")} and erased_at is null and {is_unconfirmed(kind)}
+        offset 0
+    ) as account, lateral (
+        select * from opt_outs where subject = uuid_send(account.id) and {_is_channel_of(kind)} offset 0
+    ) as refused
+    """
+    for kind in SINGLE_KINDS
+)
+_STOP_IMPORTED_GUESTS = f"""
+    insert into opt_outs (subject, channel, category, said_at, said_by, narrowed_from)
+    {_COPIES_FOR_GUESTS}
+    order by 1, 2, 3
+    on conflict do nothing
+"""
+
+
 def _address_for_row(kind: AddressKind) -> str:
     """The user's address of this kind if the row of `opt_outs` stays with it, otherwise null."""
     address = _own_address(kind)
@@ -328,6 +352,14 @@ class OptOuts:
         ids = [user_id for user_id, _ in refused]
         await connection.execute(_REFUSE_MANY, ids, *_columns([choice for _, choice in refused]))
         await self.spread(connection, set(ids))
+
+    async def stop_imported_guests(self, connection: Connection, user_ids: Collection[UUID]) -> None:
+        """Give the guests among these users the opt-outs of accounts that have their address unconfirmed.
+
+        The caller must `forget` the users.
+        """
+        if user_ids:
+            await connection.execute(_STOP_IMPORTED_GUESTS, list(user_ids))
 
     async def refuse_at_addresses(
         self, connection: Connection, lines: Sequence[tuple[UUID | None, NewUser, Collection[Choice]]]
