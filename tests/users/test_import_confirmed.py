@@ -77,7 +77,13 @@ async def test_imports_and_the_first_send_give_the_same_result_in_any_order(user
         None: (None, None, {}),
     }
     opt_outs = {(user["name"], one.get("category")) for user in everyone for one in user["opt_outs"]}
-    assert opt_outs == {("Ada Lovelace", "marketing"), ("Bo Berg", None), ("Stranger", None)}
+    # The unconfirmed account's opt-out stops its guest.
+    assert opt_outs == {
+        ("Ada Lovelace", "marketing"),
+        ("Bo Berg", None),
+        ("Stranger", None),
+        ("Cy Young", None),
+    }
     assert await select_names(field="audience", **{"is": readers}) == {"Ada Lovelace", "Bo Berg", "Cy Young"}
     assert await select_names(field="attributes.tags", **{"is": "vip"}) == {"Ada Lovelace", "Bo Berg"}
     assert await select_names(field="one_off", **{"is": True}) == {None}

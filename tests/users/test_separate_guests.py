@@ -83,6 +83,19 @@ async def test_latest_choice_holds_after_the_confirmation(*, users, news, email,
     assert await obstacles_of(users, ada["id"]) == ({} if returns else {"marketing": OFF})
 
 
+async def test_guests_other_choice_does_not_keep_the_accounts_opt_out(users, news, email, guest, ada):
+    """The account can still take its opt-out back, and the merge does not bring it back."""
+    await change(users, "unsubscribe", ada["id"], news)
+    await change(users, "subscribe", email, news, category="general")
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    await change(users, "subscribe", ada["id"], news)
+    assert await obstacles_of(users, guest) == {}
+    await users.post(
+        "/users/identify", json={"external_id": ada["external_id"], "email": email, "confirmed": True}
+    )
+    assert await obstacles_of(users, ada["id"]) == {}
+
+
 async def test_guest_stays_stopped_when_the_account_changes_its_address(users, news, email, guest, ada):
     """The owner of the address can subscribe again, which leaves the account's opt-out alone."""
     await change(users, "unsubscribe", ada["id"], news)

@@ -188,7 +188,7 @@ class ImportStore:
             connection, [*((ids.get(key), one) for key, one in by_key.items()), *owners]
         )
         without_id = {user_id for key, user_id in ids.items() if by_key[key].person.external_id is None}
-        await self._opt_outs.stop_imported_guests(connection, without_id)
+        await self._opt_outs.stop_guests(connection, without_id)
         matches = await self._confirmer.merge_guests(connection, statements_by_user(statements, ids))
         detail: dict[str, object] = {"created": len(set(ids.values()) - known), "updated": len(known)}
         detail |= {"opted_out": opted_out} if opted_out else {}

@@ -12,7 +12,7 @@ from tidings.contracts.definitions import AddressKind
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.users import Category, NewUser, OptOut, is_sender_key, sender_key
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import address_columns, is_address, is_unconfirmed
+from tidings.users.addresses import address_columns, compared, is_address, is_unconfirmed
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
 from tidings.users.separate_guests import find_separate_guests
@@ -69,11 +69,14 @@ OPT_OUTS_FOR_DELIVERY = _FOUND.format(
 )
 """The same, with the opt-outs of an unconfirmed address from the messages to it. `$2` is the padded keys."""
 
-_READ = f"""
-    select {REFUSED % "$2"} as refused,
-        array(select encode(token_sha256, 'hex') from push_tokens where user_id = users.id) as devices
-    from users where id = $1
+_REFUSED_AND_DEVICES = f"""
+    {REFUSED % "$2"} as refused,
+    array(select encode(token_sha256, 'hex') from push_tokens where user_id = users.id) as devices
 """
+_READ = f"select {_REFUSED_AND_DEVICES} from users where id = $1"
+_IS_GUESTS_COPY = "users.external_id is null and subject = uuid_send(users.id) and said_by <> users.id"
+_OWN = _FOUND.format(digests=_DIGESTS, condition=f"({_IS_GUESTS_COPY}) is not true") % "$2"
+_READ_WITH_OWN = f"select {_REFUSED_AND_DEVICES}, {_OWN} as own from users where id = $1"
 
 _AT_ADDRESSES = f"""
     select address, channel, nullif(category, '') as category, min(said_at) as since
@@ -111,23 +114,28 @@ _REFUSE_MANY = """
 _COPIES_FOR_GUESTS = " union ".join(
     f"""
     select uuid_send(guest.id), channel, category, said_at, account.id, narrowed_from
-    from unnest($1::uuid[]) as given (id), lateral (
-        select * from users where id = given.id and external_id is null and preferences = '{{}}' offset 0
-    ) as guest, lateral (
+    from (
+        select distinct (select {compared(kind, kind.name)} from users where id = user_id) as address
+        from unnest($1::uuid[]) as user_id
+    ) as given, lateral (
         select id from users
-        where {is_address(kind, f"guest.{kind.name}")} and erased_at is null and {is_unconfirmed(kind)}
-        offset 0
+        where {is_address(kind, "given.address")} and erased_at is null and {is_unconfirmed(kind)} offset 0
     ) as account, lateral (
         select * from opt_outs where subject = uuid_send(account.id) and {_is_channel_of(kind)} offset 0
-    ) as refused
+    ) as refused, lateral (
+        select id from users
+        where {is_address(kind, "given.address")} and erased_at is null and external_id is null
+            and preferences = '{{}}'
+        offset 0
+    ) as guest
     """
     for kind in SINGLE_KINDS
 )
-_STOP_IMPORTED_GUESTS = f"""
+_STOP_GUESTS = f"""
     insert into opt_outs (subject, channel, category, said_at, said_by, narrowed_from)
     {_COPIES_FOR_GUESTS}
     order by 1, 2, 3
-    on conflict do nothing
+    on conflict do nothing returning subject
 """
 
 
@@ -300,10 +308,13 @@ class OptOuts:
         row = await connection.fetchrow(_READ, user_id, self.keys)
         return [] if row is None else refusals(row["refused"], row["devices"])
 
-    async def read_from_devices(self, connection: Connection, user_id: UUID) -> list[Choice]:
-        """The opt-outs that only apply to a user because an earlier owner of the devices has made them."""
-        (row,) = await connection.fetch(_READ, user_id, self.keys)
-        own = refusals([one for one in row["refused"] if one["subject"] not in row["devices"]], ())
+    async def read_borrowed(self, connection: Connection, user_id: UUID) -> list[Choice]:
+        """The opt-outs that only apply to a user because another user has made them, and can end them.
+
+        That is an earlier owner of the devices, or an account that has a guest's address unconfirmed.
+        """
+        (row,) = await connection.fetch(_READ_WITH_OWN, user_id, self.keys)
+        own = refusals([one for one in row["own"] if one["subject"] not in row["devices"]], ())
         return [one for one in refusals(row["refused"], row["devices"]) if one not in own]
 
     async def at_addresses(self, database: Database, addresses: Sequence[str]) -> dict[str, list[OptOut]]:
@@ -352,14 +363,12 @@ class OptOuts:
         ids = [user_id for user_id, _ in refused]
         await connection.execute(_REFUSE_MANY, ids, *_columns([choice for _, choice in refused]))
         await self.spread(connection, set(ids))
+        await self.stop_guests(connection, set(ids))
 
-    async def stop_imported_guests(self, connection: Connection, user_ids: Collection[UUID]) -> None:
-        """Give the guests among these users the opt-outs of accounts that have their address unconfirmed.
-
-        The caller must `forget` the users.
-        """
-        if user_ids:
-            await connection.execute(_STOP_IMPORTED_GUESTS, list(user_ids))
+    async def stop_guests(self, connection: Connection, user_ids: Collection[UUID]) -> None:
+        """At the addresses of imported users, copy the opt-outs of unconfirmed accounts to the guests."""
+        if user_ids and (rows := await connection.fetch(_STOP_GUESTS, list(user_ids))):
+            await self._forget(connection, {UUID(bytes=row["subject"]) for row in rows})
 
     async def refuse_at_addresses(
         self, connection: Connection, lines: Sequence[tuple[UUID | None, NewUser, Collection[Choice]]]

@@ -232,8 +232,8 @@ class PreferencesStore:
         """Store preferences, and return them with the opt-outs. `named`: the switches in the request."""
         user_id = row["id"]
         refused = await self._opt_outs.read(connection, user_id)
-        # The opt-outs of a borrowed device must not become the user's own preferences.
-        borrowed = await self._opt_outs.read_from_devices(connection, user_id) if refused else []
+        # Borrowed opt-outs must not become the user's own preferences, which would outlast them.
+        borrowed = await self._opt_outs.read_borrowed(connection, user_id) if refused else []
         own = restore_switches(new, _preferences(row), [one for one in borrowed if one not in named])
         own = chosen(own, [one for one in refused if one not in borrowed])
         stored = msgspec.to_builtins(own)
