@@ -29,11 +29,14 @@ def project(tmp_path_factory):
     """The installed project. Each example is the file that its first line names."""
     folder = tmp_path_factory.mktemp("frameworks")
     install(Path(__file__).with_name("frameworks"), folder)
+    clone = tmp_path_factory.mktemp("clone")
+    (clone / "dist").mkdir()
+    run(clone / "dist", "npm", "pack", str(PACKAGE))  # `make dist` would also build the three other packages
     for block in blocks(ROOT / "docs" / "inbox.md"):
         if block.info in {"tsx", "vue"}:
             (folder / block.text.split()[1]).write_text(block.text, "utf-8")
-        elif block.text.startswith("npm install"):
-            run(folder, "sh", "-c", block.text.replace("/path/to/tidings", str(ROOT)))
+        elif "npm install" in block.text:
+            run(folder, "sh", "-ec", block.text.replace("/path/to/tidings", str(clone)))
     yield folder
     shutil.rmtree(folder)
 
