@@ -117,6 +117,24 @@ def play_life(shop: Shop) -> None:
     user.refresh_from_db()
     manual["delete_account"](user)
 
+    manual["NEWSLETTER"] = f"no-{shop.audience}"
+    delete_unverified_account(shop, manual, "bo")
+    manual["NEWSLETTER"] = shop.audience
+    subscriber = tidings.subscribe(shop.audience, f"cy@{shop.audience}.example.com")
+    delete_unverified_account(shop, manual, "cy")
+    shop.send_newsletter("Last issue")
+    shop.read_email(stranger, "Last issue")
+    issues = [one for one in tidings.find(user_id=subscriber.user_id).notifications if one.broadcast_id]
+    assert {tidings.wait(one.id).status for one in issues} <= {"suppressed"}
+
+
+def delete_unverified_account(shop: Shop, manual: dict, name: str) -> None:
+    address = f"{name}@{shop.audience}.example.com"
+    shop.browser = Client()
+    shop.submit("/accounts/signup/", username=name, email=address, password1=PASSWORD, password2=PASSWORD)
+    manual["delete_account"](get_user_model().objects.get(username=name))
+    shop.read_email(address, "Goodbye")
+
 
 if __name__ == "__main__":
     set_up_site()

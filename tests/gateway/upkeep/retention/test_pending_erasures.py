@@ -1,10 +1,13 @@
 """An erasure with `after` waits until that notification is finished."""
 
+import json
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
 
 from support.world import fresh_address
+from tidings.kit.ids import now
 
 CONTENT = {
     "email": {"subject": "Goodbye", "text": "Goodbye"},
@@ -48,6 +51,34 @@ async def test_erasure_after_an_unknown_notification_changes_nothing(gateway, tr
         response = await caller.post("/v1/users/erase", json={"addresses": [email], "after": after})
         assert (response.status_code, response.json()["code"]) == (422, "unknown_notification")
     assert await is_stored(gateway, email)
+
+
+async def erase_for_warnings(gateway, **request):
+    response = (await gateway.post("/v1/users/erase", json=request)).raise_for_status()
+    return {one["code"]: one["message"] for one in json.loads(response.headers.get("Tidings-Warning", "[]"))}
+
+
+async def test_erasure_without_after_warns_of_a_due_notification(gateway):
+    """The warning names `after`, and the warnings of the user service stay."""
+    email = fresh_address()
+    other = fresh_address()
+    account = {"external_id": str(uuid4()), "email": other}
+    (await gateway.post("/v1/users/identify", json=account)).raise_for_status()
+    await send_goodbye(gateway, email)
+    warnings = await erase_for_warnings(gateway, addresses=[email, other])
+    assert list(warnings) == ["notification_stopped", "address_of_other_account"]
+    assert "`after`" in warnings["notification_stopped"]
+
+
+async def test_correct_erasures_get_no_warning(gateway, admin):
+    """There is no warning with `after`, for a finished notification, or for a reminder that waits."""
+    awaited, finished, reminded = (fresh_address() for _ in range(3))
+    goodbye = await send_goodbye(gateway, awaited)
+    assert await erase_for_warnings(gateway, addresses=[awaited], after=goodbye) == {}
+    sent = await send_goodbye(gateway, finished)
+    await admin.execute("update notifications set status = 'sent' where id = $1", sent)
+    await send_goodbye(gateway, reminded, send_at=(now() + timedelta(days=1)).isoformat())
+    assert await erase_for_warnings(gateway, addresses=[finished, reminded]) == {}
 
 
 @pytest.mark.parametrize(("size", "status"), [(1, 400), (3 * 1024**2, 413)])

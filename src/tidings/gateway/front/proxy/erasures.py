@@ -1,18 +1,22 @@
 """Looks up the notification in `after` of an erasure, because the user service cannot see notifications."""
 
+from contextlib import suppress
 from dataclasses import replace
+from http import HTTPStatus
 from typing import Final
 from uuid import UUID
 
 import msgspec
 from litestar import Request
 from litestar.datastructures import State
+from litestar.response.base import ASGIResponse
 
 from tidings.contracts.codes import Status
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER, NewErasure
+from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER, ErasureResult, NewErasure
+from tidings.contracts.warnings import WARNING_HEADER, RequestWarning, warning_headers
 from tidings.gateway.front.proxy.forwarding import ForwardingPolicy, buffer_body
-from tidings.kit.errors import invalid_field
+from tidings.kit.errors import Unavailable, invalid_field
 from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
@@ -31,6 +35,19 @@ select id, status from named union (
     order by other.user_id <> named.user_id, other.id limit $3
 )
 """
+_IS_ANY_DUE = """
+select exists (
+    select from notifications
+    where user_id = any($1) and status in ('accepted', 'queued', 'retrying') and broadcast_id is null
+        and (not $2 or (message ->> 'sandbox')::boolean)
+)
+"""
+_STOPPED = RequestWarning(
+    code="notification_stopped",
+    field="$.after",
+    message="The person is erased, so a notification that was due may not arrive. To send a goodbye first, "
+    "pass its id as `after`",
+)
 
 
 class LastNotifications(SqlStore):
@@ -45,8 +62,7 @@ class LastNotifications(SqlStore):
             Unprocessable: `unknown_notification`.
             ContentTooLarge: the body is too large.
         """
-        is_erasure = (request.method, request.scope["path"]) == ("POST", "/v1/users/erase")
-        if not is_erasure or not request.user.may(Scope.USERS_WRITE):
+        if not _is_erasure(request) or not request.user.may(Scope.USERS_WRITE):
             return policy
         policy = await buffer_body(request, policy)
         headers = dict(policy.headers)
@@ -54,6 +70,20 @@ class LastNotifications(SqlStore):
             awaited = await self._find_awaited(after, request.user)
             headers[LAST_NOTIFICATIONS_HEADER] = msgspec.json.encode(awaited).decode()
         return replace(policy, headers=headers)
+
+    async def warn_of_stopped(
+        self, request: Request[Principal, None, State], policy: ForwardingPolicy, response: ASGIResponse
+    ) -> None:
+        """Add a warning to the response if an erasure without `after` stops a notification that is due."""
+        has_erased = _is_erasure(request) and response.status_code == HTTPStatus.OK
+        if not has_erased or LAST_NOTIFICATIONS_HEADER in policy.headers:
+            return
+        user_ids = [str(one) for one in msgspec.json.decode(response.body, type=ErasureResult).erased]
+        with suppress(Unavailable):  # the erasure is done, and a retry would not list its users
+            if await self._database.fetchval(_IS_ANY_DUE, user_ids, request.user.sandbox):
+                listed = response.headers.get(WARNING_HEADER, "[]")
+                others = msgspec.json.decode(listed, type=list[RequestWarning])
+                response.headers.update(warning_headers([_STOPPED, *others]))
 
     async def _find_awaited(self, after: UUID, caller: Principal) -> list[UUID]:
         """All notifications of the same request as `after`; none if they are all finished."""
@@ -66,6 +96,10 @@ class LastNotifications(SqlStore):
             raise invalid_field("$.after", message, code="unknown_notification")
         is_finished = all(Status(row["status"]).settled for row in rows)
         return [] if is_finished else [row["id"] for row in rows]
+
+
+def _is_erasure(request: Request[Principal, None, State]) -> bool:
+    return (request.method, request.scope["path"]) == ("POST", "/v1/users/erase")
 
 
 def _read_after(body: bytes) -> UUID | None:

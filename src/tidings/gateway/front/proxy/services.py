@@ -128,7 +128,8 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
         path = await _resolve_inbox_path(request.scope["raw_path"].decode("ascii"), user_ids)
         policy = _forwarding_policy(request, path.removeprefix("/v1"), tokens)
         policy = await refuse_new_features(request, policy, upgrade_gate)
-        call = forwarder.forward(request, await last_notifications.add_to_policy(request, policy))
+        policy = await last_notifications.add_to_policy(request, policy)
+        call = forwarder.forward(request, policy)
         response = await (until_caller_leaves(call) if _IMPORT.fullmatch(path) else call)
         if upgrade_gate.is_closed_for(FORMAT_OF_1_0) and await _is_external_id_unsupported(
             path, response.status_code, user_ids
@@ -145,6 +146,7 @@ def _forwarding_route(name: str) -> HTTPRouteHandler:
                 canceller=canceller,
                 merged_users=merged_users,
             )
+        await last_notifications.warn_of_stopped(request, policy, response)
         response = await cancel_for_removed(request, response, removals)
         response = await template_categories.warn(request, response)
         return await user_exports.complete(request, response, planner)
