@@ -51,12 +51,12 @@ class Shop:
     def submit(self, page: str, **fields: str) -> None:
         assert self.browser.post(page, fields).status_code == 302
 
-    def read_email(self, address: str, subject: str) -> str:
-        def find() -> list[str]:
-            emails = self.simulator.get("/api/inbox", params={"to": address}).json()["messages"]
-            return [one["text"] for one in emails if subject in one["subject"]]
+    def find_emails(self, address: str, subject: str) -> list[str]:
+        emails = self.simulator.get("/api/inbox", params={"to": address}).json()["messages"]
+        return [one["text"] for one in emails if subject in one["subject"]]
 
-        return wait_for(find)[0]
+    def read_email(self, address: str, subject: str) -> str:
+        return wait_for(lambda: self.find_emails(address, subject))[0]
 
     def change_address(self, address: str) -> None:
         """Enter an address, and follow the link in the email to it."""
@@ -120,12 +120,14 @@ def play_life(shop: Shop) -> None:
     manual["NEWSLETTER"] = f"no-{shop.audience}"
     delete_unverified_account(shop, manual, "bo")
     manual["NEWSLETTER"] = shop.audience
-    subscriber = tidings.subscribe(shop.audience, f"cy@{shop.audience}.example.com")
+    leaver = f"cy@{shop.audience}.example.com"
+    subscriber = tidings.subscribe(shop.audience, leaver)
     delete_unverified_account(shop, manual, "cy")
     shop.send_newsletter("Last issue")
     shop.read_email(stranger, "Last issue")
-    issues = [one for one in tidings.find(user_id=subscriber.user_id).notifications if one.broadcast_id]
-    assert {tidings.wait(one.id).status for one in issues} <= {"suppressed"}
+    for notification in tidings.find(user_id=subscriber.user_id).notifications:
+        tidings.wait(notification.id)
+    assert not shop.find_emails(leaver, "Last issue")
 
 
 def delete_unverified_account(shop: Shop, manual: dict, name: str) -> None:
