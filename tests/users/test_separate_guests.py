@@ -8,6 +8,7 @@ from support.world import fresh_address
 from users.conftest import fresh_phone
 from users.obstacles import choose, obstacles_of
 from users.test_erasing_people import identify
+from users.test_replies import warnings_of
 from users.test_subscriptions import OFF, change, lists_of
 
 
@@ -114,6 +115,74 @@ async def test_opt_out_only_stops_the_guest_on_its_own_channel(users, add_user, 
     await choose(users, account["id"], sms=False)
     switches = [(await users.get(f"/users/{one}/preferences")).json()["sms"] for one in (by_phone, guest)]
     assert switches == [False, True]
+
+
+async def move(users, account, **fields):
+    """Give the account a new address; returns the response."""
+    body = {"external_id": account["external_id"], "email": fresh_address(), **fields}
+    return (await users.post("/users/identify", json=body)).raise_for_status()
+
+
+@EVERY_WAY
+@pytest.mark.parametrize("confirmed", [False, True])
+async def test_opt_out_stops_the_guest_at_a_former_address(*, users, news, email, ada, turn, confirmed):
+    """Also after a second move, and until the account takes the opt-out back."""
+    guest = await import_subscriber(users, news, email)
+    for _ in range(2):
+        await move(users, ada, confirmed=confirmed)
+    assert await obstacles_of(users, guest) == {}
+    await turn(users, news, ada, wanted=False)
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    await turn(users, news, ada, wanted=True)
+    assert await obstacles_of(users, guest) == {}
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+async def test_later_subscriber_at_a_former_address_is_not_stopped(
+    *, users, add_user, news, email, ada, is_stored
+):
+    """The address may have a new owner. A move away from a guest who is on no list gives no warning."""
+    if is_stored:
+        await add_user(email=email)
+    assert "Tidings-Warning" not in (await move(users, ada)).headers
+    guest = await import_subscriber(users, news, email)
+    await change(users, "unsubscribe", ada["id"], news)
+    assert await obstacles_of(users, guest) == {}
+
+
+async def test_guest_at_a_former_address_subscribes_again(users, news, email, guest, ada):
+    """The account cannot stop that guest a second time."""
+    await move(users, ada)
+    await change(users, "unsubscribe", ada["id"], news)
+    await change(users, "subscribe", email, news)
+    await change(users, "unsubscribe", ada["id"], news)
+    assert await obstacles_of(users, guest) == {}
+
+
+@pytest.mark.parametrize("has_moved", [False, True])
+async def test_merged_account_still_stops_its_guest(users, news, guest, ada, has_moved):
+    """The account may also lose the address in the merge."""
+    if has_moved:
+        await move(users, ada)
+    other = await identify(users, email=fresh_address(), confirmed=True)
+    (await users.post(f"/users/{other['id']}/merge", json={"from": ada["id"]})).raise_for_status()
+    await change(users, "unsubscribe", other["id"], news)
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+
+
+@pytest.mark.parametrize("confirmed", [False, True])
+async def test_move_warns_of_the_subscriber_and_a_merge_moves_it(users, news, guest, ada, confirmed):
+    """The list then has one member, at the new address. Other writes give no warning."""
+    assert "Tidings-Warning" not in (await move(users, ada, email=ada["email"].lower())).headers
+    moved = await move(users, ada, confirmed=confirmed)
+    assert guest in warnings_of(moved)["subscriber_not_moved"]
+    assert "Tidings-Warning" not in (await move(users, ada)).headers
+    email = (await move(users, ada, confirmed=confirmed)).json()["email"]
+    await change(users, "subscribe", ada["id"], news)
+    (await users.post(f"/users/{ada['id']}/merge", json={"from": guest})).raise_for_status()
+    user = (await users.get(f"/users/{guest}")).json()
+    assert (user["id"], user["email"]) == (ada["id"], email)
+    assert (await lists_of(users, ada["id"]), await obstacles_of(users, ada["id"])) == ([news], {})
 
 
 async def import_subscriber(users, news, email):

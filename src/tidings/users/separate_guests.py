@@ -1,13 +1,18 @@
-"""Finds guests and replies at an account's unconfirmed addresses, which its export does not cover."""
+"""Finds guests and replies at the unconfirmed addresses that an account has or had.
 
-from collections.abc import Iterable
+A trigger notes in `left_guests` who was at such an address when the account left it.
+"""
+
+from collections.abc import Iterable, Mapping
+from typing import Any
 from uuid import UUID
 
 from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.codes import Channel
+from tidings.contracts.users import User
 from tidings.contracts.warnings import RequestWarning
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import compared, is_unconfirmed
+from tidings.users.addresses import compared, confirmed_in, is_address, is_unconfirmed
 from tidings.users.replies.store import has_shared_replies, has_unconfirmed_replies
 
 _GUESTS = " union ".join(
@@ -19,20 +24,65 @@ _GUESTS = " union ".join(
     """  # noqa: S608 - constants of ours
     for kind in SINGLE_KINDS
 )
+# A guest who has joined a first list since the account left may be a new owner of the address.
+_LEFT_GUESTS = " union ".join(
+    f"""
+    select guest.id from left_guests
+        join users as account on account.id = account_id join users as guest on guest.id = guest_id
+    where account_id = $1 and '{kind.name}' = any($2::text[]) and guest.external_id is null
+        and {compared(kind, f"guest.{kind.name}")} = any(account.former_addresses)
+        and (was_member or not exists (select from audience_members where user_id = guest_id))
+    """  # noqa: S608 - the same
+    for kind in SINGLE_KINDS
+)
+_LEFT_SUBSCRIBERS = {
+    kind: f"""
+    select id from left_guests join users on id = guest_id
+    where account_id = $1 and was_member and external_id is null and {is_address(kind, "$2")}
+    order by id
+    """  # noqa: S608 - the same
+    for kind in SINGLE_KINDS
+}
+_RELEASE = "delete from left_guests where guest_id = $1"
 
 
-async def find_separate_guests(
+async def find_guests_to_stop(
     connection: Connection, user_id: UUID, channels: Iterable[Channel]
 ) -> list[UUID]:
-    """The guests at the user's unconfirmed addresses on these channels."""
+    """The guests whom the user's opt-outs stop on these channels, at present and former addresses."""
+    return await _find_guests(connection, f"{_GUESTS} union {_LEFT_GUESTS}", user_id, channels)
+
+
+async def release_guest(connection: Connection, guest_id: UUID) -> None:
+    """Put a guest who subscribes out of reach of the accounts that have left the guest's addresses."""
+    await connection.execute(_RELEASE, guest_id)
+
+
+async def find_left_subscribers(
+    connection: Connection, before: Mapping[str, Any], user: User
+) -> list[tuple[str, UUID]]:
+    """The guests on a list at the unconfirmed addresses that a write has replaced, each with its field."""
+    found = []
+    for kind, sql in _LEFT_SUBSCRIBERS.items():
+        was_unconfirmed = confirmed_in(before).get(kind.name) is False
+        if was_unconfirmed and kind.key(before[kind.name]) != kind.key(getattr(user, kind.name) or ""):
+            found += [
+                (kind.name, row["id"]) for row in await connection.fetch(sql, user.id, before[kind.name])
+            ]
+    return found
+
+
+async def _find_guests(
+    connection: Connection, sql: str, user_id: UUID, channels: Iterable[Channel]
+) -> list[UUID]:
     fields = [kind.name for channel in channels if (kind := CHANNELS[channel].single_kind)]
-    return [row["id"] for row in await connection.fetch(_GUESTS, user_id, fields)] if fields else []
+    return [row["id"] for row in await connection.fetch(sql, user_id, fields)] if fields else []
 
 
 async def warn_of_separate_guests(database: Database, user_id: UUID) -> list[RequestWarning]:
     """A warning for each guest whom the user's export leaves out."""
     async with database.connection(by_key=True) as connection:
-        guests = await find_separate_guests(connection, user_id, Channel)
+        guests = await _find_guests(connection, _GUESTS, user_id, Channel)
     message = (
         "This request does not cover a guest at the account's unconfirmed address. If it is the same person, "
         "repeat the request for the user"

@@ -27,6 +27,8 @@ class Consent:
 
     refusals: list[Refusal] = field(default_factory=list)
     suppressions: SuppressionList = field(default_factory=SuppressionList)
+    left_guests: dict[tuple[int, int, Place], bool] = field(default_factory=dict)
+    """Accounts, the guests they left at an unconfirmed address, and whether those were subscribers then."""
 
     def has_refused(self, places: set[Place], channel: str, category: str, user: User | None = None) -> bool:
         return any(
@@ -59,6 +61,7 @@ class Consent:
 
     def opt_in(self, user: User, switch: Switch, sharing: list[User]) -> None:
         """A yes ends the user's own opt-outs everywhere, and those of others at the user's addresses."""
+        self.left_guests = {key: was for key, was in self.left_guests.items() if key[1] != user.number}
         self.refusals = [one for one in self.refusals if (one.switch, one.author) != (switch, user.number)]
         for refusal in self.refusals:
             if refusal.switch == switch:

@@ -44,6 +44,7 @@ def find_recipient(world: World, name: str) -> User | None:
 def change_places(world: World, user: User, channel: str, places: set[Place], *, unconfirmed: bool) -> None:
     """Replace the user's places on a channel. An address that does not change keeps its state."""
     old = user.places_on(channel)
+    _leave_guests(world, user, (old - places) & user.unconfirmed)
     with world.consent.following(user):
         for place in old - places:
             if user.confirmed.pop(place, None):
@@ -54,6 +55,12 @@ def change_places(world: World, user: User, channel: str, places: set[Place], *,
         if unconfirmed and places - old:
             user.states_addresses = True
             user.unconfirmed |= places - old
+
+
+def _leave_guests(world: World, user: User, addresses: set[Place]) -> None:
+    for address in addresses:
+        if guest := find_guest(world, address):
+            world.consent.left_guests[user.number, guest.number, address] = guest.is_subscriber
 
 
 def confirm(world: World, user: User, address: Place, *, merges: bool) -> None:
@@ -78,8 +85,14 @@ def release_former(world: World, address: Place) -> None:
 def merge(world: World, user: User, other: User) -> None:
     """Merge `other` into `user` (docs/reference/merging.md)."""
     held = [(event, digests.timing_of(event)) for event in world.having(State.HELD)]
+    unconfirmed = user.unconfirmed | other.unconfirmed
     with world.consent.following(user, other):
         _merge_places(user, other)
+    world.consent.left_guests = {
+        (user.number if account == other.number else account, guest, address): was_subscriber
+        for (account, guest, address), was_subscriber in world.consent.left_guests.items()
+    }
+    _leave_guests(world, user, unconfirmed - user.places)
     _merge_choices(user, other)
     for message in world.of(other):
         for one in (message, *message.events):
@@ -123,10 +136,15 @@ def _merge_choices(user: User, other: User) -> None:
 
 
 def opt_out(world: World, user: User, switch: Switch, *addresses: Place) -> None:
-    """The recipient's opt-out, which also stops the guest at an unconfirmed address on its channel."""
+    """The recipient's opt-out, which also stops guests at present and former unconfirmed addresses."""
     world.consent.opt_out(user, switch, *addresses)
     for address in set() if user.erased else user.places_on(switch.channel) & user.unconfirmed:
         if guest := find_guest(world, address):
+            world.consent.stop_guest(guest, switch, user)
+    for (account, number, address), was_subscriber in world.consent.left_guests.items():
+        guest = find_guest(world, address)
+        applies = account == user.number and not user.erased and address.channel == switch.channel
+        if applies and guest and guest.number == number and (was_subscriber or not guest.is_subscriber):
             world.consent.stop_guest(guest, switch, user)
 
 

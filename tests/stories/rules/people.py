@@ -47,6 +47,10 @@ _UNCONFIRMED = [
         "an unconfirmed account stops its guest until it subscribes again",
         [SUBSCRIBE, MISTYPE, Leave("bo"), NEWSLETTER, Turn("bo", True, category="news"), Send("m", GUEST)],
     ),
+    Story(
+        "an account stops the guest at its former address until that guest subscribes again",
+        [SUBSCRIBE, MISTYPE, CORRECT, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEWSLETTER],
+    ),
     story("a stranger adds no opt-out", CONFIRM, MISTYPE, Turn("bo", False), Send("m", BOTH)),
     story("a stranger keeps no opt-out of the owner", CONFIRM, NO, MISTYPE, CORRECT, Send("m", BOTH)),
     Story("a stranger's erasure leaves the guest", [REMINDER, MISTYPE, Forget("bo")]),

@@ -164,6 +164,14 @@ _LEAVE_ADDRESSES = f"""
     insert into left_addresses (address, user_id) select address, id from given where not stays
     on conflict (address) do update set user_id = excluded.user_id, left_at = excluded.left_at
 """
+# This follows the change of the users, because an account that is emptied leaves its addresses.
+_MOVE_LEFT_GUESTS = """
+    with moved as (delete from left_guests where account_id = any($1) returning *)
+    insert into left_guests (account_id, guest_id, was_member)
+    select into_id, guest_id, was_member
+    from moved join unnest($1::uuid[], $2::uuid[]) as pair (from_id, into_id) on from_id = account_id
+    on conflict do nothing
+"""
 _ADD_MERGES = f"""
     insert into merges (user_id, merged_into, gave_external_id)
     select from_id, into_id, from_id = any($3::uuid[]) from {_PAIRS}
@@ -261,6 +269,7 @@ class Merger:
             await connection.executemany(_COPY_MUTES, [tuple(row) for row in heirs])
         for statement in _MOVE_MEMBERSHIPS:
             await connection.execute(statement, from_ids, into_ids)
+        await connection.execute(_MOVE_LEFT_GUESTS, from_ids, into_ids)
         await connection.execute(_ADD_MERGES, from_ids, into_ids, plan.gave_external_id)
 
 

@@ -15,7 +15,7 @@ from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import address_columns, compared, is_address, is_unconfirmed
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
-from tidings.users.separate_guests import find_separate_guests
+from tidings.users.separate_guests import find_guests_to_stop, release_guest
 
 SPREAD_AT_ONCE = 500
 
@@ -332,16 +332,16 @@ class OptOuts:
         An opt-out also applies to `address`, which the user may not have any more. An opt-in ends the
         opt-outs at the user's present addresses. Anywhere else it only ends the user's own.
         A choice only reaches an unconfirmed address if its owner made it, so if it is `address`.
-        But an opt-out always stops the guest at that address.
+        But an opt-out always stops the guest at that address, even after the user has left it.
         """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
+        stopped: list[UUID] = []
         if refused := [choice for choice in choices if not choice.wanted]:
             if address and (kind := kind_of(address)):
                 await self._refuse_at(connection, kind, [(user_id, address, refused)])
             await connection.execute(_REFUSE, user_id, *_columns(refused))
             await self.spread(connection, [user_id])
-            if any(row["id"] == user_id and row["is_unconfirmed"] for row in rows):
-                await _refuse_for_guests(connection, user_id, refused)
+            stopped = await _refuse_for_guests(connection, user_id, refused)
         if wanted := [choice for choice in choices if choice.wanted]:
             for kind in SINGLE_KINDS:
                 sharing = [row for row in rows if row["kind"] == kind.name]
@@ -356,7 +356,8 @@ class OptOuts:
                     address if is_from_owner else None,
                 )
             rows += await _lift_copies(connection, user_id, wanted)
-        await self._forget(connection, {user_id, *(row["id"] for row in rows)})
+            await release_guest(connection, user_id)
+        await self._forget(connection, {user_id, *stopped, *(row["id"] for row in rows)})
 
     async def refuse(self, connection: Connection, refused: Collection[tuple[UUID, Choice]]) -> None:
         """Store opt-outs of many users from an import. They also apply to the users' addresses."""
@@ -471,12 +472,17 @@ async def extend_opt_outs(connection: Connection, category: Category) -> bool:
     return await connection.execute(_EXTEND, category.id, sender) != "INSERT 0 0"
 
 
-async def _refuse_for_guests(connection: Connection, account_id: UUID, refused: Collection[Choice]) -> None:
-    """Copy opt-outs to the guests at an account's unconfirmed addresses, each on its own channel alone."""
+async def _refuse_for_guests(
+    connection: Connection, account_id: UUID, refused: Collection[Choice]
+) -> list[UUID]:
+    """Copy opt-outs to an account's separate guests, each on its own channel alone; returns the guests."""
+    stopped = []
     for channel in sorted({one.channel for one in refused}):
-        if guests := await find_separate_guests(connection, account_id, [channel]):
+        if guests := await find_guests_to_stop(connection, account_id, [channel]):
             choices = [one for one in refused if one.channel == channel]
             await connection.execute(_REFUSE_FOR_GUESTS, account_id, guests, *_columns(choices))
+            stopped += guests
+    return stopped
 
 
 async def _keep_exceptions(

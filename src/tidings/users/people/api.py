@@ -306,7 +306,17 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
     if written.gained_opt_outs and caller.may(Scope.USERS_READ):
         message = "The address has opt-outs, which stay with the user until the recipient subscribes again"
         warnings.append(RequestWarning(code="address_opted_out", field="$", message=message))
+    warnings += [_warn_of_left_subscriber(caller, *one) for one in written.left_subscribers]
     return warning_headers(warnings + _warn_of_imported_details(written, sent))
+
+
+def _warn_of_left_subscriber(caller: Principal, field: str, guest_id: UUID) -> RequestWarning:
+    guest = f"the guest {guest_id}" if caller.may(Scope.USERS_READ) else "that guest"
+    message = (
+        "A subscriber stays at the account's old address, which was unconfirmed. If it is the same person, "
+        f"merge {guest} into the account with POST /v1/users/{{id}}/merge"
+    )
+    return RequestWarning(code="subscriber_not_moved", field=f"$.{field}", message=message)
 
 
 def _warn_of_suppression(entry: Suppression) -> RequestWarning:

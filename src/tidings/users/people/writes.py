@@ -55,6 +55,7 @@ from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, merged
 from tidings.users.people.stopped_lists import ListChecker, ReceivedList
 from tidings.users.people.store import KNOWN_AS, Forget, UserStore, lock_user
 from tidings.users.readings.edits import find_unreadable, read_edits
+from tidings.users.separate_guests import find_left_subscribers
 from tidings.users.set_times import details_in, note_set_times
 
 CONFIRMING_SECONDS = 5.0
@@ -84,6 +85,7 @@ class WrittenUser:
     `unreadable`: imported attributes whose new text is not of their kind.
     `lost_name_parts`: imported first or last names that the user had, and that the new name does not contain.
     `suppressions`: the entries that stop even required emails to a newly confirmed address.
+    `left_subscribers`: the guests on a list at a replaced unconfirmed address, each with its field.
     """
 
     user: User
@@ -94,6 +96,7 @@ class WrittenUser:
     unreadable: list[tuple[str, ColumnKind]]
     lost_name_parts: list[str]
     suppressions: list[Suppression]
+    left_subscribers: list[tuple[str, UUID]]
     by_merged_id: bool = False
 
 
@@ -356,6 +359,7 @@ class UserWriter:
             list(find_unreadable(read_edits(before["readings"], user.attributes))),
             _find_lost_name_parts(before, user),
             suppressions,
+            await find_left_subscribers(connection, dict(before), user),
         )
 
 

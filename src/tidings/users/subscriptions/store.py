@@ -34,7 +34,7 @@ from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.rules import NamedUser, read_recipient
 from tidings.users.recipients.store import NotStored, RecipientStore
-from tidings.users.separate_guests import find_separate_guests
+from tidings.users.separate_guests import find_guests_to_stop
 from tidings.users.validation import refuse
 
 _IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"
@@ -175,7 +175,7 @@ class SubscriptionStore:
         )
         members = [row["id"], *await paired_with(connection, row["id"])]
         if leaving.category.required:  # No opt-out can stop the guest at an unconfirmed address.
-            members += await find_separate_guests(connection, row["id"], channels)
+            members += await find_guests_to_stop(connection, row["id"], channels)
         for opt_out in refused:
             await note_left_list(connection, leaving.audience_id, members, opt_out)
         if not any(_keeps_member(contact, leaving.category, one) for one in subscribed.difference(channels)):
