@@ -185,6 +185,13 @@ async def test_move_warns_of_the_subscriber_and_a_merge_moves_it(users, news, gu
     assert (await lists_of(users, ada["id"]), await obstacles_of(users, ada["id"])) == ([news], {})
 
 
+async def test_warning_names_the_subscriber_only_for_readers(users, guest, ada, service_token):
+    """A key that can only write still learns that a subscriber stays."""
+    headers = {"Authorization": f"Bearer {service_token('users', 'users:write')}"}
+    response = await users.patch(f"/users/{ada['id']}", json={"email": fresh_address()}, headers=headers)
+    assert guest not in warnings_of(response)["subscriber_not_moved"]
+
+
 async def import_subscriber(users, news, email):
     """Import one address into the list; returns the id of its guest."""
     headers = {"Content-Type": "text/csv"}

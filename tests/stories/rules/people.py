@@ -51,6 +51,10 @@ _UNCONFIRMED = [
         "an account stops the guest at its former address until that guest subscribes again",
         [SUBSCRIBE, MISTYPE, CORRECT, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEWSLETTER],
     ),
+    Story(
+        "a merge moves the subscriber from a former address",
+        [SUBSCRIBE, MISTYPE, Identify("bo", "bo"), Subscribe("bo"), Merge("bo", "home@"), NEWSLETTER],
+    ),
     story("a stranger adds no opt-out", CONFIRM, MISTYPE, Turn("bo", False), Send("m", BOTH)),
     story("a stranger keeps no opt-out of the owner", CONFIRM, NO, MISTYPE, CORRECT, Send("m", BOTH)),
     Story("a stranger's erasure leaves the guest", [REMINDER, MISTYPE, Forget("bo")]),
