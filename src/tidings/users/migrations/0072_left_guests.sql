@@ -22,7 +22,7 @@ begin
         where phone = nullif(old.phone, new.phone) and not old.confirmations ? old.phone
             and erased_at is null and external_id is null
     ) as guests
-    order by id
+    order by guests.id
     on conflict (account_id, guest_id) do update set was_member = excluded.was_member;
     return null;
 end
