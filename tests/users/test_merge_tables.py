@@ -2,6 +2,7 @@
 
 from uuid import uuid4
 
+from support.world import fresh_address
 from tidings.kit.postgres.urls import connected
 from tidings.users.merges.rules import COMBINED_COLUMNS
 from users.conftest import fresh_phone
@@ -18,6 +19,7 @@ NOT_MOVED = {
     "pending_erasures.notification_ids": "not a user",
     "pending_erasures.user_id": "such a user cannot be merged",
     "suppressions.tried_by": "not a user",
+    "left_guests.guest_id": "a merged guest has no address at which to stop it",
     "merges.user_id": "history",
     "merges.merged_into": "history",
     "push_tokens.moved_from": "history",
@@ -33,6 +35,10 @@ async def store_all_kinds_of_data(users, add_user):
     phone = fresh_phone()
     user_id = await add_user(external_id=uuid4().hex, name="Ada", phone=phone, attributes={"plan": "pro"})
     await merge(users, user_id, await add_user())
+    email = fresh_address()
+    await add_user(email=email)
+    for change in ({"email": email, "confirmed": False}, {"email": None}):
+        (await users.patch(f"/users/{user_id}", json=change)).raise_for_status()
     left_list = await add_audience(users)
     for action in ("subscribe", "unsubscribe"):
         await post(users, f"/audiences/{left_list}/{action}", {"to": user_id, "category": "marketing"})

@@ -11,6 +11,7 @@ GUEST = ("home@",)
 ORDER = Send("order", GUEST, category="receipts")
 REMINDER = Send("reminder", GUEST, at="afternoon")
 NEWSLETTER = Broadcast("letter", audience="subscribers")
+NEXT_LETTER = Broadcast("next", audience="subscribers")
 SUBSCRIBE = Subscribe("home@")
 CONFIRM = Identify("ada", "home", confirmed=True)
 CHANGE = Identify("ada", "new", confirmed=True)
@@ -49,7 +50,7 @@ _UNCONFIRMED = [
     ),
     Story(
         "an account stops the guest at its former address until that guest subscribes again",
-        [SUBSCRIBE, MISTYPE, CORRECT, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEWSLETTER],
+        [SUBSCRIBE, MISTYPE, CORRECT, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEXT_LETTER],
     ),
     Story(
         "a merge moves the subscriber from a former address",
