@@ -29,15 +29,16 @@ end
 $$;
 create trigger note_left_guests after update of email, phone on users for each row
 when (
-    old.confirmations is not null and new.erased_at is null
+    old.confirmations is not null and (new.erased_at is null or new.merged_into is not null)
     and (old.email is distinct from new.email or old.phone is distinct from new.phone)
 )
 execute function note_left_guests();
 
+-- A merged account counts as erased too, but the merge moves its rows.
 create function erase_left_guests() returns trigger language plpgsql
 set search_path from current set enable_seqscan = off as $$
 begin
-    delete from left_guests where account_id = old.id or guest_id = old.id;
+    delete from left_guests where guest_id = old.id or (account_id = old.id and new.merged_into is null);
     return null;
 end
 $$;
