@@ -11,6 +11,7 @@ GUEST = ("home@",)
 ORDER = Send("order", GUEST, category="receipts")
 REMINDER = Send("reminder", GUEST, at="afternoon")
 NEWSLETTER = Broadcast("letter", audience="subscribers")
+NEXT_LETTER = Broadcast("next", audience="subscribers")
 SUBSCRIBE = Subscribe("home@")
 CONFIRM = Identify("ada", "home", confirmed=True)
 CHANGE = Identify("ada", "new", confirmed=True)
@@ -46,6 +47,14 @@ _UNCONFIRMED = [
     Story(
         "an unconfirmed account stops its guest until it subscribes again",
         [SUBSCRIBE, MISTYPE, Leave("bo"), NEWSLETTER, Turn("bo", True, category="news"), Send("m", GUEST)],
+    ),
+    Story(
+        "an account stops the guest at its former address until that guest subscribes again",
+        [SUBSCRIBE, MISTYPE, CORRECT, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEXT_LETTER],
+    ),
+    Story(
+        "a merge moves the subscriber from a former address",
+        [SUBSCRIBE, MISTYPE, Identify("bo", "bo"), Subscribe("bo"), Merge("bo", "home@"), NEWSLETTER],
     ),
     story("a stranger adds no opt-out", CONFIRM, MISTYPE, Turn("bo", False), Send("m", BOTH)),
     story("a stranger keeps no opt-out of the owner", CONFIRM, NO, MISTYPE, CORRECT, Send("m", BOTH)),
