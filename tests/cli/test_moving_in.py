@@ -233,3 +233,32 @@ async def test_people_who_left_mailchimp_keep_their_names(stack, tmp_path, backw
     for person, name in {"left-list": "Lea", "never-agreed": "Nina"}.items():
         found = await stack.http.get(f"{stack.gateway}/v1/users", params={"email": move.address(person)})
         assert found.json()["users"][0]["attributes"]["first_name"] == name
+
+
+async def test_dry_run_with_mailchimp_footer(stack, tmp_path):
+    """The manual's dry run has a value for each tag that Mailchimp fills in itself."""
+    move = Move.prepare(stack, "Mailchimp", tmp_path)
+    (tmp_path / "newsletter.html").write_text(
+        '<a href="*|ARCHIVE|*">View</a> *|CURRENT_YEAR|* *|LIST:COMPANY|* *|IFNOT:ARCHIVE_PAGE|* '
+        '*|LIST:DESCRIPTION|* *|HTML:LIST_ADDRESS_HTML|* *|END:IF|* <a href="*|UNSUB|*">Unsubscribe</a> '
+        "*|IF:REWARDS|* *|HTML:REWARDS|* *|END:IF|*"
+    )
+    await move.import_files()
+    await move.publish_templates()
+    page = (ROOT / "docs" / "moving-in.md").read_text("utf-8").replace("\\\n", "")
+    (line,) = (one for one in page.splitlines() if "--var archive=" in one)
+    line = line.replace("--audience newsletter", f"--audience {move.tag}")
+    await move.run(
+        *shlex.split(line.replace("--template newsletter", f"--template newsletter-{move.tag}"))[1:]
+    )
+
+
+async def test_outdated_sendgrid_contact(stack, tmp_path):
+    """With the manual's option, a contact's `EXTERNAL_ID` does not replace the address of that account."""
+    move = Move.prepare(stack, "SendGrid", tmp_path)
+    account = {"external_id": move.tag, "email": move.address("new"), "confirmed": True}
+    (await stack.http.post(f"{stack.gateway}/v1/users/identify", json=account)).raise_for_status()
+    (tmp_path / "contacts.csv").write_text(f"EMAIL,EXTERNAL_ID\n{move.address('old')},{move.tag}\n")
+    await move.run(*move.steps("users import")[0], "--column", "EXTERNAL_ID=ignore")
+    found = await stack.http.get(f"{stack.gateway}/v1/users/{move.tag}")
+    assert found.json()["email"] == move.address("new")

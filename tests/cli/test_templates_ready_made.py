@@ -9,6 +9,7 @@ from support.old_brand import OLD_PARTIALS
 from tidings.cli.setup.templates import ready_made
 from tidings.cli.templates.local_template import LocalTemplate
 from tidings.contracts.example_brand import find_examples, with_sender_brand
+from tidings.templates.previews.rendered import preview
 
 CONTENTS = ready_made()
 LANGUAGES = {"en", "de", "pt-BR"}
@@ -80,11 +81,23 @@ def test_colours_have_enough_contrast() -> None:
 
 def test_welcome_is_what_the_first_request_sends() -> None:
     """The first template works with a name and a link, and greets in the subject and the title."""
-    welcome = CONTENTS.templates["welcome"].content["en"]
+    welcome = LocalTemplate.compile("welcome", CONTENTS).render("en", {"link": "https://shop.example/go"})
     assert welcome.email is not None
     assert welcome.push is not None
-    assert (welcome.email.subject, welcome.push.title) == ("Welcome, {{ name }}", "Welcome, {{ name }}")
-    assert "{{ link }}" in (welcome.email.text or "")
+    assert (welcome.email.subject, welcome.push.title) == ("Welcome, Ada", "Welcome, Ada")
+    assert "https://shop.example/go" in (welcome.email.text or "")
+
+
+@pytest.mark.parametrize("name", ["welcome", "email-verification", "password-reset", "security-alert"])
+@pytest.mark.parametrize("given", [{}, {"name": ""}])
+def test_account_emails_greet_without_a_name(name, given) -> None:
+    """With an empty or missing name, every channel and language only lacks the name and its separator."""
+    template = LocalTemplate.compile(name, CONTENTS)
+    others = {key: value for key, value in template.content.sample.items() if key != "name"}
+    for locale in LANGUAGES:
+        named = repr(template.render(locale))
+        assert " Ada" in named
+        assert repr(preview(template.compiled, others | given, locale)) == re.sub(r",? Ada\b", "", named)
 
 
 @pytest.mark.parametrize(

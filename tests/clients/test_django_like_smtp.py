@@ -249,3 +249,30 @@ def test_shown_recipients_are_logged_once():
     ).stderr
     assert [part.count("separate_emails") for part in log.split("undecided")] == [0, 1]
     assert "example.com" not in log
+
+
+SEND_LIST_MAIL = """
+import sys
+from django.conf import settings
+from django.core.mail import EmailMessage
+from tidings_client.django import EmailBackend
+from tidings_client.testing import fake_tidings
+
+settings.configure()
+link = {"List-Unsubscribe": "<https://shop.example/u>"}
+news = EmailMessage("Hello", "Hi", to=["a@example.com"], headers=link)
+with fake_tidings():
+    EmailBackend().send_messages([EmailMessage("Hello", "Hi", to=news.to)])
+    EmailBackend(category="marketing").send_messages([news])
+    EmailBackend(email={"headers": link}).send_messages([news])
+    print("lost from here", file=sys.stderr)
+    EmailBackend().send_messages([news, news])
+"""
+
+
+def test_lost_unsubscribe_header_is_logged_once():
+    """A process warns only if an email in a required category loses its own `List-Unsubscribe`."""
+    log = subprocess.run(
+        [sys.executable, "-c", SEND_LIST_MAIL], capture_output=True, text=True, check=True
+    ).stderr
+    assert [part.count("an optional category") for part in log.split("lost from here")] == [0, 1]

@@ -120,7 +120,7 @@ export class Tidings {
    * Send password resets and codes with `priority: "critical"`. Your own content needs a `category`: see `Message`.
    *
    * For a reminder, give `send_at`, `expires_at`, and a `replace_key` in place of `request_id`. To move it, send it
-   * again with that key.
+   * again with that key for the same recipient; otherwise cancel by the key first.
    */
   async send(to: Recipients, ...what: What): Promise<Accepted> {
     return await this.#send({ ...asItem(what), to });

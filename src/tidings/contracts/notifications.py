@@ -149,8 +149,9 @@ ReplaceKey = Annotated[
         min_length=1,
         max_length=255,
         pattern=r"^\s*[^\s\x00][^\x00]*$",
-        description="Cancels each recipient's waiting notifications with this key, such as the reminder of"
-        " a booking that has moved. If the latest request with the key was the same, nothing new is sent",
+        description="Cancels waiting notifications with this key, such as the reminder of a booking that has"
+        " moved. It only does so for the same recipient; otherwise cancel by the key first."
+        " If the latest request with the key was the same, nothing new is sent",
         examples=["table-17-reminder"],
     ),
 ]

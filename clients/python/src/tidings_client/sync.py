@@ -109,8 +109,8 @@ class Tidings:
         `request_id`, such as "receipt-17". You can then call again, even after a crash: it is sent once.
 
         For a reminder, give `send_at`, `expires_at`, and a `replace_key` in place of `request_id`. To move
-        it, send it again with that key. A call after a cancel or a newer request counts as new, unless its
-        `written_at` is earlier.
+        it, send it again with that key for the same recipient; otherwise cancel by the key first. A call
+        after a cancel or a newer request counts as new, unless its `written_at` is earlier.
 
         Your own content needs a `category`: see `Options`.
         """

@@ -452,6 +452,16 @@ async def test_request_from_before_a_cancel(booking, was_scheduled):
     assert await booking.waiting() == {again["id"]}
 
 
+@pytest.mark.parametrize("is_retry", [False, True])
+async def test_recipient_changes(booking, is_retry):
+    """After a cancel by the key, only the new address has a reminder, also if a client repeats its call."""
+    await booking.post(booking.body(19, user_id=None, to=fresh_address()))
+    assert (await booking.post({"filter": {"replace_key": booking.key}}, "/cancel"))["cancelled"] == 1
+    written = {"written_at": now().isoformat()} if is_retry else {}
+    corrected = await booking.post(booking.body(19, user_id=None, to=fresh_address(), **written))
+    assert await booking.waiting() == {corrected["id"]}
+
+
 @pytest.mark.parametrize("is_stored", [True, False])
 async def test_cancel_for_one_user(booking, world, is_stored):
     """It stops only that user's late request, even if the request creates the user."""

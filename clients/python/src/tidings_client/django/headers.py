@@ -24,7 +24,7 @@ _STRUCTURED = re.compile(
     "archived-at|auto-submitted|feedback-id|importance|in-reply-to|list-(archive|help|id|owner|post|subscribe)"
     "|precedence|priority|references|sensitivity|thread-index"
 )
-"""Headers for programs, in ASCII. `List-Unsubscribe` is missing, because Tidings writes its own."""
+"""Headers for programs, in ASCII. `List-Unsubscribe` is left out: optional categories get their own."""
 _OTHERS = re.compile(
     "comments|keywords|organization|thread-topic|x-(?!amz|authentic|envelope|forwarded|google|mailgun|mailin"
     "|mc-|mj-|ms-exchange|msys|original|pm-|received|sender|ses-|sg-|sib-|smtp|spam|tidings)"

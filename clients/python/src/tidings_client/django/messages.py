@@ -34,6 +34,8 @@ MAX_FILE_BYTES = 10 * 1024 * 1024
 MAX_REPLY_TO = 20
 SEPARATE = "separate_emails"
 """The option that hides several recipients in `to` from each other. It is not sent to the API."""
+REQUIRED_CATEGORIES = frozenset({DEFAULT_CATEGORY, "security"})
+"""The built-in categories without a link to unsubscribe. Only the gateway knows an application's own."""
 
 _log = logging.getLogger("tidings_client")
 
@@ -76,6 +78,8 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
         elif is_separate is None and len(shown["shown_to"]) > 1:
             _warn_once_of_shown_recipients()
     email["email"] = _merged(email.get("email") or {}, _options(message, files)) | shown
+    if email["category"] in REQUIRED_CATEGORIES and _loses_unsubscribe_header(message, email["email"]):
+        _warn_once_of_unsubscribe_header()
     email["to"] = str(everyone[0]) if len(everyone) == 1 else list(map(str, everyone))
     key = str(email.get("request_id") or uuid4())
     email["request_id"] = first_key(email, key) if everyone else key
@@ -121,6 +125,20 @@ def _warn_once_of_shown_recipients() -> None:
     _log.warning(
         "An email has several addresses in `to`, so its recipients see each other. To hide them, set "
         "`separate_emails` to True in TIDINGS_EMAIL or the mailer's OPTIONS. False turns this warning off"
+    )
+
+
+def _loses_unsubscribe_header(message: EmailMessage, options: EmailOptions) -> bool:
+    name = "list-unsubscribe"
+    return bool(_header(message, name, "")) and name not in map(str.lower, options["headers"])
+
+
+@cache
+def _warn_once_of_unsubscribe_header() -> None:
+    _log.warning(
+        "The header List-Unsubscribe of an email is left out, and its category is required, so recipients "
+        "cannot unsubscribe. Give the email an optional category, as with the header `X-Tidings-Category: "
+        "marketing`. Tidings then writes its own List-Unsubscribe, and skips people who have unsubscribed"
     )
 
 

@@ -3,9 +3,9 @@ category: security
 expires_after: {hours: valid_hours}
 schema:
   type: object
-  required: [name, link, valid_hours]
+  required: [link, valid_hours]
   properties:
-    name: {type: string, minLength: 1}
+    name: {type: string}
     link: {type: string, minLength: 1, writeOnly: true}
     valid_hours: {type: integer, minimum: 1}
 sample:

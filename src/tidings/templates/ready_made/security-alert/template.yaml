@@ -2,9 +2,9 @@ default_locale: en
 category: security
 schema:
   type: object
-  required: [name, device, place, at, link]
+  required: [device, place, at, link]
   properties:
-    name: {type: string, minLength: 1}
+    name: {type: string}
     device: {type: string, minLength: 1}
     place: {type: string, minLength: 1}
     at: {type: string, format: date-time}

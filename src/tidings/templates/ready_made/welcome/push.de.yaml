@@ -1,3 +1,3 @@
-title: 'Willkommen, {{ name }}'
+title: 'Willkommen{% if name|default("") %}, {{ name }}{% endif %}'
 body: 'Ihr Konto ist bereit.'
 link: '{{ link }}'

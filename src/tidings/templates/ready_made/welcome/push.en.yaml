@@ -1,3 +1,3 @@
-title: 'Welcome, {{ name }}'
+title: 'Welcome{% if name|default("") %}, {{ name }}{% endif %}'
 body: 'Your account is ready.'
 link: '{{ link }}'

@@ -1,3 +1,3 @@
-title: 'Boas-vindas, {{ name }}'
+title: 'Boas-vindas{% if name|default("") %}, {{ name }}{% endif %}'
 body: 'Sua conta está pronta.'
 link: '{{ link }}'
