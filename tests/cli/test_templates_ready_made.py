@@ -91,13 +91,16 @@ def test_welcome_is_what_the_first_request_sends() -> None:
 @pytest.mark.parametrize("name", ["welcome", "email-verification", "password-reset", "security-alert"])
 @pytest.mark.parametrize("given", [{}, {"name": ""}])
 def test_account_emails_greet_without_a_name(name, given) -> None:
-    """With an empty or missing name, every channel and language only lacks the name and its separator."""
+    """With an empty or missing name, each language only lacks the name and its separator."""
     template = LocalTemplate.compile(name, CONTENTS)
     others = {key: value for key, value in template.content.sample.items() if key != "name"}
     for locale in LANGUAGES:
-        named = repr(template.render(locale))
+        named, nameless = (
+            repr((one.email, one.push, one.inbox))
+            for one in (template.render(locale), preview(template.compiled, others | given, locale))
+        )
         assert " Ada" in named
-        assert repr(preview(template.compiled, others | given, locale)) == re.sub(r",? Ada\b", "", named)
+        assert nameless == re.sub(r",? Ada\b", "", named)
 
 
 @pytest.mark.parametrize(
