@@ -175,6 +175,15 @@ CREATE TABLE left_addresses (
 CREATE INDEX left_addresses_by_user ON left_addresses (user_id);
 
 
+CREATE TABLE left_guests (
+    account_id uuid NOT NULL,
+    guest_id uuid NOT NULL,
+    was_member boolean NOT NULL,
+    CONSTRAINT left_guests_pkey PRIMARY KEY (account_id, guest_id)
+);
+CREATE INDEX left_guests_by_guest ON left_guests (guest_id);
+
+
 CREATE TABLE left_lists (
     user_id uuid NOT NULL,
     audience bigint NOT NULL,
@@ -488,6 +497,10 @@ CREATE TRIGGER erase_left_addresses AFTER UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN ((new.erased_at IS NOT NULL))
     EXECUTE FUNCTION erase_left_addresses();
+CREATE TRIGGER erase_left_guests AFTER UPDATE OF erased_at ON users
+    FOR EACH ROW
+    WHEN ((new.erased_at IS NOT NULL))
+    EXECUTE FUNCTION erase_left_guests();
 CREATE TRIGGER erase_phone BEFORE UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN (((new.erased_at IS NOT NULL) AND (new.phone IS NOT NULL)))
@@ -507,6 +520,11 @@ CREATE CONSTRAINT TRIGGER note_frequency AFTER UPDATE OF preferences ON users DE
     FOR EACH ROW
     WHEN ((frequencies_in(old.preferences) IS DISTINCT FROM frequencies_in(new.preferences)))
     EXECUTE FUNCTION note_move();
+CREATE TRIGGER note_left_guests AFTER UPDATE OF email, phone ON users
+    FOR EACH ROW
+    WHEN (((old.confirmations IS NOT NULL) AND ((new.erased_at IS NULL) OR (new.merged_into IS NOT NULL)) AND
+        ((old.email IS DISTINCT FROM new.email) OR (old.phone IS DISTINCT FROM new.phone))))
+    EXECUTE FUNCTION note_left_guests();
 CREATE CONSTRAINT TRIGGER note_merge AFTER UPDATE OF merged_into ON users DEFERRABLE INITIALLY DEFERRED
     FOR EACH ROW
     WHEN ((old.merged_into IS DISTINCT FROM new.merged_into))
@@ -643,6 +661,18 @@ begin
     else
         update left_addresses set user_id = new.merged_into where user_id = new.id;
     end if;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION erase_left_guests() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    SET enable_seqscan TO 'off'
+    AS $$
+begin
+    delete from left_guests where guest_id = old.id or (account_id = old.id and new.merged_into is null);
     return null;
 end
 $$;
@@ -816,6 +846,30 @@ begin
     new.token := normal_token(new.token);
     new.token_sha256 := token_digest(new.token);
     return new;
+end
+$$;
+
+
+CREATE FUNCTION note_left_guests() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    SET enable_seqscan TO 'off'
+    AS $$
+begin
+    insert into left_guests (account_id, guest_id, was_member)
+    select new.id, id, exists (select from audience_members where user_id = guests.id)
+    from (
+        select id from users
+        where lower(email) = nullif(lower(old.email), lower(new.email)) and not old.confirmations ? lower(old.email)
+            and erased_at is null and external_id is null
+        union
+        select id from users
+        where phone = nullif(old.phone, new.phone) and not old.confirmations ? old.phone
+            and erased_at is null and external_id is null
+    ) as guests
+    order by guests.id
+    on conflict (account_id, guest_id) do update set was_member = excluded.was_member;
+    return null;
 end
 $$;
 
