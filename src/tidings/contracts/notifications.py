@@ -151,6 +151,7 @@ ReplaceKey = Annotated[
         pattern=r"^\s*[^\s\x00][^\x00]*$",
         description="Cancels waiting notifications with this key, such as the reminder of a booking that has"
         " moved. It only does so for the same recipient; otherwise cancel by the key first."
+        " With the scope `notifications:read`, it also cancels those of other API keys."
         " If the latest request with the key was the same, nothing new is sent",
         examples=["table-17-reminder"],
     ),

@@ -356,7 +356,7 @@ async def test_rejected_request_cancels_nothing(booking, changed, field):
 
 
 async def test_key_belongs_to_api_key_and_recipient(booking, admin, world):
-    """Other API keys, test keys and requests to other users replace nothing. A key cancels only its own."""
+    """Keys that only send, test keys and requests to other users replace nothing of the first key."""
     other_key = await add_key(admin, "notifications:write")
     first = await booking.post(booking.body(19))
     foreign = await booking.post(booking.body(20), key=other_key)
@@ -365,6 +365,46 @@ async def test_key_belongs_to_api_key_and_recipient(booking, admin, world):
     assert await booking.waiting() == {one["id"] for one in (first, foreign, test, other)}
     cancelled = await booking.post({"filter": {"replace_key": booking.key}}, "/cancel", other_key)
     assert [one["id"] for one in cancelled["items"]] == [foreign["id"]]
+
+
+async def test_reader_replaces_across_api_keys(booking, admin):
+    """The reminder moves between two API keys and back. A late request loses, and test keys stay apart."""
+    reader = await add_key(admin, "notifications:write", "notifications:read")
+    test = await booking.post(booking.body(18), key=TEST_API_KEY)
+    first = await booking.post(booking.body(19))
+    assert not codes(await booking.post(booking.body(20), "/dry-run", reader))
+    moved = await booking.post(booking.body(20), key=reader)
+    assert (codes(moved), moved["replaced"]) == ([], [first["id"]])
+    back = await booking.post(booking.body(19))
+    assert back["replaced"] == [moved["id"]]
+    assert await booking.waiting() == {test["id"], back["id"]}
+
+
+async def test_late_request_loses_to_another_api_key(booking, admin):
+    """An older request, such as an outbox row, does not replace a newer one."""
+    reader = await add_key(admin, "notifications:write", "notifications:read")
+    first = await booking.post(booking.body(19))
+    late = await booking.post(booking.body(20, written_at=booking.written(1)), key=reader)
+    assert codes(late) == ["newer_request_exists"]
+    assert await booking.waiting() == {first["id"]}
+
+
+@pytest.mark.parametrize("is_test", [False, True])
+async def test_reader_cancels_across_api_keys(booking, admin, is_test):
+    """The cancel also stops late requests of other API keys. Live and test keys stay apart."""
+    http = booking.caller.http
+    scopes = ["notifications:write", "notifications:read"]
+    wanted = {"name": booking.key, "scopes": scopes, "mode": "test" if is_test else "live"}
+    reader = (await http.post("/v1/api-keys", json=wanted)).raise_for_status().json()
+    live = await add_key(admin, "notifications:write")
+    same_mode, other_mode = (TEST_API_KEY, live) if is_test else (live, TEST_API_KEY)
+    found = await booking.post(booking.body(19, written_at=booking.written(2)), key=same_mode)
+    await booking.post(booking.body(19, written_at=booking.written(2)), key=other_mode)
+    cancelled = await booking.post({"filter": {"replace_key": booking.key}}, "/cancel", reader["key"])
+    assert [one["id"] for one in cancelled["items"]] == [found["id"]]
+    for key, expected in ((same_mode, ["newer_request_exists"]), (other_mode, [])):
+        assert codes(await booking.post(booking.body(20, written_at=booking.written(1)), key=key)) == expected
+    (await http.delete(f"/v1/api-keys/{reader['id']}")).raise_for_status()
 
 
 async def test_send_warns_of_another_api_key(booking, admin, world):

@@ -18,9 +18,9 @@ from tidings.kit.security.auth import Principal
 NAME_IN_USE: Final = RequestWarning(
     code="key_name_in_use",
     field="$.name",
-    message="An active API key already has this name. The new key does not take over its reminders, request "
-    "ids or callback endpoints. To keep those and get a new secret, send POST /v1/api-keys/{id}/rotate for "
-    "the old key, and revoke the new one",
+    message="An active API key already has this name. The new key does not take over its request ids or "
+    "callback endpoints, and needs the scope notifications:read to replace its reminders. To keep all those "
+    "and get a new secret, send POST /v1/api-keys/{id}/rotate for the old key, and revoke the new one",
 )
 
 

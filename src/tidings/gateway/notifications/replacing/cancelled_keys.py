@@ -11,14 +11,20 @@ from tidings.kit.ids import normalize_id
 from tidings.kit.postgres.database import Connection
 
 _ALL = ""
-"""Stands for all owners, or for all users."""
+"""Stands for all live API keys, or for all users."""
+_ALL_TEST_KEYS = "*test"
+
+
+def all_owners(*, sandbox: bool) -> str:
+    """The owner of a cancel that applies to all live API keys, or to all test keys."""
+    return _ALL_TEST_KEYS if sandbox else _ALL
 
 
 async def record_cancel(
-    connection: Connection, key: str, *, owner: str | None, user: str | None, at: datetime
+    connection: Connection, key: str, *, owner: str, user: str | None, at: datetime
 ) -> None:
-    """Store the time of a cancel. Without an `owner` or a `user`, it applies to all. Lock the key first."""
-    await connection.execute(_RECORD, _digest(key, user or _ALL), owner or _ALL, at)
+    """Store the time of a cancel. Without a `user`, it applies to all users. Lock the key first."""
+    await connection.execute(_RECORD, _digest(key, user or _ALL), owner, at)
 
 
 async def read_cancels(
@@ -43,7 +49,7 @@ async def read_cancels(
         slot: row["cancelled_at"]
         for row in rows
         for slot in slots[row["digest"]]
-        if row["owner"] in {_ALL, slot.owner}
+        if row["owner"] in {all_owners(sandbox=slot.sandbox), slot.owner}
     }
 
 

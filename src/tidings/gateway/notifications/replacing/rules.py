@@ -40,9 +40,8 @@ NOT_CANCELLED: Final = RequestWarning(
     message="An earlier notification with this key was already on its way, so both may arrive",
 )
 _OTHER_KEY_REMEDY: Final = (
-    "To cancel it, find it with GET /v1/notifications?replace_key=..., and cancel it by its id. Use one API "
-    "key for these notifications. If that key needs a new secret, send POST /v1/api-keys/{id}/rotate instead "
-    "of creating another key"
+    "To replace and cancel the notifications of all API keys, give your API key the scope "
+    "notifications:read, and send a new request. Or use one API key for these notifications"
 )
 NOT_REPLACED_FOR_OTHER_KEY: Final = RequestWarning(
     code="other_api_key_waits",
@@ -171,17 +170,23 @@ class ReplacePlan:
             decision.duplicates, "deduplicated"
         )
         outdated = set(decision.outdated)
-        decision.other_key_waits = any(
-            self._waits_for_other_key(slot_of(request, one, self._persons))
+        decision.other_key_waits = not _replacement_of(request).covers_all_keys and any(
+            history.waiting
             for one in request.recipients
             if one.rows[0].message.notification_id not in outdated
+            for history in self._of_other_keys(slot_of(request, one, self._persons))
         )
         return decision
 
-    def _waits_for_other_key(self, slot: Slot) -> bool:
-        """Whether a notification waits in a slot that differs from this one only in its API key."""
-        others = (self._histories.get(slot._replace(owner=one)) for one in self._owners - {slot.owner})
-        return any(history and history.waiting for history in others)
+    def _of_other_keys(self, slot: Slot) -> list[KeyHistory]:
+        """The histories of the slots that differ from this one only in their API key."""
+        others = (slot._replace(owner=one) for one in sorted(self._owners - {slot.owner}))
+        return [self._histories[one] for one in others if one in self._histories]
+
+    def _also_replaced(self, request: ResolvedRequest, recipient: ResolvedRecipient) -> list[KeyHistory]:
+        """The histories in which a request replaces notifications, apart from its own."""
+        slot = slot_of(request, recipient, self._persons)
+        return self._of_other_keys(slot) if _replacement_of(request).covers_all_keys else []
 
     def _apply_to_recipient(
         self,
@@ -194,19 +199,23 @@ class ReplacePlan:
         """Add one recipient's result to `decision`; returns their rows with the columns of the key."""
         wanted = _replacement_of(request)
         history = self._history_of(request, recipient)
-        newest = history.newest
+        others = self._also_replaced(request, recipient)
+        newest = KeyHistory([one for each in (history, *others) for one in each.latest]).newest
         first = recipient.rows[0].message
         ids = [row.message.notification_id for row in recipient.rows]
         own_time = min(wanted.written_at or first.accepted_at, first.accepted_at)
         # Without a time of its own, it wins even if another gateway's clock is ahead.
         written_at = max(own_time, newest.written_at) if newest else own_time
+        newer = newest if newest and wanted.written_at and wanted.written_at < newest.written_at else None
         if same := self._find_same(wanted, recipient, history, is_retry=is_retry):
             same.written_at = written_at
             self.confirmed |= dict.fromkeys(same.ids, written_at)
             decision.duplicates[recipient.user_id] = DedupeHolder(same.ids[0], other_recipient=False)
             decision.replaced += self._keep_only(same, history)
+            # A late repeat must not cancel a newer request in another history.
+            if newer in (None, same):
+                decision.replaced += self._cancel_waiting(others, same)
             return recipient.rows
-        newer = newest if newest and wanted.written_at and wanted.written_at < newest.written_at else None
         if newer or history.was_cancelled_after(wanted.written_at):
             self.successors |= dict.fromkeys(ids, newer.ids[0] if newer else None)
             decision.outdated += ids
@@ -214,7 +223,7 @@ class ReplacePlan:
         fingerprint = _hash_message(wanted, recipient) + wanted.details
         latest = LatestRequest(ids, first.request_id, fingerprint, _due_at(recipient), written_at)
         history.waiting += ids
-        decision.replaced += self._keep_only(latest, history)
+        decision.replaced += self._keep_only(latest, history) + self._cancel_waiting(others, latest)
         return [
             replace(row, replace_key=wanted.key, replace_fingerprint=fingerprint, written_at=written_at)
             for row in recipient.rows
@@ -227,6 +236,16 @@ class ReplacePlan:
         self.superseded += [one for other in history.latest if other is not latest for one in other.ids]
         history.latest = [latest]
         history.waiting = [one for one in history.waiting if one in latest.ids]
+        return replaced
+
+    def _cancel_waiting(self, histories: Sequence[KeyHistory], successor: LatestRequest) -> list[UUID]:
+        """Cancel all that waits in other histories; returns the ids. Their latest requests keep that role."""
+        replaced = [one for history in histories for one in history.waiting]
+        self.successors |= dict.fromkeys(replaced, successor.ids[0])
+        for history in histories:
+            for one in history.latest:
+                one.is_cancelled |= one.ids[0] in history.waiting
+            history.waiting = []
         return replaced
 
     def _find_same(

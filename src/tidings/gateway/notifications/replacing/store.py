@@ -142,7 +142,6 @@ select pg_advisory_xact_lock(hashtext(current_schema || '.replace_keys'), number
 # A notification that was not needed has reached its user on another channel, so a repeat must not send it.
 _IS_CANCELLED = "status = 'cancelled' and reason is distinct from 'not_needed'"
 # `offset 0` keeps one look-up in the index for each recipient, whatever the statistics say.
-# The notifications of other API keys are only read for a warning.
 _READ = f"""
 select found.* from unnest($1::text[], $2::text[]) as wanted (key, user_id)
 cross join lateral (

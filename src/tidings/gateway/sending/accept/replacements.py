@@ -8,17 +8,19 @@ import msgspec
 
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import Recipient
+from tidings.contracts.scopes import Scope
 from tidings.gateway.notifications.storage.resolved import Replacement
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_1, UpgradeGate
 from tidings.kit.errors import invalid_field
 from tidings.kit.formats.datetimes import storable_time
+from tidings.kit.security.auth import Principal
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 async def resolve_replacement(
-    request: NewNotification, key: str, batch_keys: frozenset[str], gate: UpgradeGate
+    request: NewNotification, key: str, caller: Principal, batch_keys: frozenset[str], gate: UpgradeGate
 ) -> Replacement:
     """The facts that the commit needs to replace earlier notifications. `key` is the `replace_key`.
 
@@ -44,6 +46,7 @@ async def resolve_replacement(
         has_time=bool(request.send_at or request.send_at_local),
         batch_keys=batch_keys,
         own_ids=_own_ids_in(request),
+        covers_all_keys=caller.may(Scope.NOTIFICATIONS_READ),
     )
 
 

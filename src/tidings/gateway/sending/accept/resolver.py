@@ -153,7 +153,7 @@ class RequestResolver:
         replacement = None
         if request.replace_key is not None:
             replacement = await resolve_replacement(
-                request, request.replace_key, batch_keys, self.recipients.gate
+                request, request.replace_key, caller, batch_keys, self.recipients.gate
             )
         request = request.with_content_channel()
         version = None

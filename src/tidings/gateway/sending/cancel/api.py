@@ -86,10 +86,10 @@ async def cancel_notifications(
 ) -> CancelAnswer:
     """Cancels the notifications of a group, a schedule, `request_ids` or a `filter`, each separately.
 
-    `request_ids`, and a `filter` with a `replace_key`, only find notifications of your API key, unless it has
-    the scope `*`. Any other `filter` finds those of all API keys, so it also needs the scope
-    `notifications:read`. With a schedule, a filter or a group of over 1,000, only waiting notifications are
-    listed. Repeat the request while `left` is above 0.
+    `request_ids` only finds notifications of your API key, unless it has the scope `*`. A `filter` finds
+    those of all API keys, so it also needs the scope `notifications:read`. Without that scope, a `filter`
+    with a `replace_key` finds your own. With a schedule, a filter or a group of over 1,000, only waiting
+    notifications are listed. Repeat the request while `left` is above 0.
     """
     if sum(getattr(data, way) is not None for way in _SELECTORS) != 1:
         raise invalid_field("$", "Give exactly one of `group_id`, `schedule_id`, `request_ids` and `filter`")

@@ -10,11 +10,12 @@ from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT, NewCancels
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import NotificationFilter
+from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.search import SearchQueryBuilder
 from tidings.gateway.notifications.progress import LockedNotification
-from tidings.gateway.notifications.replacing.cancelled_keys import record_cancel
+from tidings.gateway.notifications.replacing.cancelled_keys import all_owners, record_cancel
 from tidings.gateway.notifications.replacing.store import lock_keys
 from tidings.gateway.notifications.states import WAITING, Locked, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -58,7 +59,9 @@ async def _select_by_filter(
     max_count = MAX_CANCELS + MAX_LEFT
     waiting = msgspec.structs.replace(wanted, status=statuses)
     other_ids = await read_other_ids(connection, wanted.user_id)
-    owner = owner_filter_for(caller) if wanted.replace_key else None  # such keys belong to an API key
+    if wanted.replace_key and wanted.sandbox is None:
+        waiting = msgspec.structs.replace(waiting, sandbox=caller.sandbox)
+    owner = None if caller.may(Scope.NOTIFICATIONS_READ) or not wanted.replace_key else caller.owner
     search = SearchQueryBuilder(
         waiting, before=before, only_tests=caller.sandbox, limit=max_count, other_ids=other_ids, owner=owner
     )
@@ -150,9 +153,11 @@ class CancelStore:
             return
         key, user, at = chosen.replace_key, chosen.user_id, now()
         if chosen == NotificationFilter(replace_key=key, user_id=user):
+            is_for_all = caller.may(Scope.NOTIFICATIONS_READ)
+            owner = all_owners(sandbox=caller.sandbox) if is_for_all else caller.owner
             async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
                 await lock_keys(connection, [key])
-                await record_cancel(connection, key, owner=owner_filter_for(caller), user=user, at=at)
+                await record_cancel(connection, key, owner=owner, user=user, at=at)
 
     async def waits_for_other_key(self, wanted: NewCancels, caller: Principal) -> bool:
         """Whether a cancel by a `replace_key` misses a waiting notification of another API key.
@@ -161,7 +166,7 @@ class CancelStore:
         checked, because the result would reveal details of that notification.
         """
         chosen = wanted.filter
-        if chosen is None or chosen.replace_key is None or owner_filter_for(caller) is None:
+        if chosen is None or chosen.replace_key is None or caller.may(Scope.NOTIFICATIONS_READ):
             return False
         if chosen != NotificationFilter(replace_key=chosen.replace_key, user_id=chosen.user_id):
             return False
