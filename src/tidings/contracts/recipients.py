@@ -14,6 +14,7 @@ from tidings.contracts.users.fields import OR_NUMBER
 
 MAX_RECIPIENTS = 200
 """How many recipients one request can have. Even if all are new, it takes less than a second."""
+MAX_IN_GUEST_QUERY = 1_000
 
 WrittenAddress = Annotated[
     str,
@@ -84,6 +85,18 @@ class RecipientQuery(Incoming, frozen=True, kw_only=True):
 
     recipients: Annotated[list[WantedRecipient], Meta(max_length=MAX_RECIPIENTS)]
     dry_run: bool = False
+
+
+class GuestQuery(Incoming, frozen=True, kw_only=True):
+    """The gateway's request for the guests at the unconfirmed addresses of these users."""
+
+    user_ids: Annotated[list[UUID], Meta(max_length=MAX_IN_GUEST_QUERY)]
+
+
+class SeparateGuests(Outgoing, frozen=True, kw_only=True):
+    """The guests at the unconfirmed addresses of each user who has any."""
+
+    guests: dict[UUID, list[UUID]]
 
 
 class RecipientFault(Outgoing, frozen=True, kw_only=True):

@@ -15,15 +15,22 @@ from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import compared, confirmed_in, is_address, is_unconfirmed
 from tidings.users.replies.store import has_shared_replies, has_unconfirmed_replies
 
-_GUESTS = " union ".join(
+_GUESTS_OF = " union ".join(
     f"""
     select guest.id from users as account join users as guest
         on {compared(kind, f"guest.{kind.name}")} = {compared(kind, f"account.{kind.name}")}
-    where account.id = $1 and '{kind.name}' = any($2::text[]) and {is_unconfirmed(kind, "account")}
+    where account.id = {{0}} and '{kind.name}' = any($2::text[]) and {is_unconfirmed(kind, "account")}
         and guest.{kind.name} is not null and guest.external_id is null and guest.erased_at is null
     """  # noqa: S608 - constants of ours
     for kind in SINGLE_KINDS
 )
+_GUESTS = _GUESTS_OF.format("$1")
+# The `offset` makes PostgreSQL read each user by id.
+_GUESTS_OF_EACH = f"""
+    select asked.id, array_agg(guests.id) as guest_ids from users as asked,
+        lateral ({_GUESTS_OF.format("coalesce(asked.merged_into, asked.id)")} offset 0) as guests
+    where asked.id = any($1::uuid[]) group by asked.id
+"""  # noqa: S608 - the same
 # A guest who has joined a first list since the account left may be a new owner of the address.
 _LEFT_GUESTS = " union ".join(
     f"""
@@ -51,6 +58,13 @@ async def find_guests_to_stop(
 ) -> list[UUID]:
     """The guests whom the user's opt-outs stop on these channels, at present and former addresses."""
     return await _find_guests(connection, f"{_GUESTS} union {_LEFT_GUESTS}", user_id, channels)
+
+
+async def find_separate_guests(database: Database, user_ids: Iterable[UUID]) -> dict[UUID, list[UUID]]:
+    """The guests at the present unconfirmed addresses of each user who has any."""
+    async with database.connection(by_key=True) as connection:
+        rows = await connection.fetch(_GUESTS_OF_EACH, list(user_ids), [kind.name for kind in SINGLE_KINDS])
+    return {row["id"]: row["guest_ids"] for row in rows}
 
 
 async def release_guest(connection: Connection, guest_id: UUID) -> None:

@@ -1,8 +1,9 @@
 """Finds and stores the users that requests name in `to`."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
+from uuid import UUID
 
 import structlog
 from cachetools import TTLCache
@@ -10,11 +11,14 @@ from msgspec.structs import replace
 
 from tidings.client.http import BUG, REPEATS, Params, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.recipients import (
+    MAX_IN_GUEST_QUERY,
     MAX_RECIPIENTS,
     FoundRecipient,
     FoundRecipients,
+    GuestQuery,
     Recipient,
     RecipientQuery,
+    SeparateGuests,
     WantedRecipient,
 )
 from tidings.kit.concurrency.batching import Batcher
@@ -41,6 +45,7 @@ class RecipientsClient:
         self._waited_in_vain: TTLCache[TrafficClass, bool] = TTLCache(MAX_TRAFFIC_CLASSES, sum(LOCK_PAUSES))
         self._recipients = Batcher(self._find_shared, max_size=MAX_RECIPIENTS, isolating=True)
         self._registering = Batcher(self._find_shared, max_size=MAX_REGISTERED, isolating=True)
+        self._guests = Batcher(self._find_guests)
 
     async def find(self, wanted: WantedRecipient, *, dry_run: bool = False) -> FoundRecipient:
         """Find the recipient of a notification. New users are stored, and changed details are updated.
@@ -123,6 +128,24 @@ class RecipientsClient:
                 else:
                     found[part.start] = error
         return [found[at] for at in whole]
+
+    async def separate_guests(self, user_ids: Sequence[UUID]) -> Mapping[UUID, Sequence[UUID]]:
+        """The guests at the unconfirmed addresses of each of these users who has any.
+
+        Raises:
+            RemoteUnavailable: the user service is not responding.
+            RemoteProblem: it runs release 1.0.
+        """
+        return await self._guests.submit(user_ids)
+
+    async def _find_guests(self, asked: list[Sequence[UUID]]) -> Sequence[Mapping[UUID, Sequence[UUID]]]:
+        user_ids = list({one for some in asked for one in some})
+        found: dict[UUID, list[UUID]] = {}
+        for start in range(0, len(user_ids), MAX_IN_GUEST_QUERY):
+            query = GuestQuery(user_ids=user_ids[start : start + MAX_IN_GUEST_QUERY])
+            answer = await self._http.call("POST", "/recipients/guests", body=query, attempts=2)
+            found |= answer.read(SeparateGuests).guests
+        return [{one: found[one] for one in some if one in found} for some in asked]
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
         """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder."""

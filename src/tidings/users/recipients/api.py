@@ -11,12 +11,20 @@ from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
 
 from tidings.contracts.channels import SINGLE_FIELDS
-from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
+from tidings.contracts.recipients import (
+    FoundRecipient,
+    FoundRecipients,
+    GuestQuery,
+    RecipientFault,
+    RecipientQuery,
+    SeparateGuests,
+)
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.durability import skip_barrier
 from tidings.kit.http.routes import Routes
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.postgres.commit_barrier import CommitBarrier
+from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import only_services, requires
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
@@ -28,6 +36,7 @@ from tidings.users.recipients.rules import (
     takes_over_by_address,
 )
 from tidings.users.recipients.store import LOCKED, NotStored, RecipientStore
+from tidings.users.separate_guests import find_separate_guests
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
 
@@ -71,6 +80,15 @@ async def find_recipients(
         skip_barrier(request)
     # A changed user is barred from the cache, and a suppression that is being committed cannot see a new one.
     return Response(found, background=BackgroundTask(finder.prefetch, unchanged) if unchanged else None)
+
+
+@routes.post("/guests", status_code=200)
+async def read_separate_guests(
+    data: JSONBody[GuestQuery], database: NamedDependency[Database], request: Request[Any, Any, Any]
+) -> SeparateGuests:
+    """Find the guests at the unconfirmed addresses of users, for requests with a `replace_key`."""
+    skip_barrier(request)
+    return SeparateGuests(guests=await find_separate_guests(database, data.user_ids))
 
 
 async def _find(

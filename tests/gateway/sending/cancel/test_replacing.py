@@ -577,6 +577,24 @@ async def test_merged_user(booking, world):
     assert (await booking.post(booking.body(20, user_id=remaining)))["replaced"] == [first["id"]]
 
 
+@pytest.mark.parametrize("by_external_id", [False, True])
+async def test_unconfirmed_account_replaces_the_guests_reminder(booking, by_external_id):
+    """One mailbox gets one reminder. Another account at the address keeps its own."""
+    email = fresh_address()
+
+    async def sign_up():
+        body = {"external_id": f"own-{uuid4()}", "email": email, "confirmed": False}
+        return (await booking.caller.http.post("/v1/users/identify", json=body)).raise_for_status().json()
+
+    of_guest = await booking.post(booking.body(19, user_id=None, to=email))
+    ada, other = await sign_up(), await sign_up()
+    to = {"external_id": ada["external_id"]} if by_external_id else ada["id"]
+    moved = await booking.post(booking.body(20, user_id=None, to=to))
+    assert moved["replaced"] == [of_guest["id"]]
+    of_other = await booking.post(booking.body(21, user_id=other["id"]))
+    assert await booking.waiting() == {moved["id"], of_other["id"]}
+
+
 async def test_erased_user(booking, admin):
     """An erasure removes the key, and a retry does not store the user again."""
     body = booking.body(19, user_id=None, to=fresh_address())

@@ -184,9 +184,15 @@ class ReplacePlan:
         return [self._histories[one] for one in others if one in self._histories]
 
     def _also_replaced(self, request: ResolvedRequest, recipient: ResolvedRecipient) -> list[KeyHistory]:
-        """The histories in which a request replaces notifications, apart from its own."""
-        slot = slot_of(request, recipient, self._persons)
-        return self._of_other_keys(slot) if _replacement_of(request).covers_all_keys else []
+        """The histories of guests and of other API keys, in which a request replaces notifications too."""
+        wanted = _replacement_of(request)
+        own = slot_of(request, recipient, self._persons)
+        guests = {self._persons.get(one, one) for one in wanted.guests.get(recipient.user_id, ())}
+        slots = [own._replace(person=one) for one in sorted(guests - {own.person})]
+        found = [self._histories[one] for one in slots]
+        if wanted.covers_all_keys:
+            found += [history for one in (own, *slots) for history in self._of_other_keys(one)]
+        return found
 
     def _apply_to_recipient(
         self,

@@ -77,15 +77,16 @@ async def lock_keys(connection: Connection, keys: Sequence[str]) -> None:
 
 async def read_plan(connection: Connection, requests: Sequence[ResolvedRequest]) -> ReplacePlan:
     """Begin a plan with the stored notifications that have the keys and recipients of requests."""
-    others = await map_other_ids(connection, [user_id for one in requests for user_id in one.user_ids])
-    persons = {one: min(user_id, *ids) for user_id, ids in others.items() for one in (user_id, *ids)}
-    wanted = {
+    named = [
         (request.replacement.key, one)
         for request in requests
         if request.replacement
         for user_id in request.user_ids
-        for one in (user_id, *others.get(user_id, ()))
-    }
+        for one in (user_id, *request.replacement.guests.get(user_id, ()))
+    ]
+    others = await map_other_ids(connection, [user_id for _, user_id in named])
+    persons = {one: min(user_id, *ids) for user_id, ids in others.items() for one in (user_id, *ids)}
+    wanted = {(key, one) for key, user_id in named for one in (user_id, *others.get(user_id, ()))}
     request_ids = [one.first.request_id for one in requests]
     rows = await connection.fetch(_READ, *zip(*wanted, strict=True), WAITING, request_ids) if wanted else []
     histories = _histories_of(rows, persons)

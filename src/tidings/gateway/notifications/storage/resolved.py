@@ -115,7 +115,8 @@ class Replacement(msgspec.Struct, frozen=True, kw_only=True):
     `details` is the hash of its times and metadata. `fingerprint` is that of the rest, without the
     idempotency key and the recipients. `has_time`: the request names its time of sending. `batch_keys` are
     the idempotency keys of its batch. `own_ids` are the caller's names for the recipients, by their index.
-    `covers_all_keys`: it also replaces the notifications of other API keys.
+    `covers_all_keys`: it also replaces the notifications of other API keys. `guests` are the users at
+    the unconfirmed addresses of each recipient, whose notifications it replaces too.
     """
 
     key: str
@@ -126,6 +127,7 @@ class Replacement(msgspec.Struct, frozen=True, kw_only=True):
     batch_keys: frozenset[str]
     own_ids: Mapping[int, str]
     covers_all_keys: bool
+    guests: Mapping[str, Sequence[str]] = {}
 
 
 class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):

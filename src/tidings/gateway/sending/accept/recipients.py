@@ -20,7 +20,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, Contact, ExternalId
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.outages import requiring_service
-from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
+from tidings.gateway.notifications.storage.resolved import Replacement, ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.diagnosis.releases import FORMAT_OF_1_0, FORMAT_OF_1_1, UpgradeGate
@@ -136,6 +136,25 @@ class RecipientFinder:
         except (RemoteUnavailable, RemoteProblem) as error:
             log.warning("accepted_unchecked", what="contacts", error=str(error))
             return {}
+
+    async def with_guests(
+        self, replacement: Replacement, recipients: Sequence[ResolvedRecipient]
+    ) -> Replacement:
+        """Add the guests at the recipients' unconfirmed addresses, unless the user service cannot name them.
+
+        A guest who is a recipient too is left out, so that a request does not replace its own notifications.
+        """
+        asked = {known: one.user_id for one in recipients if (known := uuid_of(one.user_id))}
+        try:
+            found = await self._users.recipients.separate_guests(list(asked))
+        except (RemoteUnavailable, RemoteProblem) as error:
+            log.warning("accepted_unchecked", what="guests", error=str(error))
+            return replacement
+        guests = {
+            asked[user_id]: [id_text(one) for one in ids if one not in asked]
+            for user_id, ids in found.items()
+        }
+        return msgspec.structs.replace(replacement, guests=guests)
 
     def category(self, category_id: str) -> Category:
         """The notification category with this id, from the user service client's cache.

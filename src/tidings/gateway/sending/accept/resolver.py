@@ -186,7 +186,7 @@ class RequestResolver:
                 fingerprint=fingerprint,
                 recipients=recipients,
                 dedupe_key=request.dedupe_key,
-                replacement=replacement,
+                replacement=replacement and await self.recipients.with_guests(replacement, recipients),
                 files=content.email.files,
                 warnings=warnings + delivery_warnings,
                 keeps_response=bool(delivery_warnings or replacement)
@@ -212,7 +212,7 @@ class RequestResolver:
             fingerprint=fingerprint,
             recipients=recipients,
             dedupe_key=request.dedupe_key,
-            replacement=replacement,
+            replacement=replacement and await self.recipients.with_guests(replacement, recipients),
             files=content.email.files,
             warnings=warnings
             + await self._find_delivery_warnings(request, content, policy, recipients, caller),
