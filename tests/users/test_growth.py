@@ -40,6 +40,8 @@ async def use_all(users: httpx.AsyncClient, count: int) -> None:
         await users.post("/audiences/list/members", json={"remove": names}),
         await users.post(f"/users/{names[0]}/mutes", json={"add": mutes, "remove": mutes}),
     ]
+    found = [one["user_id"] for one in answers[0].json()["recipients"]]
+    answers.append(await users.post("/recipients/guests", json={"user_ids": found}))
     assert [answer.status_code for answer in answers] == [200] * len(answers)
 
 

@@ -1,5 +1,6 @@
 """What a request with a `replace_key` does for one recipient (docs/reference/replacing.md)."""
 
+from stories.model.identity import find_guest
 from stories.model.people import User
 from stories.model.promise import Message, State
 from stories.model.world import KeyedRequest, World, Written
@@ -15,6 +16,13 @@ def _requests_of(world: World, key: str, user: User) -> list[KeyedRequest]:
 def find_latest(world: World, key: str, user: User) -> list[KeyedRequest]:
     """The latest request with the key of each of the user's ids."""
     return [one for one in _requests_of(world, key, user) if one.is_latest]
+
+
+def find_of_guests(world: World, key: str, user: User, recipients: list[User]) -> list[KeyedRequest]:
+    """The requests to the guests at the user's unconfirmed addresses, unless those are recipients too."""
+    guests = [guest for address in user.unconfirmed if (guest := find_guest(world, address))]
+    others = [guest for guest in guests if all(guest is not one for one in (user, *recipients))]
+    return [request for guest in others for request in _requests_of(world, key, guest)]
 
 
 def is_cancelled(request: KeyedRequest) -> bool:
@@ -54,31 +62,39 @@ def is_outdated(world: World, key: str, user: User, written: Written) -> bool:
     return any(written < one.written for one in (*cancels, *_requests_of(world, key, user)))
 
 
-def keep_latest(world: World, latest: KeyedRequest, written: Written) -> list[Message]:
+def keep_latest(
+    world: World, latest: KeyedRequest, written: Written, of_guests: list[KeyedRequest]
+) -> list[Message]:
     """A duplicate moves the latest's time forward. Returns the cancelled messages of merged ids."""
     requests = _requests_of(world, latest.key, latest.messages[0].user)
     latest.written = max(written, *(one.written for one in requests))
-    return _end_others(world, latest, races=False)
+    is_late = any(latest.written < one.written for one in of_guests)
+    return _end_others(world, latest, [] if is_late else of_guests, races=False)
 
 
-def take_over(world: World, request: KeyedRequest, *, races: bool) -> list[Message]:
+def take_over(
+    world: World, request: KeyedRequest, of_guests: list[KeyedRequest], *, races: bool
+) -> list[Message]:
     """Make a request the latest, unless it is older. Returns the earlier messages that it has cancelled.
 
     A request `races` if the same jump of the clock has made it and other work due.
     """
     user = request.messages[0].user
-    if is_outdated(world, request.key, user, request.written):
+    is_late = any(request.written < one.written for one in of_guests)
+    if is_late or is_outdated(world, request.key, user, request.written):
         world.cancel(request.messages)
         return []
     world.keyed.append(request)
-    return _end_others(world, request, races=races)
+    return _end_others(world, request, of_guests, races=races)
 
 
-def _end_others(world: World, latest: KeyedRequest, *, races: bool) -> list[Message]:
+def _end_others(
+    world: World, latest: KeyedRequest, of_guests: list[KeyedRequest], *, races: bool
+) -> list[Message]:
     others = [one for one in _requests_of(world, latest.key, latest.messages[0].user) if one is not latest]
     for other in others:
         other.is_latest = False
-    waiting = [message for other in others for message in other.messages if message.is_open]
+    waiting = [message for other in others + of_guests for message in other.messages if message.is_open]
     if races:
         waiting = [one for one in waiting if world.now < one.due or not world.doubts.maybe()]
     world.cancel(waiting)

@@ -173,11 +173,13 @@ class Send(Step):
             request = self.replaces and KeyedRequest(
                 self.replaces, self.name, named, written, self.at, messages[0].due, messages
             )
+            together = [] if self.batch else [one for one, _ in recipients]
+            of_guests = replacing.find_of_guests(world, request.key, user, together) if request else []
             if request and (latest := replacing.find_repeated(world, request, has_used_id=has_used_id)):
-                replaced = replacing.keep_latest(world, latest, written)
+                replaced = replacing.keep_latest(world, latest, written, of_guests)
             else:
                 self._enter(world, messages)
-                replaced = replacing.take_over(world, request, races=races) if request else []
+                replaced = replacing.take_over(world, request, of_guests, races=races) if request else []
             world.response += ["a replaced notification" for _ in replaced]
 
     def _find_recipients(self, world: World, addresses: dict) -> list[tuple[User, set[Place]]]:

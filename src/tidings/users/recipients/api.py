@@ -20,7 +20,7 @@ from tidings.contracts.recipients import (
     SeparateGuests,
 )
 from tidings.kit.errors import FieldFault
-from tidings.kit.http.durability import skip_barrier
+from tidings.kit.http.durability import READS_ONLY, skip_barrier
 from tidings.kit.http.routes import Routes
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.postgres.commit_barrier import CommitBarrier
@@ -82,12 +82,11 @@ async def find_recipients(
     return Response(found, background=BackgroundTask(finder.prefetch, unchanged) if unchanged else None)
 
 
-@routes.post("/guests", status_code=200)
+@routes.post("/guests", status_code=200, opt=READS_ONLY)
 async def read_separate_guests(
-    data: JSONBody[GuestQuery], database: NamedDependency[Database], request: Request[Any, Any, Any]
+    data: JSONBody[GuestQuery], database: NamedDependency[Database]
 ) -> SeparateGuests:
     """Find the guests at the unconfirmed addresses of users, for requests with a `replace_key`."""
-    skip_barrier(request)
     return SeparateGuests(guests=await find_separate_guests(database, data.user_ids))
 
 

@@ -389,6 +389,16 @@ async def test_late_request_loses_to_another_api_key(booking, admin):
     assert await booking.waiting() == {first["id"]}
 
 
+async def test_late_repeat_cancels_nothing_of_another_api_key(booking, admin):
+    """However often an old request is repeated, the newer reminder stays."""
+    body = booking.body(19, written_at=booking.written(1))
+    await booking.post(body)
+    newer = await booking.post(booking.body(20), key=await add_key(admin, "notifications:write"))
+    for number in range(2):
+        assert (await booking.post(body | {"request_id": f"{booking.key}-{number}"}))["deduplicated"]
+    assert newer["id"] in await booking.waiting()
+
+
 @pytest.mark.parametrize("is_test", [False, True])
 async def test_reader_cancels_across_api_keys(booking, admin, is_test):
     """The cancel also stops late requests of other API keys. Live and test keys stay apart."""

@@ -214,13 +214,13 @@ class ReplacePlan:
         written_at = max(own_time, newest.written_at) if newest else own_time
         newer = newest if newest and wanted.written_at and wanted.written_at < newest.written_at else None
         if same := self._find_same(wanted, recipient, history, is_retry=is_retry):
+            if newer and newer not in history.latest:
+                # A late repeat does not cancel a newer request in another history, or take its time.
+                others, written_at = [], max(own_time, *(one.written_at for one in history.latest))
             same.written_at = written_at
             self.confirmed |= dict.fromkeys(same.ids, written_at)
             decision.duplicates[recipient.user_id] = DedupeHolder(same.ids[0], other_recipient=False)
-            decision.replaced += self._keep_only(same, history)
-            # A late repeat must not cancel a newer request in another history.
-            if newer in (None, same):
-                decision.replaced += self._cancel_waiting(others, same)
+            decision.replaced += self._keep_only(same, history) + self._cancel_waiting(others, same)
             return recipient.rows
         if newer or history.was_cancelled_after(wanted.written_at):
             self.successors |= dict.fromkeys(ids, newer.ids[0] if newer else None)
