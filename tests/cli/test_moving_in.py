@@ -254,11 +254,11 @@ async def test_dry_run_with_mailchimp_footer(stack, tmp_path):
 
 
 async def test_outdated_sendgrid_contact(stack, tmp_path):
-    """With the manual's option, a contact's `EXTERNAL_ID` does not replace the address of that account."""
+    """A contact's `EXTERNAL_ID` does not replace the confirmed address of that account."""
     move = Move.prepare(stack, "SendGrid", tmp_path)
     account = {"external_id": move.tag, "email": move.address("new"), "confirmed": True}
     (await stack.http.post(f"{stack.gateway}/v1/users/identify", json=account)).raise_for_status()
     (tmp_path / "contacts.csv").write_text(f"EMAIL,EXTERNAL_ID\n{move.address('old')},{move.tag}\n")
-    await move.run(*move.steps("users import")[0], "--column", "EXTERNAL_ID=ignore")
+    await move.run(*move.steps("users import")[0])
     found = await stack.http.get(f"{stack.gateway}/v1/users/{move.tag}")
     assert found.json()["email"] == move.address("new")

@@ -383,3 +383,37 @@ async def test_dropped_unconfirmed_address_keeps_its_suppression(users):
     for owner, reasons in {name: [], f"other-{name}": ["hard_bounce"]}.items():
         export = (await users.get(f"/users/{owner}/export")).json()
         assert [one["reason"] for one in export["suppressions"]] == reasons
+
+
+@pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["unstated", "unconfirmed"])
+async def test_line_keeps_confirmed_addresses_and_stores_the_rest(users, query):
+    name, address, phone, stale = uuid4().hex, fresh_address(), fresh_phone(), fresh_address()
+    await identify(users, name, email=address, phone=phone)
+    content = f"external_id,email,phone,name,unsubscribed\n{name},{stale},{fresh_phone()},Ada,yes\n"
+    result = await tried_and_imported(users, content, **query)
+    assert (result["updated"], result["adjustments"]) == (1, {"kept_details": 2})
+    account = await person(users, name)
+    assert (account["email"], account["phone"], account["name"]) == (address, phone, "Ada")
+    assert account["confirmed"] == {"email": True, "phone": True}
+    assert "email" in {one["channel"] for one in account["opt_outs"]}
+    (guest,) = await ids_of(users, stale)
+    assert bool((await person(users, guest))["opt_outs"]) is not bool(query)
+
+
+async def test_bounce_of_an_outdated_line_spares_the_confirmed_address(users):
+    name, address, stale = uuid4().hex, fresh_address(), fresh_address()
+    await identify(users, name, email=address)
+    await tried_and_imported(users, f"external_id,email,bounced\n{name},{stale},yes\n")
+    for one, count in ((stale, 1), (address, 0)):
+        assert len((await users.get("/suppressions", params={"email": one})).json()["suppressions"]) == count
+
+
+async def test_only_a_confirmed_line_replaces_a_confirmed_address(users):
+    name, address, new = uuid4().hex, fresh_address(), fresh_address()
+    await identify(users, name, email=address)
+    assert "adjustments" not in await tried_and_imported(
+        users, f"external_id,email\n{name},{address.upper()}\n"
+    )
+    result = await tried_and_imported(users, f"external_id,email\n{name},{new}\n", confirmed="true")
+    assert result["adjustments"] == {"changed_addresses": 1}
+    assert (await person(users, name))["email"] == new

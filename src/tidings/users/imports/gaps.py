@@ -13,7 +13,7 @@ from tidings.contracts.readings import Reading
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import FIELD_COLUMNS, FORMER_ADDRESS_DAYS
+from tidings.users.addresses import FIELD_COLUMNS, FORMER_ADDRESS_DAYS, confirmed_in
 from tidings.users.imports.batches import note
 from tidings.users.merges.rules import combine_details, discarded_details, is_merged_id
 
@@ -22,7 +22,7 @@ StoredUser = Mapping[str, Any]
 Readings = Mapping[str, Reading | None]
 
 _READ = f"""
-    select id, {FIELD_COLUMNS}, readings, preferences, confirmations is not null as has_stated_address, array(
+    select id, {FIELD_COLUMNS}, readings, preferences, confirmations, array(
         select address from left_addresses
         where user_id = users.id and left_at > now() - interval '{FORMER_ADDRESS_DAYS} days'
     ) as left_addresses
@@ -43,7 +43,7 @@ def only_fills_gaps(person: NewUser, stored: StoredUser) -> bool:
     """
     if person.external_id or stored["external_id"] is None:
         return is_merged_id(person.external_id, stored)
-    return bool(stored["has_stated_address"] or former_addresses_in(person, stored))
+    return bool(stored["confirmations"] is not None or former_addresses_in(person, stored))
 
 
 def former_addresses_in(person: NewUser, stored: StoredUser) -> dict[str, str]:
@@ -55,6 +55,16 @@ def former_addresses_in(person: NewUser, stored: StoredUser) -> dict[str, str]:
 def without_former_addresses(person: NewUser, stored: StoredUser) -> NewUser:
     """The user in a line, without the addresses that the account has left."""
     return replace(person, **dict.fromkeys(former_addresses_in(person, stored)))
+
+
+def confirmed_addresses_against(person: NewUser, stored: StoredUser) -> dict[str, str]:
+    """The account's confirmed addresses by field, except those that a line could not replace anyway."""
+    if only_fills_gaps(person, stored):
+        return {}
+    former = former_addresses_in(person, stored)
+    return {
+        name: stored[name] for name, is_so in confirmed_in(stored).items() if is_so and name not in former
+    }
 
 
 def fill_gaps(stored: StoredUser, person: NewUser, readings: Readings) -> dict[str, Any]:

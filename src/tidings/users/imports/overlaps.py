@@ -19,6 +19,9 @@ from tidings.users.erased_addresses import find_erased_addresses
 from tidings.users.imports.batches import note
 from tidings.users.imports.clearing import EmptyCellRule
 from tidings.users.imports.gaps import (
+    StoredUser,
+    confirmed_addresses_against,
+    former_addresses_in,
     only_fills_gaps,
     read_stored_users,
     warn_of_kept_details,
@@ -74,6 +77,10 @@ _TAKEOVER = (
     "This account takes over the guest at its address, with their lists and history, even if the address is "
     "mistyped. To merge guests only at confirmed addresses, read a column as confirmed"
 )
+_KEPT_CONFIRMED = (
+    "The account {!r} keeps its confirmed {}, and does not take {}. The rest of the line is stored. If the "
+    "address is new and confirmed, import the line with confirmed=true, or with yes in its confirmed column"
+)
 _REPEATS = {Adjustment.MERGED_LINES, Adjustment.CONFLICTING_LINES}
 _REPLACED = """
     select line, external_id, concat_ws(' and the ',
@@ -103,26 +110,37 @@ class Overlaps:
         self._earlier: dict[int, _Earlier] = {}
         self._confirmed: dict[int, int] = {}
 
-    def keep_confirmed_addresses(self, row: Row) -> Row:
-        """The next row, without unconfirmed addresses that would replace an earlier line's confirmed one."""
+    def keep_confirmed_addresses(self, row: Row, stored: StoredUser | None) -> Row:
+        """The next row, without addresses that it does not confirm and that would replace confirmed ones.
+
+        An earlier line's confirmed address comes before the stored one, because it replaces that one.
+        """
         person = row.person
         if person is None or person.external_id is None or row.faults:
             return row
-        consent = row.consent
+        protected = confirmed_addresses_against(person, stored) if stored else {}
+        left_out: dict[str, str] = {}
         for kind, one in person.addresses.items():
             field = hash((person.external_id, kind.name))
             address = hash(kind.key(one))
             if person.confirmed:
                 self._confirmed[field] = address
-            elif person.confirmed is False and self._confirmed.get(field, address) != address:
-                person = replace(person, **{kind.name: None})
-                if kind.name == "email" and consent.suppressed:  # it is not about the address that stays
-                    dropped = ((one, consent.suppressed),)
-                    consent = dataclasses.replace(consent, suppressed=None, other_suppressed=dropped)
-        return row if person is row.person else dataclasses.replace(row, person=person, consent=consent)
+            elif self._confirmed.get(field, hash(kind.key(protected.get(kind.name, one)))) != address:
+                left_out[kind.name] = one
+        if not left_out:
+            return row
+        consent = row.consent
+        if "email" in left_out and consent.suppressed:  # it is not about the address that stays
+            others = (*consent.other_suppressed, (left_out["email"], consent.suppressed))
+            consent = dataclasses.replace(consent, suppressed=None, other_suppressed=others)
+        person = replace(person, **dict.fromkeys(left_out))
+        return dataclasses.replace(row, person=person, consent=consent, left_out=left_out)
 
-    def notes(self, line: int, person: NewUser, stored: Mapping[str, Any] | None) -> Iterator[ImportFault]:
-        """The warnings for the next line. `stored` has the addresses of the user that it finds."""
+    def notes(
+        self, line: int, person: NewUser, stored: StoredUser | None, left_out: Mapping[str, str]
+    ) -> Iterator[ImportFault]:
+        """The warnings for the next line. `stored` is the user that it finds, and `left_out` is its row's."""
+        yield from self._warn_of_left_out(line, person, stored, left_out)
         key = key_of(person)
         if key is None:
             return
@@ -147,17 +165,27 @@ class Overlaps:
         if person.external_id and stored["external_id"] is None and not same:
             yield note(Adjustment.TAKEN_OVER_GUESTS, line, _TAKEOVER, "$.external_id")
         for kind, new in without_former_addresses(person, stored).addresses.items():
-            if stored[kind.name] and kind.key(stored[kind.name]) != kind.key(new):
+            if kind.name not in left_out and kind.key(stored[kind.name] or new) != kind.key(new):
                 message = f"{new} replaces the stored {kind.noun} of this user. Their opt-outs apply to both"
                 yield note(Adjustment.CHANGED_ADDRESSES, line, message, f"$.{kind.name}")
+
+    def _warn_of_left_out(
+        self, line: int, person: NewUser, stored: StoredUser | None, left_out: Mapping[str, str]
+    ) -> Iterator[ImportFault]:
+        """Former addresses, and those that lose against another line's, have their own warnings."""
+        former = former_addresses_in(person, stored) if stored and left_out else {}
+        for name, one in left_out.items():
+            if name not in former and hash((person.external_id, name)) not in self._confirmed:
+                message = _KEPT_CONFIRMED.format(person.external_id, name, one)
+                yield note(Adjustment.KEPT_DETAILS, line, message, f"$.{name}")
 
 
 def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
     if path == "$.external_id" and earlier.address and earlier.address != this.address:
         message = (
             f"Line {earlier.line} has the same external_id with another address. Both lines become one user, "
-            "with the opt-outs of both. The later address wins, unless it is unconfirmed and the earlier "
-            "one is confirmed. If they are two people, give each their own id"
+            "with the opt-outs of both. The later address wins, unless only the earlier one is "
+            "confirmed. If they are two people, give each their own id"
         )
         return note(Adjustment.CONFLICTING_LINES, this.line, message, path)
     message = (
@@ -182,7 +210,10 @@ async def compare_with_stored(
     people = {row.line: row.person for row in rows if row.person and not row.faults}
     stored = {line: users[ids[line]] for line in people if ids.get(line) in users}
     replacing = {line: ids[line] for line, user in stored.items() if not only_fills_gaps(people[line], user)}
-    notes = [one for line, person in people.items() for one in overlaps.notes(line, person, stored.get(line))]
+    fitted = {row.line: overlaps.keep_confirmed_addresses(row, stored.get(row.line)) for row in rows}
+    notes: list[ImportFault] = []
+    for line, person in people.items():
+        notes += overlaps.notes(line, person, stored.get(line), fitted[line].left_out)
     repeated = {one.line for one in notes if one.kind in _REPEATS}
     clearings, about_cells = overlaps.empty_cells.decide(rows, stored, replacing=replacing, repeated=repeated)
     notes += await at_former_addresses(connection, rows, ids)
@@ -193,7 +224,6 @@ async def compare_with_stored(
     if audience:
         by_address = {line: people[line] for line in stored if people[line].external_id is None}
         notes += await _warn_of_returned_users(connection, by_address, ids, audience, keys)
-    fitted = {row.line: overlaps.keep_confirmed_addresses(row) for row in rows}
     for line, user in stored.items():
         notes += warn_of_kept_details(line, people[line], fitted[line].readings, user)
         if line not in replacing:

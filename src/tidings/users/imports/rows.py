@@ -31,6 +31,8 @@ class Row:
     clearing: Clearing | None = None
     corrects_manual: bool = False
     """Whether the line is an unsubscribe that earlier imports have stored as a `manual` suppression."""
+    left_out: Mapping[str, str] = field(default_factory=dict)
+    """The line's addresses that the account does not get, because it keeps its confirmed ones, by field."""
 
     @property
     def counted(self) -> list[str]:

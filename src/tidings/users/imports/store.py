@@ -1,12 +1,13 @@
 """SQL for imports, with few statements for each batch."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from uuid import UUID
 
 import asyncpg
+from msgspec import structs
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.channels import ADDRESS_KINDS
@@ -32,6 +33,7 @@ from tidings.users.imports.overlaps import (
 from tidings.users.imports.rows import Row
 from tidings.users.imports.user_store import ImportedUser, LineWriter, statements_by_user
 from tidings.users.older_calls.placeholders import end_placeholders, settle_placeholders
+from tidings.users.opt_outs.rules import Choice
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.confirmations import AddressStatement, Confirmer, lock_with_guests, statements_of
 from tidings.users.people.identities import attach_ids, find_ids, lock_names
@@ -184,6 +186,7 @@ class ImportStore:
         cleared = await clear_details(connection, rows, ids.values())
         known = set(ids.values()).difference(proposed)
         owners = await self._refuse_at_addresses(connection, _rejected(rows))
+        await self._opt_outs.refuse_at_addresses(connection, _opt_outs_at_left_out_addresses(rows, ids))
         opted_out = await self._keep_consent(
             connection, [*((ids.get(key), one) for key, one in by_key.items()), *owners]
         )
@@ -269,6 +272,21 @@ def _statements_by_key(rows: Iterable[Row], caller: Principal) -> dict[str, list
         if some := statements_of(row.person, actor=caller.owner, sandbox=caller.sandbox, is_imported=True):
             statements.setdefault(_key_of_line(row.line, row.person), []).extend(some)
     return statements
+
+
+def _opt_outs_at_left_out_addresses(
+    rows: Iterable[Row], ids: Mapping[str, UUID]
+) -> list[tuple[UUID | None, NewUser, frozenset[Choice]]]:
+    """The opt-outs at addresses that accounts do not get. An unconfirmed address may be a stranger's."""
+    return [
+        (
+            ids.get(_key_of_line(row.line, person)),
+            structs.replace(NewUser(), **row.left_out),
+            row.consent.refused,
+        )
+        for row in rows
+        if row.left_out and (person := row.person) and person.confirmed is not False
+    ]
 
 
 def _key_of_line(line: int, person: NewUser) -> str:
