@@ -177,7 +177,7 @@ async def test_import_from_the_suppression_list(page, check):
     await page.get_by_text("1 person whose address bounced gets no emails").wait_for()
     await page.get_by_role("button", name="Import 1 line").click()
     await page.get_by_role("link", name="Open the suppression list").click()
-    await expect(page.get_by_role("row", name=address)).to_contain_text("bounced")
+    await expect(page.get_by_role("row", name=address)).to_contain_text("The bounce was imported")
 
 
 async def test_empty_cells(page, check, stack):

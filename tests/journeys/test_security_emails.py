@@ -216,6 +216,38 @@ async def test_confirmation_ends_a_bounce_without_delivery_reports(world):
     await world.until(await send(world, address, "transactional", priority="bulk"), ("sent", None))
 
 
+async def import_bounce(world, address):
+    response = await world.stack.http.post(
+        f"{world.stack.gateway}/v1/users/import",
+        params={"means": "bounces"},
+        content=f"email\n{address}\n",
+        headers={"Content-Type": "text/csv"},
+    )
+    response.raise_for_status()
+
+
+async def test_receipt_bypasses_sendgrids_list_and_ends_an_imported_bounce(world):
+    """The newsletter before it is stopped, and its timeline says what would be sent."""
+    address = someone("dropped-bounce")
+    await import_bounce(world, address)
+    found = await world.until(await send(world, address, "marketing"), SUPPRESSED)
+    assert "hard_bounce. An email of a required category would be sent" in str(found["timeline"])
+    url = f"{world.stack.gateway}/v1/notifications/dry-run"
+    tried = await world.stack.http.post(url, json=request(address, "transactional"))
+    assert "an imported bounce does not stop required categories" in tried.text
+    await world.until(await send(world, address, "transactional", priority="critical"), DELIVERED)
+    assert await world.suppressed(address) == []
+
+
+async def test_receipt_that_bounces_after_an_imported_bounce_stops_the_next(world):
+    """The entry then allows one security email a day."""
+    address = someone("bounced")
+    await import_bounce(world, address)
+    await world.until(await send(world, address, "transactional"), ("bounced", "hard_bounce"))
+    assert (await entry_of(world, address))["allows"] == "one_security_a_day"
+    await world.until(await send(world, address, "transactional"), SUPPRESSED)
+
+
 async def test_copy_of_security_email_gets_no_exception(world):
     """The copy does not use up the try of its address."""
     address, copy = someone("delivered"), someone("bounced")

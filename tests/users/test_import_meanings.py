@@ -78,7 +78,7 @@ def postmark_file(form: str, rows: list[tuple[str, str, str]]) -> tuple[str | by
     [
         ({"means": "unsubscribes"}, REQUIRED),
         ({"means": "unsubscribes", "category": "newsletter"}, ALL - {"newsletter"}),
-        ({"means": "bounces"}, {"security"}),
+        ({"means": "bounces"}, REQUIRED),
         ({"means": "complaints"}, set()),
         ({"means": "complaints", "category": "newsletter"}, REQUIRED),
     ],
@@ -101,12 +101,12 @@ async def test_meaning_holds_in_any_order(users: httpx.AsyncClient, query: Any, 
 
 
 async def test_imported_bounce_does_not_expire(users: httpx.AsyncClient) -> None:
-    """SendGrid's bounces stay on the list, and allow one security email a day."""
+    """SendGrid's bounces stay on the list, and allow required emails."""
     address = fresh_address()
     file = json.dumps([{"created": 1, "email": address, "reason": "550 No,\nnever", "status": "5.1.1"}])
     await imported(users, file, JSON, means="bounces")
     (entry,) = await entries(users, address)
-    assert (entry["reason"], entry["allows"]) == ("hard_bounce", "one_security_a_day")
+    assert (entry["reason"], entry["allows"]) == ("hard_bounce", "required")
     assert not entry.get("expires_at")
 
 
@@ -132,7 +132,7 @@ async def test_earlier_entry_that_stops_resets(
     await users.delete(f"/suppressions/{entry['id']}")
     for _ in range(2):
         assert (await imported(users, file, **second))["warnings"] == ""
-    assert await arriving(users, address) == (REQUIRED if "category" in second else {"security"})
+    assert await arriving(users, address) == REQUIRED
 
 
 async def test_subscribers_is_the_default(users: httpx.AsyncClient) -> None:

@@ -62,6 +62,16 @@ async def confirm(users, address):
     return {one["code"]: one["message"] for one in json.loads(response.headers.get("Tidings-Warning", "[]"))}
 
 
+async def import_bounce(users, address):
+    response = await users.post(
+        "/users/import",
+        params={"means": "bounces"},
+        content=f"email\n{address.upper()}\n",
+        headers={"Content-Type": "text/csv"},
+    )
+    response.raise_for_status()
+
+
 @pytest.fixture
 def address():
     return fresh_address()
@@ -351,3 +361,56 @@ async def test_setting_keeps_a_tried_bounce_after_a_confirmation(
     ):
         assert list(await confirm(strict, address)) == ["address_suppressed"]
     assert len(await entries(users, address)) == 1
+
+
+async def test_imported_bounce_allows_required_emails_until_one_bounces(users, address):
+    """Neither a provider's drop nor another import changes what the entry stops."""
+    await import_bounce(users, address)
+    await report(users, address, "hard_bounce", **DROP)
+    assert [await try_email(users, address) for _ in range(2)] == [None, None]
+    assert await stopped(users, address) == ["marketing"]
+    await report(users, address, "hard_bounce")
+    assert await stopped(users, address) == ALL_BUT_SECURITY
+    await import_bounce(users, address)
+    assert await stopped(users, address) == ALL_BUT_SECURITY
+    (entry,) = await entries(users, address)
+    assert not entry.get("expires_at")
+
+
+async def test_confirmation_after_sign_up_ends_an_imported_bounce(users, address, add_user):
+    """The guest is merged. Importing the file again stops no receipts."""
+    guest = await add_user(email=address)
+    await import_bounce(users, address)
+    await users.post("/users/identify", json={"external_id": address, "email": address})
+    assert await confirm(users, address) == {}
+    assert await stopped(users, address) == []
+    assert (await users.get(f"/users/{guest}")).json()["external_id"] == address
+    await import_bounce(users, address)
+    assert await stopped(users, address) == ["marketing"]
+
+
+@pytest.mark.parametrize("way", ["unknown account", "unstated", "repeat", "import"])
+async def test_old_confirmation_does_not_end_an_imported_bounce(users, address, add_user, way):
+    """The user may have confirmed the address before it bounced. Receipts are sent, so nothing warns."""
+    account = {"external_id": address, "email": address}
+    if way == "unstated":
+        await add_user(**account)
+    elif way == "repeat":
+        await confirm(users, address)
+    await import_bounce(users, address)
+    if way == "import":
+        await users.post("/users/identify", json=account)
+        line = json.dumps(account | {"confirmed": True})
+        await users.post("/users/import", content=line, headers={"Content-Type": "application/x-ndjson"})
+    else:
+        assert await confirm(users, address) == {}
+    assert (await users.get(f"/users/{address}")).json()["confirmed"] == {"email": True}
+    assert await stopped(users, address) == ["marketing"]
+
+
+async def test_changed_address_with_confirmation_ends_an_imported_bounce(users, address):
+    """The account did not have the address, so the confirmation is new."""
+    await import_bounce(users, address)
+    for email in (fresh_address(), address):
+        await users.post("/users/identify", json={"external_id": address, "email": email, "confirmed": True})
+    assert await entries(users, address) == []

@@ -48,6 +48,8 @@ _ABOUT = re.compile(r" \(notification ([0-9a-f-]{36})\)$")
 
 def words_of_exception(entry: Suppression) -> str:
     """The emails that an entry with `allows` does not stop."""
+    if entry.allows is AllowedEmails.REQUIRED and entry.reason is SuppressionReason.HARD_BOUNCE:
+        return "The bounce was imported, so required emails, such as receipts, are sent until one bounces"
     if entry.allows is AllowedEmails.REQUIRED:
         return "Required emails, such as receipts and password resets, are still sent"
     if entry.next_try_at:

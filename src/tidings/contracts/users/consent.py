@@ -111,9 +111,9 @@ def find_suppression(
 ) -> Obstacle | None:
     """The first of an address's entries that stops a notification `at` that time, by default now.
 
-    Neither an unsubscription nor a complaint about an optional category stops required categories. The reply
-    STOP does, because providers and carriers then block the number anyway. Without a `notification_id`, the
-    answer is for a new notification.
+    An unsubscription, an imported bounce or a complaint about an optional category does not stop required
+    categories. The reply STOP does, because providers and carriers then block the number anyway. Without a
+    `notification_id`, the answer is for a new notification.
     """
     is_required = category is not None and category.required
     is_security = category is not None and category.id == SECURITY.id

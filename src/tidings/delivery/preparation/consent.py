@@ -30,10 +30,6 @@ _SKIPPED_IF_REQUIRED = [
     Decision(step, Verdict.SKIPPED, REQUIRED)
     for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS)
 ]
-_EXCEPTIONS = {
-    AllowedEmails.REQUIRED: "a complaint about an optional category does not stop required categories",
-    AllowedEmails.ONE_SECURITY_A_DAY: "after a bounce, one security email a day is tried",
-}
 _REQUIRED_PASSES = "An email of a required category"
 _SECURITY_PASSES = f"An email of the category `{SECURITY.id}`"
 REASON_BY_OBSTACLE: dict[str, Reason] = {
@@ -84,7 +80,7 @@ def check_consent(
         trace.note(Step.SUPPRESSION, Verdict.STOPPED, obstacle.reason)
         return _suppress(obstacle, category, passing=_describe_passing(entries, at))
     if entries:
-        exceptions = [_EXCEPTIONS[one.allows] for one in entries if one.allows]
+        exceptions = [_describe_exception(one) for one in entries if one.allows]
         trace.note(Step.SUPPRESSION, Verdict.SKIPPED, "; ".join(exceptions) or REQUIRED)
     elif CHANNELS[channel].single_kind:
         trace.note(Step.SUPPRESSION, Verdict.PASSED)
@@ -98,6 +94,15 @@ def check_consent(
         trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, SHOWS_NOTHING if shows_nothing else "it is critical")
         return None
     return _check_quiet_hours(message, contact, channel, at, trace)
+
+
+def _describe_exception(entry: SuppressionTerms) -> str:
+    """The reason why an entry with `allows` lets an email through."""
+    if entry.allows is AllowedEmails.ONE_SECURITY_A_DAY:
+        return "after a bounce, one security email a day is tried"
+    if entry.reason is SuppressionReason.HARD_BOUNCE:
+        return "an imported bounce does not stop required categories"
+    return "a complaint about an optional category does not stop required categories"
 
 
 def _describe_passing(entries: list[SuppressionTerms], at: datetime) -> str | None:

@@ -103,16 +103,17 @@ class Effects:
         nothing = f"{stopped}, not even password resets."
         if self._subject.adds_users or self._stop_security:
             return nothing
+        only_required = f"{stopped}, except for receipts, password resets and other required emails."
         if reason is SuppressionReason.HARD_BOUNCE:
             return (
-                f"{stopped}. One password reset or other security email a day is still tried. They get all "
-                "emails again when your provider reports its delivery, or when they then confirm the address "
-                "in your application."
+                f"{only_required} After a bounce in Tidings, only one security email a day is tried. They "
+                "get all emails again when your provider reports a delivery, or when they confirm an address "
+                "that their account has as unconfirmed."
             )
         if reason is not SuppressionReason.COMPLAINT:
             return nothing
         if self._subject.category:
-            return f"{stopped}, except for receipts, password resets and other required emails."
+            return only_required
         if self._subject.means is ImportMeaning.COMPLAINTS:
             return (
                 f"{nothing} To allow required emails, say which emails they complained about: add "

@@ -136,7 +136,7 @@ async def _warn_of_stricter_entries(
         for row in rows
         if row.person
         and (reason := row.consent.suppressed)
-        and allowed_after(reason, cause, is_required=False)
+        and allowed_after(reason, cause, is_required=False, is_imported=True)
     ]
     found = await connection.fetch(_STRICTER, *zip(*allowing, strict=True)) if allowing else []
     return [note(Adjustment.STRICTER_SUPPRESSIONS, row["line"], _STAYS_STRICTER, "$.email") for row in found]

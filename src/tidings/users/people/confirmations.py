@@ -224,8 +224,8 @@ def unmerged_among(matches: Iterable[GuestMatch]) -> list[UnmergedGuest]:
 class SuppressionList(Protocol):
     """The methods of `SuppressionStore` that confirmations need. Its package imports this one."""
 
-    async def end_tried_bounces(
-        self, connection: Connection, emails: Sequence[str], *, actor: str
+    async def end_bounces(
+        self, connection: Connection, emails: Sequence[str], *, were_unconfirmed: Sequence[str], actor: str
     ) -> None: ...
 
     async def find_stopping_required(self, connection: Connection, email: str) -> list[Suppression]: ...
@@ -265,13 +265,22 @@ class Confirmer:
             await release_former_addresses(connection, [address for _, address in confirmed])
             await keep_confirmed_details(connection, confirmed)
             await self.opt_outs.spread(connection, {user_id for user_id, _ in confirmed})
-        proofs = [one for _, one in changes if one.may_end_bounce and one.kind.name == "email"]
-        for actor in dict.fromkeys(one.actor for one in proofs):
-            emails = [one.address for one in proofs if one.actor == actor]
-            await self.suppressions.end_tried_bounces(connection, emails, actor=actor)
+        await self._end_bounces(connection, [(accounts[user_id], one) for user_id, one in changes])
         changed = {user_id for user_id, _ in changes}
         await self.forget(connection, changed.union(*(accounts[one]["paired_with"] for one in changed)))
         return changed
+
+    async def _end_bounces(
+        self, connection: Connection, changes: Sequence[tuple[Mapping[str, Any], AddressStatement]]
+    ) -> None:
+        """End the bounces that new confirmations disprove. Each account is as before its statement."""
+        proofs = [(row, one) for row, one in changes if one.may_end_bounce and one.kind.name == "email"]
+        for actor in dict.fromkeys(one.actor for _, one in proofs):
+            own = [(row, one.address) for row, one in proofs if one.actor == actor]
+            emails = [email for _, email in own]
+            # The first statement about an address may repeat a confirmation from long ago.
+            unconfirmed = [email for row, email in own if confirmed_in(row).get("email") is False]
+            await self.suppressions.end_bounces(connection, emails, were_unconfirmed=unconfirmed, actor=actor)
 
     async def merge_guests(self, connection: Connection, statements: Statements) -> list[GuestMatch]:
         """Merge the guests at confirmed addresses; returns them, and those who stay."""

@@ -38,7 +38,10 @@ _ADD = """
         as new (id, email, reason, source, expires_at, allows, category)
     order by lower(email), reason
     on conflict (lower(email), reason) do update set
-        allows = case when held.allows is not null then excluded.allows end,
+        allows = case
+            when held.allows = 'required' then excluded.allows
+            when excluded.allows is not null then held.allows
+        end,
         tried_by = null,
         category = case
             when held.allows is null then held.category
@@ -81,7 +84,7 @@ class CauseStore:
                 if failed := await connection.fetch(_FAIL_TRY, new.email):
                     await self._suppressions.forget_owners(connection, failed)
                 return
-            (row,) = await _add(connection, {entry_id: new}, cause)
+            (row,) = await _add(connection, {entry_id: new}, cause, is_imported=False)
             is_new = row["id"] == entry_id
             if is_new or not cause.is_category_pending:  # such a report is repeated every few seconds
                 await self._suppressions.record_addition(connection, row, actor, is_new=is_new)
@@ -90,13 +93,14 @@ class CauseStore:
     async def add_all(
         self, connection: Connection, entries: Sequence[NewSuppression], cause: SuppressionCause
     ) -> None:
-        """Add imported entries as if they were reported, in a transaction that is about to end.
+        """Add imported entries with their causes, in a transaction that is about to end.
 
         The `cause` is that of the complaints among them.
         """
         complaints = {new_id(): one for one in entries if one.reason is SuppressionReason.COMPLAINT}
         others = {new_id(): one for one in entries if one.reason is not SuppressionReason.COMPLAINT}
-        rows = await _add(connection, complaints, cause) + await _add(connection, others, SuppressionCause())
+        rows = await _add(connection, complaints, cause, is_imported=True)
+        rows += await _add(connection, others, SuppressionCause(), is_imported=True)
         if rows:
             await self._suppressions.forget_owners(connection, rows)
 
@@ -119,7 +123,11 @@ class CauseStore:
 
 
 async def _add(
-    connection: Connection, entries: Mapping[UUID, NewSuppression], cause: SuppressionCause
+    connection: Connection,
+    entries: Mapping[UUID, NewSuppression],
+    cause: SuppressionCause,
+    *,
+    is_imported: bool,
 ) -> list[Record]:
     """Add entries with the same cause. The keys are the ids for those that are new."""
     if not entries:
@@ -128,7 +136,7 @@ async def _add(
     is_required = await connection.fetchval(_IS_REQUIRED, cause.category)
     rows = []
     for entry_id, one in entries.items():
-        allows = allowed_after(one.reason, cause, is_required=is_required)
+        allows = allowed_after(one.reason, cause, is_required=is_required, is_imported=is_imported)
         rows.append((entry_id, one.email, one.reason, one.source, one.expires_at, allows, cause.category))
     ids, emails, reasons, *terms = zip(*rows, strict=True)
     await connection.execute(_DELETE_EXPIRED, emails, reasons, at)

@@ -52,14 +52,15 @@ def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppres
 
 
 def allowed_after(
-    reason: SuppressionReason, cause: SuppressionCause, *, is_required: bool
+    reason: SuppressionReason, cause: SuppressionCause, *, is_required: bool, is_imported: bool
 ) -> AllowedEmails | None:
-    """The emails that a reported entry allows. `is_required` is about the category of the cause.
+    """The emails that a new entry allows. `is_required` is about the category of the cause.
 
     An entry never allows more later, so a complaint allows required ones while its category is being read.
+    An imported bounce may be years old, so required emails are sent until one of them bounces.
     """
     if reason is SuppressionReason.HARD_BOUNCE:
-        return AllowedEmails.ONE_SECURITY_A_DAY
+        return AllowedEmails.REQUIRED if is_imported else AllowedEmails.ONE_SECURITY_A_DAY
     is_optional = cause.category is not None and not is_required
     if reason is SuppressionReason.COMPLAINT and (is_optional or cause.is_category_pending):
         return AllowedEmails.REQUIRED

@@ -83,12 +83,15 @@ _USERS_OF = f"""
     union select user_id from destinations where key = any($2::text[])
 """
 _REMOVE = "delete from {} where {} returning *"
-_REMOVE_TRIED = _REMOVE.format(
+_REMOVE_DISPROVED = _REMOVE.format(
     "suppressions",
     """id = any(array(
         select (select id from suppressions where lower(email) = lower(given) and reason = 'hard_bounce')
         from unnest($1::text[]) as given
-    )) and tried_by is not null""",
+    )) and (
+        tried_by is not null
+        or allows = 'required' and lower(email) in (select lower(one) from unnest($2::text[]) as one)
+    )""",
 )
 _AT_EMAIL = """
     select * from suppressions where lower(email) = lower($1) and (expires_at is null or expires_at > $2)
@@ -217,14 +220,17 @@ class SuppressionStore:
         statement = _REMOVE.format(kind.suppression_table, f"{is_address(kind, '$1')} and reason = any($2)")
         await self._take_off(actor, [statement], address, list(PRESUMED_DEAD))
 
-    async def end_tried_bounces(self, connection: Connection, emails: Sequence[str], *, actor: str) -> None:
+    async def end_bounces(
+        self, connection: Connection, emails: Sequence[str], *, were_unconfirmed: Sequence[str], actor: str
+    ) -> None:
         """Delete the bounces of newly confirmed addresses that got a security email since they last bounced.
 
         The confirmation shows that this email has arrived, even if no provider reports deliveries.
+        Imported bounces record no tries, so they end for the addresses that `were_unconfirmed` until now.
         """
         if not self.rows.stop_security:
-            gone = await connection.fetch(_REMOVE_TRIED, emails)
-            why = "The recipient confirmed the address after a security email"
+            gone = await connection.fetch(_REMOVE_DISPROVED, emails, were_unconfirmed)
+            why = "The recipient confirmed the address after the bounce"
             await self._record_removals(connection, gone, actor, why)
 
     async def find_stopping_required(self, connection: Connection, email: str) -> list[Suppression]:
