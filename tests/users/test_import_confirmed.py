@@ -387,6 +387,7 @@ async def test_dropped_unconfirmed_address_keeps_its_suppression(users):
 
 @pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["unstated", "unconfirmed"])
 async def test_line_keeps_confirmed_addresses_and_stores_the_rest(users, query):
+    """Its opt-out stops the account. It stops the line's address too, unless that is called unconfirmed."""
     name, address, phone, stale = uuid4().hex, fresh_address(), fresh_phone(), fresh_address()
     await identify(users, name, email=address, phone=phone)
     content = f"external_id,email,phone,name,unsubscribed\n{name},{stale},{fresh_phone()},Ada,yes\n"
@@ -401,6 +402,7 @@ async def test_line_keeps_confirmed_addresses_and_stores_the_rest(users, query):
 
 
 async def test_bounce_of_an_outdated_line_spares_the_confirmed_address(users):
+    """Only the line's own address is suppressed."""
     name, address, stale = uuid4().hex, fresh_address(), fresh_address()
     await identify(users, name, email=address)
     await tried_and_imported(users, f"external_id,email,bounced\n{name},{stale},yes\n")
@@ -409,6 +411,7 @@ async def test_bounce_of_an_outdated_line_spares_the_confirmed_address(users):
 
 
 async def test_only_a_confirmed_line_replaces_a_confirmed_address(users):
+    """The same address in other capitals is no change, and gets no warning."""
     name, address, new = uuid4().hex, fresh_address(), fresh_address()
     await identify(users, name, email=address)
     assert "adjustments" not in await tried_and_imported(
