@@ -126,13 +126,13 @@ async def move(users, account, **fields):
 @EVERY_WAY
 @pytest.mark.parametrize("confirmed", [False, True])
 async def test_opt_out_stops_the_guest_at_a_former_address(*, users, news, email, ada, turn, confirmed):
-    """Also after a second move, and until the account takes the opt-out back."""
+    """Also after a second move, until the account takes it back. Not if the new address is confirmed."""
     guest = await import_subscriber(users, news, email)
     for _ in range(2):
         await move(users, ada, confirmed=confirmed)
     assert await obstacles_of(users, guest) == {}
     await turn(users, news, ada, wanted=False)
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert await obstacles_of(users, guest) == ({} if confirmed else {"marketing": OFF})
     await turn(users, news, ada, wanted=True)
     assert await obstacles_of(users, guest) == {}
 
@@ -164,7 +164,7 @@ async def test_merged_account_still_stops_its_guest(users, news, guest, ada, has
     """The account may also lose the address in the merge."""
     if has_moved:
         await move(users, ada)
-    other = await identify(users, email=fresh_address(), confirmed=True)
+    other = await identify(users, email=fresh_address(), confirmed=False)
     (await users.post(f"/users/{other['id']}/merge", json={"from": ada["id"]})).raise_for_status()
     await change(users, "unsubscribe", other["id"], news)
     assert await obstacles_of(users, guest) == {"marketing": OFF}

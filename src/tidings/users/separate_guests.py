@@ -32,12 +32,14 @@ _GUESTS_OF_EACH = f"""
     where asked.id = any($1::uuid[]) group by asked.id
 """  # noqa: S608 - the same
 # A guest who has joined a first list since the account left may be a new owner of the address.
+# An account that has confirmed its present address had probably mistyped the one that it never confirmed.
 _LEFT_GUESTS = " union ".join(
     f"""
     select guest.id from left_guests
         join users as account on account.id = account_id join users as guest on guest.id = guest_id
     where account_id = $1 and '{kind.name}' = any($2::text[]) and guest.external_id is null
         and {compared(kind, f"guest.{kind.name}")} = any(account.former_addresses)
+        and {is_unconfirmed(kind, "account")}
         and (was_member or not exists (select from audience_members where user_id = guest_id))
     """  # noqa: S608 - the same
     for kind in SINGLE_KINDS

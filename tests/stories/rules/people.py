@@ -13,6 +13,7 @@ REMINDER = Send("reminder", GUEST, at="afternoon")
 NEWSLETTER = Broadcast("letter", audience="subscribers")
 NEXT_LETTER = Broadcast("next", audience="subscribers")
 SUBSCRIBE = Subscribe("home@")
+MOVE = Identify("bo", "bo")
 CONFIRM = Identify("ada", "home", confirmed=True)
 CHANGE = Identify("ada", "new", confirmed=True)
 MISTYPE = Identify("bo", "home")
@@ -50,7 +51,7 @@ _UNCONFIRMED = [
     ),
     Story(
         "an account stops the guest at its former address until that guest subscribes again",
-        [SUBSCRIBE, MISTYPE, CORRECT, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEXT_LETTER],
+        [SUBSCRIBE, MISTYPE, MOVE, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEXT_LETTER],
     ),
     Story(
         "a merge moves the subscriber from a former address",
