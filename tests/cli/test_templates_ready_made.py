@@ -89,15 +89,14 @@ def test_welcome_is_what_the_first_request_sends() -> None:
 
 
 @pytest.mark.parametrize("name", ["welcome", "email-verification", "password-reset", "security-alert"])
-@pytest.mark.parametrize("given", [{}, {"name": ""}])
-def test_account_emails_greet_without_a_name(name, given) -> None:
-    """With an empty or missing name, each language only lacks the name and its separator."""
+def test_account_emails_greet_without_a_name(name) -> None:
+    """With an empty name, each language only lacks the name and its separator."""
     template = LocalTemplate.compile(name, CONTENTS)
-    others = {key: value for key, value in template.content.sample.items() if key != "name"}
+    variables = {**template.content.sample, "name": ""}
     for locale in LANGUAGES:
         named, nameless = (
             repr((one.email, one.push, one.inbox))
-            for one in (template.render(locale), preview(template.compiled, others | given, locale))
+            for one in (template.render(locale), preview(template.compiled, variables, locale))
         )
         assert " Ada" in named
         assert nameless == re.sub(r",? Ada\b", "", named)

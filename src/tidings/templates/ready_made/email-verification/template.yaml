@@ -3,7 +3,7 @@ category: security
 expires_after: {hours: valid_hours}
 schema:
   type: object
-  required: [link, valid_hours]
+  required: [name, link, valid_hours]
   properties:
     name: {type: string}
     link: {type: string, minLength: 1, writeOnly: true}

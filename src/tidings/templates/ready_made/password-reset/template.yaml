@@ -3,7 +3,7 @@ category: security
 expires_after: {minutes: valid_minutes}
 schema:
   type: object
-  required: [link, valid_minutes]
+  required: [name, link, valid_minutes]
   properties:
     name: {type: string}
     link: {type: string, minLength: 1, writeOnly: true}

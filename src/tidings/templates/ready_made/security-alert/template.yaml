@@ -2,7 +2,7 @@ default_locale: en
 category: security
 schema:
   type: object
-  required: [device, place, at, link]
+  required: [name, device, place, at, link]
   properties:
     name: {type: string}
     device: {type: string, minLength: 1}

@@ -1,3 +1,3 @@
-title: 'Willkommen{% if name|default("") %}, {{ name }}{% endif %}'
+title: 'Willkommen{% if name %}, {{ name }}{% endif %}'
 body: 'Ihr Konto ist bereit.'
 link: '{{ link }}'

@@ -1,3 +1,3 @@
-title: 'Welcome{% if name|default("") %}, {{ name }}{% endif %}'
+title: 'Welcome{% if name %}, {{ name }}{% endif %}'
 body: 'Your account is ready.'
 link: '{{ link }}'

@@ -2,7 +2,7 @@ default_locale: en
 category: general
 schema:
   type: object
-  required: [link]
+  required: [name, link]
   properties:
     name: {type: string}
     link: {type: string, minLength: 1}
