@@ -332,7 +332,7 @@ class OptOuts:
         An opt-out also applies to `address`, which the user may not have any more. An opt-in ends the
         opt-outs at the user's present addresses. Anywhere else it only ends the user's own.
         A choice only reaches an unconfirmed address if its owner made it, so if it is `address`.
-        But an opt-out always stops the guest at that address, even after the user has left it.
+        But an opt-out stops the guest there, and at a former address while the present one is unconfirmed.
         """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
         stopped: list[UUID] = []
