@@ -37,7 +37,7 @@ async def store_all_kinds_of_data(users, add_user):
     await merge(users, user_id, await add_user())
     email = fresh_address()
     await add_user(email=email)
-    for change in ({"email": email, "confirmed": False}, {"email": None}):
+    for change in ({"email": email, "confirmed": False}, {"email": fresh_address()}):
         (await users.patch(f"/users/{user_id}", json=change)).raise_for_status()
     left_list = await add_audience(users)
     for action in ("subscribe", "unsubscribe"):
