@@ -33,12 +33,12 @@ _MISREAD = """
 _STRICTER = """
     select given.line from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, reason)
     join suppressions on lower(suppressions.email) = lower(given.email) and suppressions.reason = given.reason
-    where allows is null and (expires_at is null or expires_at > now())
+    where allows is distinct from 'required' and (expires_at is null or expires_at > now())
     order by given.line
 """
 _STAYS_STRICTER = (
-    "The suppression list already has this address with an entry that also stops password resets, and that "
-    "entry stays. To allow them, remove the entry and import the file again"
+    "The suppression list already has this address with an entry that also stops receipts, and that "
+    "entry stays. To allow required emails, remove the entry and import the file again"
 )
 _WHY_REMOVED = "An earlier import read the recipient's unsubscribe as a manual entry"
 _CORRECTED = f"{_WHY_REMOVED}, which also stopped password resets. The opt-out replaces that entry"
