@@ -9,6 +9,7 @@ import pytest
 
 from broker.scripted import Gate, Script, messages
 from support.polling import eventually
+from support.timeouts import TIMEOUT
 from tidings.kit.broker.port import Acknowledge, Broker, BrokerTopology, Delay, Delivery, Reject, Settle
 
 
@@ -79,10 +80,13 @@ async def test_list_is_returned_if_its_consumer_stops(broker: Broker, queue: str
     first, second = Holding(), Holding()
     await broker.publish(queue, messages(4), bundled=True)
     consumer = await broker.consume_lists(queue, first, concurrency=4)
-    await eventually(lambda: consumer.in_flight == 4)
+    # It stops at the earliest moment, when it may still wait for the broker to confirm the subscription.
+    async with asyncio.timeout(TIMEOUT):
+        while consumer.in_flight < 4:  # noqa: ASYNC110 - an event would wake the test too late
+            await asyncio.sleep(0)
     await consumer.stop(limit=0)
     await broker.consume_lists(queue, second, concurrency=4)
-    await eventually(lambda: len(second.lists) == 1)
+    await eventually(partial(second.has, 4))
     assert [(one.message, one.redelivered) for one in second.lists[0]] == [(one, True) for one in messages(4)]
 
 
