@@ -69,7 +69,7 @@ async def import_bounce(users, address):
         content=f"email\n{address.upper()}\n",
         headers={"Content-Type": "text/csv"},
     )
-    return json.loads(response.raise_for_status().text.splitlines()[-1])["summary"]
+    return response.raise_for_status().text
 
 
 @pytest.fixture
@@ -371,7 +371,7 @@ async def test_imported_bounce_allows_required_emails_until_one_bounces(users, a
     assert await stopped(users, address) == ["marketing"]
     await report(users, address, "hard_bounce")
     assert await stopped(users, address) == ALL_BUT_SECURITY
-    assert (await import_bounce(users, address))["adjustments"] == {"stricter_suppressions": 1}
+    assert "has also bounced in Tidings" in await import_bounce(users, address)
     assert await stopped(users, address) == ALL_BUT_SECURITY
     (entry,) = await entries(users, address)
     assert not entry.get("expires_at")

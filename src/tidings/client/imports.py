@@ -57,7 +57,7 @@ _ADJUSTED: Mapping[str, tuple[str, str]] = {
     Adjustment.EXPIRING_SUPPRESSIONS: ("suppression", "with the default expiry"),
     Adjustment.OTHER_REASONS: ("line", "with another reason"),
     Adjustment.CORRECTED_SUPPRESSIONS: ("manual suppression", "replaced by an opt-out"),
-    Adjustment.STRICTER_SUPPRESSIONS: ("earlier suppression", "still stopping receipts"),
+    Adjustment.STRICTER_SUPPRESSIONS: ("earlier suppression", "still stopping required emails"),
 }
 
 

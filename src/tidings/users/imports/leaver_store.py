@@ -6,7 +6,7 @@ from uuid import UUID
 
 from tidings.contracts.users import ImportFault, NewSuppression, SuppressionReason
 from tidings.contracts.users.imports import Adjustment
-from tidings.contracts.users.suppressions import SuppressionCause
+from tidings.contracts.users.suppressions import AllowedEmails, SuppressionCause
 from tidings.kit.audit.store import record
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import IMPORT_SOURCE
@@ -31,15 +31,21 @@ _MISREAD = """
     where reason = 'manual' and source = $3
 """
 _STRICTER = """
-    select given.line from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, reason)
+    select given.line, allows from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, reason)
     join suppressions on lower(suppressions.email) = lower(given.email) and suppressions.reason = given.reason
     where allows is distinct from 'required' and (expires_at is null or expires_at > now())
     order by given.line
 """
-_STAYS_STRICTER = (
-    "The suppression list already has this address with an entry that also stops receipts, and that "
-    "entry stays. To allow required emails, remove the entry and import the file again"
-)
+_STAYS_STRICTER = {
+    None: (
+        "The suppression list already has this address with an entry that also stops password resets, and "
+        "that entry stays. To allow them, remove the entry and import the file again"
+    ),
+    AllowedEmails.ONE_SECURITY_A_DAY: (
+        "This address has also bounced in Tidings, so it still gets only one `security` email a day. Its "
+        "entry no longer expires"
+    ),
+}
 _WHY_REMOVED = "An earlier import read the recipient's unsubscribe as a manual entry"
 _CORRECTED = f"{_WHY_REMOVED}, which also stopped password resets. The opt-out replaces that entry"
 
@@ -130,7 +136,7 @@ async def _forecast(
 async def _warn_of_stricter_entries(
     connection: Connection, rows: Sequence[Row], cause: SuppressionCause
 ) -> list[ImportFault]:
-    """Warnings for lines that would allow some emails, but whose address has an entry that does not."""
+    """Warnings for lines that would allow some emails, but whose address has an entry that allows fewer."""
     allowing = [
         (row.line, row.person.email, reason)
         for row in rows
@@ -139,7 +145,10 @@ async def _warn_of_stricter_entries(
         and allowed_after(reason, cause, is_required=False, is_imported=True)
     ]
     found = await connection.fetch(_STRICTER, *zip(*allowing, strict=True)) if allowing else []
-    return [note(Adjustment.STRICTER_SUPPRESSIONS, row["line"], _STAYS_STRICTER, "$.email") for row in found]
+    return [
+        note(Adjustment.STRICTER_SUPPRESSIONS, row["line"], _STAYS_STRICTER[row["allows"]], "$.email")
+        for row in found
+    ]
 
 
 def _entries(rows: Sequence[Row]) -> list[NewSuppression]:
