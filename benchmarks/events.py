@@ -144,6 +144,8 @@ async def _measure(waiting: int, engines: Engines, sink: Sink, folder: Path) -> 
     print_head("CPU for each", "µs", "Compared with", "µs", "Ratio")
     async with _running(full, engines, sink, rabbitmq=True) as one:
         await one.prepare()
+        # Until PostgreSQL has its first statistics, it reads a small table of users once for each follower.
+        await engines.finish_upkeep()
         ratios = [
             await _compare(
                 (f"notification of an event for {FOLLOWERS} followers, {until}", f"a batch of {FOLLOWERS}"),
