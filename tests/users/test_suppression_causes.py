@@ -363,6 +363,20 @@ async def test_setting_keeps_a_tried_bounce_after_a_confirmation(
     assert len(await entries(users, address)) == 1
 
 
+async def test_import_promises_no_security_email_with_the_setting(
+    users, users_settings, service_token, address
+):
+    """Every entry then stops all emails, so an earlier one is not stricter."""
+    await report(users, address, "hard_bounce")
+    settings = msgspec.structs.replace(users_settings, suppressions_stop_security=True)
+    async with (
+        open_app(settings, background=False) as app,
+        client_of(app, partial(service_token, "users")) as strict,
+    ):
+        assert "stricter_suppressions" not in await import_bounce(strict, address)
+    assert "stricter_suppressions" in await import_bounce(users, address)
+
+
 async def test_imported_bounce_allows_required_emails_until_one_bounces(users, address):
     """Neither a provider's drop nor another import changes what the entry stops."""
     await import_bounce(users, address)

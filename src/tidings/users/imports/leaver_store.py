@@ -67,9 +67,7 @@ class LeaverStore:
         """Store a batch as a whole, with one entry in the audit log."""
         async with self.imports.transaction() as connection:
             misread = await _find_misread(connection, rows)
-            stored = await _forecast(
-                connection, rows, misread, self._cause, set(), keys=self.imports.opt_out_keys
-            )
+            stored = await self._forecast(connection, rows, misread, set())
             refusing = [
                 ImportedUser(row.line, row.person, row.consent, {})
                 for row in rows
@@ -89,9 +87,33 @@ class LeaverStore:
         """The result that `store` would have. `new_ids` collects the users of earlier batches."""
         async with self.imports.transaction() as connection:
             misread = await _find_misread(connection, rows)
-            return await _forecast(
-                connection, rows, misread, self._cause, new_ids, keys=self.imports.opt_out_keys
-            )
+            return await self._forecast(connection, rows, misread, new_ids)
+
+    async def _forecast(
+        self, connection: Connection, rows: Sequence[Row], misread: Mapping[UUID, int], new_ids: set[str]
+    ) -> Stored:
+        """Count users and collect warnings. Only an unknown id without an email address becomes a user."""
+        named = [(row, row.person) for row in rows if row.person]
+        found = await find_ids(connection, [person for _, person in named])
+        created = 0
+        updated = 0
+        for place, (row, person) in enumerate(named):
+            if place in found or person.external_id in new_ids:
+                updated += not row.faults
+            elif person.external_id and not person.email:
+                new_ids.add(person.external_id)
+                created += not row.faults
+        ids = {named[place][0].line: user_id for place, (user_id, _) in found.items()}
+        notes: list[ImportFault] = await at_former_addresses(
+            connection, [row for row in rows if row.consent.refused], ids
+        )
+        notes += [
+            note(Adjustment.CORRECTED_SUPPRESSIONS, line, _CORRECTED, "$.email") for line in misread.values()
+        ]
+        notes += await warn_of_ended_subscriptions(connection, rows, ids, self.imports.opt_out_keys)
+        if not self.suppressions.rows.stop_security:
+            notes += await _warn_of_stricter_entries(connection, rows, self._cause)
+        return Stored(created, updated, notes)
 
 
 async def _find_misread(connection: Connection, rows: Sequence[Row]) -> dict[UUID, int]:
@@ -99,38 +121,6 @@ async def _find_misread(connection: Connection, rows: Sequence[Row]) -> dict[UUI
     given = [(row.line, row.person.email) for row in rows if row.corrects_manual and row.person]
     found = await connection.fetch(_MISREAD, *zip(*given, strict=True), IMPORT_SOURCE) if given else []
     return {row["id"]: row["line"] for row in found}
-
-
-async def _forecast(
-    connection: Connection,
-    rows: Sequence[Row],
-    misread: Mapping[UUID, int],
-    cause: SuppressionCause,
-    new_ids: set[str],
-    *,
-    keys: Sequence[bytes],
-) -> Stored:
-    """The counts of users, and the warnings. Only an unknown id without an email address becomes a user."""
-    named = [(row, row.person) for row in rows if row.person]
-    found = await find_ids(connection, [person for _, person in named])
-    created = 0
-    updated = 0
-    for place, (row, person) in enumerate(named):
-        if place in found or person.external_id in new_ids:
-            updated += not row.faults
-        elif person.external_id and not person.email:
-            new_ids.add(person.external_id)
-            created += not row.faults
-    ids = {named[place][0].line: user_id for place, (user_id, _) in found.items()}
-    notes: list[ImportFault] = await at_former_addresses(
-        connection, [row for row in rows if row.consent.refused], ids
-    )
-    notes += [
-        note(Adjustment.CORRECTED_SUPPRESSIONS, line, _CORRECTED, "$.email") for line in misread.values()
-    ]
-    notes += await warn_of_ended_subscriptions(connection, rows, ids, keys)
-    notes += await _warn_of_stricter_entries(connection, rows, cause)
-    return Stored(created, updated, notes)
 
 
 async def _warn_of_stricter_entries(
