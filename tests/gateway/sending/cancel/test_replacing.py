@@ -14,6 +14,7 @@ from gateway.sending.cancel.conftest import Caller, in_a_while, report
 from support.commands import run_command
 from support.locks import end_waiting, until_waiting
 from support.polling import eventually
+from support.ports import free_port
 from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
@@ -603,6 +604,15 @@ async def test_unconfirmed_account_replaces_the_guests_reminder(booking, by_exte
     assert moved["replaced"] == [of_guest["id"]]
     of_other = await booking.post(booking.body(21, user_id=other["id"]))
     assert await booking.waiting() == {moved["id"], of_other["id"]}
+
+
+async def test_reminder_moves_while_the_user_service_is_down(booking, open_gateway, new_body):
+    """The request is accepted although the gateway cannot look up guests."""
+    first = await booking.post(booking.body(19))
+    async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as http:
+        moved = await Booking(Caller(http, new_body), booking.user_id).post(booking.body(20))
+    assert moved["replaced"] == [first["id"]]
+    assert await booking.waiting() == {moved["id"]}
 
 
 async def test_erased_user(booking, admin):
