@@ -253,10 +253,11 @@ async def test_dry_run_with_mailchimp_footer(stack, tmp_path):
     )
 
 
-async def test_outdated_sendgrid_contact(stack, tmp_path):
-    """A contact's `EXTERNAL_ID` does not replace the confirmed address of that account."""
+@pytest.mark.parametrize("confirmed", [True, False])
+async def test_outdated_sendgrid_contact(stack, tmp_path, confirmed):
+    """A contact's `EXTERNAL_ID` does not replace the address of that account."""
     move = Move.prepare(stack, "SendGrid", tmp_path)
-    account = {"external_id": move.tag, "email": move.address("new"), "confirmed": True}
+    account = {"external_id": move.tag, "email": move.address("new"), "confirmed": confirmed}
     (await stack.http.post(f"{stack.gateway}/v1/users/identify", json=account)).raise_for_status()
     (tmp_path / "contacts.csv").write_text(f"EMAIL,EXTERNAL_ID\n{move.address('old')},{move.tag}\n")
     await move.run(*move.steps("users import")[0])

@@ -420,3 +420,41 @@ async def test_only_a_confirmed_line_replaces_a_confirmed_address(users):
     result = await tried_and_imported(users, f"external_id,email\n{name},{new}\n", confirmed="true")
     assert result["adjustments"] == {"changed_addresses": 1}
     assert (await person(users, name))["email"] == new
+
+
+@pytest.mark.parametrize("order", list(permutations(["accounts", "list"])), ids="-".join)
+@pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["unstated", "unconfirmed"])
+async def test_mailing_list_keeps_addresses_that_are_not_confirmed(users, order, query):
+    """In either order, the account has its own addresses, and is on the list."""
+    name, address, phone, readers = uuid4().hex, fresh_address(), fresh_phone(), await add_list(users)
+    files = {
+        "accounts": (f"{address},{phone}", query),
+        "list": (f"{fresh_address()},{fresh_phone()}", {"audience": readers, "category": "marketing"}),
+    }
+    for cells, options in map(files.get, order):
+        await imported(users, f"external_id,email,phone\n{name},{cells}\n", **options)
+    assert [(one["email"], one["phone"]) for one in await list_members(users, readers)] == [(address, phone)]
+
+
+async def test_mailing_list_replaces_an_address_only_with_confirmed(users):
+    """Without it, the import warns, and only adds the missing phone number."""
+    name, address, new, phone = uuid4().hex, fresh_address(), fresh_address(), fresh_phone()
+    await identify(users, name, email=address, confirmed=False)
+    content = f"external_id,email,phone\n{name},{new},{phone}\n"
+    result = await tried_and_imported(users, content, category="marketing")
+    assert result["adjustments"] == {"kept_details": 1}
+    account = await person(users, name)
+    assert (account["email"], account["phone"]) == (address, phone)
+    await imported(users, content, category="marketing", confirmed="false")
+    assert (await person(users, name))["email"] == new
+
+
+@pytest.mark.parametrize("lines_between", [0, 600])
+async def test_last_line_of_a_mailing_list_wins_for_a_new_account(users, lines_between):
+    """The result is the same within a batch and across batches."""
+    name, last = uuid4().hex, fresh_address()
+    others = "".join(f",{fresh_address()}\n" for _ in range(lines_between))
+    content = f"external_id,email\n{name},{fresh_address()}\n{others}{name},{last}\n"
+    result = await tried_and_imported(users, content, category="marketing")
+    assert result["adjustments"] == {"conflicting_lines": 1}
+    assert (await person(users, name))["email"] == last

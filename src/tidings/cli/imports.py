@@ -42,6 +42,8 @@ _OPTIONS = {
     r"text/csv; charset=": "--encoding ",
     rf"add column=(.+?=(?:{_MEANINGS}))": r"add --column '\1'",
     r"\b(means|category)=(?=[\w<])": r"--\1 ",
+    r"confirmed=true": "--confirmed",
+    r"confirmed=false": "--unconfirmed",
     r"date_order=": "--date-order ",
     r"decimal_mark=": "--decimal-mark ",
     r"empty_cells=": "--empty-cells ",

@@ -30,6 +30,7 @@ _ADVICE: Final = {
     r"and category=<id>": "and the “Category”",
     r"own category=<id>": "own “Category”",
     r"import with empty_cells=clear": "choose “Clear stored values”",
+    r", or import it with confirmed=false| with confirmed=true, or(?= with)": "",
     r"Remove one of them": "Choose “Do not import” for one of them",
     r"give its encoding: .*1252": "choose its encoding",
     r"([Ii])mport it with date_order=.*": "Choose the order under “Dates”",

@@ -66,7 +66,8 @@ AboutCategory = Annotated[
     str | None,
     QueryParameter(
         description="Id of the optional category that the unsubscribes, the complaints or the columns of "
-        "consent are about. An `audience` without a category gets this one"
+        "consent are about. An `audience` without a category gets this one. With it, a line without "
+        "`confirmed` does not replace an account's address"
     ),
 ]
 Others = Annotated[
@@ -215,7 +216,7 @@ async def import_users(
     options = Options(phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject)
     rows = _read_rows(request, lines, options, report)
     leavers = LeaverStore(import_store, suppression_store, cause_store, subject)
-    overlaps = Overlaps(empty_cells)
+    overlaps = Overlaps(empty_cells, is_mailing_list=category is not None)
     store: Store[Row]
     if subject.adds_users and dry_run:
         store = partial(import_store.dry_run, overlaps=overlaps, forecast=ImportForecast(), audience=audience)

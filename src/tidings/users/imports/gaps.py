@@ -13,7 +13,7 @@ from tidings.contracts.readings import Reading
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import FIELD_COLUMNS, FORMER_ADDRESS_DAYS, confirmed_in
+from tidings.users.addresses import FIELD_COLUMNS, FORMER_ADDRESS_DAYS
 from tidings.users.imports.batches import note
 from tidings.users.merges.rules import combine_details, discarded_details, is_merged_id
 
@@ -55,16 +55,6 @@ def former_addresses_in(person: NewUser, stored: StoredUser) -> dict[str, str]:
 def without_former_addresses(person: NewUser, stored: StoredUser) -> NewUser:
     """The user in a line, without the addresses that the account has left."""
     return replace(person, **dict.fromkeys(former_addresses_in(person, stored)))
-
-
-def confirmed_addresses_against(person: NewUser, stored: StoredUser) -> dict[str, str]:
-    """The account's confirmed addresses by field, except those that a line could not replace anyway."""
-    if only_fills_gaps(person, stored):
-        return {}
-    former = former_addresses_in(person, stored)
-    return {
-        name: stored[name] for name, is_so in confirmed_in(stored).items() if is_so and name not in former
-    }
 
 
 def fill_gaps(stored: StoredUser, person: NewUser, readings: Readings) -> dict[str, Any]:

@@ -20,13 +20,12 @@ from tidings.users.imports.batches import note
 from tidings.users.imports.clearing import EmptyCellRule
 from tidings.users.imports.gaps import (
     StoredUser,
-    confirmed_addresses_against,
-    former_addresses_in,
     only_fills_gaps,
     read_stored_users,
     warn_of_kept_details,
     without_former_addresses,
 )
+from tidings.users.imports.kept_addresses import KeptAddressRule
 from tidings.users.imports.rows import Row
 from tidings.users.imports.subscribers import warn_of_ended_subscriptions
 from tidings.users.people.confirmations import GuestMatch
@@ -77,10 +76,6 @@ _TAKEOVER = (
     "This account takes over the guest at its address, with their lists and history, even if the address is "
     "mistyped. To merge guests only at confirmed addresses, read a column as confirmed"
 )
-_KEPT_CONFIRMED = (
-    "The account {!r} keeps its confirmed {}, and does not take {}. The rest of the line is stored. If the "
-    "address is new and confirmed, import the line with confirmed=true, or with yes in its confirmed column"
-)
 _REPEATS = {Adjustment.MERGED_LINES, Adjustment.CONFLICTING_LINES}
 _REPLACED = """
     select line, external_id, concat_ws(' and the ',
@@ -105,42 +100,17 @@ class _Earlier(NamedTuple):
 class Overlaps:
     """Remembers the lines of one import. It keeps hashes, because a file can have 250,000 lines."""
 
-    def __init__(self, empty_cells: EmptyCells = EmptyCells.KEEP) -> None:
+    def __init__(self, empty_cells: EmptyCells, *, is_mailing_list: bool) -> None:
         self.empty_cells = EmptyCellRule(empty_cells)
+        self.kept_addresses = KeptAddressRule(is_mailing_list=is_mailing_list)
         self._earlier: dict[int, _Earlier] = {}
-        self._confirmed: dict[int, int] = {}
-
-    def keep_confirmed_addresses(self, row: Row, stored: StoredUser | None) -> Row:
-        """The next row, without addresses that it does not confirm and that would replace confirmed ones.
-
-        An earlier line's confirmed address comes before the stored one, because it replaces that one.
-        """
-        person = row.person
-        if person is None or person.external_id is None or row.faults:
-            return row
-        protected = confirmed_addresses_against(person, stored) if stored else {}
-        left_out: dict[str, str] = {}
-        for kind, one in person.addresses.items():
-            field = hash((person.external_id, kind.name))
-            address = hash(kind.key(one))
-            if person.confirmed:
-                self._confirmed[field] = address
-            elif self._confirmed.get(field, hash(kind.key(protected.get(kind.name, one)))) != address:
-                left_out[kind.name] = one
-        if not left_out:
-            return row
-        consent = row.consent
-        if "email" in left_out and consent.suppressed:  # it is not about the address that stays
-            others = (*consent.other_suppressed, (left_out["email"], consent.suppressed))
-            consent = dataclasses.replace(consent, suppressed=None, other_suppressed=others)
-        person = replace(person, **dict.fromkeys(left_out))
-        return dataclasses.replace(row, person=person, consent=consent, left_out=left_out)
 
     def notes(
         self, line: int, person: NewUser, stored: StoredUser | None, left_out: Mapping[str, str]
     ) -> Iterator[ImportFault]:
         """The warnings for the next line. `stored` is the user that it finds, and `left_out` is its row's."""
-        yield from self._warn_of_left_out(line, person, stored, left_out)
+        if stored and left_out:
+            yield from self.kept_addresses.warn(line, person, stored, left_out)
         key = key_of(person)
         if key is None:
             return
@@ -168,16 +138,6 @@ class Overlaps:
             if kind.name not in left_out and kind.key(stored[kind.name] or new) != kind.key(new):
                 message = f"{new} replaces the stored {kind.noun} of this user. Their opt-outs apply to both"
                 yield note(Adjustment.CHANGED_ADDRESSES, line, message, f"$.{kind.name}")
-
-    def _warn_of_left_out(
-        self, line: int, person: NewUser, stored: StoredUser | None, left_out: Mapping[str, str]
-    ) -> Iterator[ImportFault]:
-        """Former addresses, and those that lose against another line's, have their own warnings."""
-        former = former_addresses_in(person, stored) if stored and left_out else {}
-        for name, one in left_out.items():
-            if name not in former and hash((person.external_id, name)) not in self._confirmed:
-                message = _KEPT_CONFIRMED.format(person.external_id, name, one)
-                yield note(Adjustment.KEPT_DETAILS, line, message, f"$.{name}")
 
 
 def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
@@ -210,7 +170,7 @@ async def compare_with_stored(
     people = {row.line: row.person for row in rows if row.person and not row.faults}
     stored = {line: users[ids[line]] for line in people if ids.get(line) in users}
     replacing = {line: ids[line] for line, user in stored.items() if not only_fills_gaps(people[line], user)}
-    fitted = {row.line: overlaps.keep_confirmed_addresses(row, stored.get(row.line)) for row in rows}
+    fitted = {row.line: overlaps.kept_addresses.apply(row, stored.get(row.line)) for row in rows}
     notes: list[ImportFault] = []
     for line, person in people.items():
         notes += overlaps.notes(line, person, stored.get(line), fitted[line].left_out)

@@ -32,7 +32,7 @@ class Row:
     corrects_manual: bool = False
     """Whether the line is an unsubscribe that earlier imports have stored as a `manual` suppression."""
     left_out: Mapping[str, str] = field(default_factory=dict)
-    """The line's addresses that the account does not get, because it keeps its confirmed ones, by field."""
+    """The line's addresses that the account does not get, because it keeps its own, by field."""
 
     @property
     def counted(self) -> list[str]:
