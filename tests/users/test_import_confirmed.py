@@ -425,7 +425,7 @@ async def test_only_a_confirmed_line_replaces_a_confirmed_address(users):
 @pytest.mark.parametrize("order", list(permutations(["accounts", "list"])), ids="-".join)
 @pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["unstated", "unconfirmed"])
 async def test_mailing_list_keeps_addresses_that_are_not_confirmed(users, order, query):
-    """In either order, the account has its own addresses, and is on the list."""
+    """In either order, the account has its own addresses."""
     name, address, phone, readers = uuid4().hex, fresh_address(), fresh_phone(), await add_list(users)
     files = {
         "accounts": (f"{address},{phone}", query),
@@ -433,7 +433,24 @@ async def test_mailing_list_keeps_addresses_that_are_not_confirmed(users, order,
     }
     for cells, options in map(files.get, order):
         await imported(users, f"external_id,email,phone\n{name},{cells}\n", **options)
-    assert [(one["email"], one["phone"]) for one in await list_members(users, readers)] == [(address, phone)]
+    account = await person(users, name)
+    assert (account["email"], account["phone"]) == (address, phone)
+
+
+@pytest.mark.parametrize("confirmed", [True, False])
+async def test_outdated_contact_does_not_subscribe_the_account(users, confirmed):
+    """An unsubscribe of the contact's address would miss it. Another phone number alone does not matter."""
+    name, address, readers = uuid4().hex, fresh_address(), uuid4().hex
+    newsletter = {"name": "Readers", "category": "marketing"}
+    assert (await users.put(f"/audiences/{readers}", json=newsletter)).is_success
+    phone = fresh_phone()
+    await identify(users, name, email=address, phone=phone, confirmed=confirmed)
+    outdated = f"external_id,email,phone\n{name},{fresh_address()},{phone}\n"
+    result = await tried_and_imported(users, outdated, audience=readers)
+    assert result["adjustments"] == {"kept_details": 1}
+    assert await list_members(users, readers) == []
+    await imported(users, f"{outdated}{name},{address},{fresh_phone()}\n", audience=readers)
+    assert [one["email"] for one in await list_members(users, readers)] == [address]
 
 
 async def test_mailing_list_replaces_an_address_only_with_confirmed(users):

@@ -72,7 +72,8 @@ def users() -> None:
     "--category",
     metavar="ID",
     help="The category that the unsubscribes, the complaints or the columns of consent are about. "
-    "A list without a category gets this one.",
+    "A list without a category gets this one. With a category, a line without `confirmed` does not "
+    "replace an account's address.",
 )
 @click.option("--audience", metavar="ID", help="Add the users to this list. A missing list is created.")
 @click.option(

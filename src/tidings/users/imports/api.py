@@ -66,7 +66,7 @@ AboutCategory = Annotated[
     str | None,
     QueryParameter(
         description="Id of the optional category that the unsubscribes, the complaints or the columns of "
-        "consent are about. An `audience` without a category gets this one. With it, a line without "
+        "consent are about. An `audience` without a category gets this one. With a category, a line without "
         "`confirmed` does not replace an account's address"
     ),
 ]
@@ -80,7 +80,7 @@ Others = Annotated[
 List = Annotated[
     str | None,
     QueryParameter(
-        description="Id of a list (an audience without a filter). All users in the file are added to it"
+        description="Id of a list (an audience without a filter). The users in the file are added to it"
     ),
 ]
 DefaultReason = Annotated[
@@ -210,13 +210,15 @@ async def import_users(
     lines = _lines(request, upload, workbooks, sheet, report)
     corrections = read_corrections(column or ())
     subject.check(audience=audience, confirmed=confirmed, meanings=corrections.values())
+    list_category = None
     if audience is not None:
         await import_store.check_audience(audience)
+        list_category = (await audience_store.read(audience)).category
     phones = _phones(phone_country or phone_numbers.country)
     options = Options(phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject)
     rows = _read_rows(request, lines, options, report)
     leavers = LeaverStore(import_store, suppression_store, cause_store, subject)
-    overlaps = Overlaps(empty_cells, is_mailing_list=category is not None)
+    overlaps = Overlaps(empty_cells, is_mailing_list=bool(category or list_category))
     store: Store[Row]
     if subject.adds_users and dry_run:
         store = partial(import_store.dry_run, overlaps=overlaps, forecast=ImportForecast(), audience=audience)

@@ -13,13 +13,17 @@ from tidings.users.imports.gaps import StoredUser, former_addresses_in, only_fil
 from tidings.users.imports.rows import Row
 
 _KEPT_CONFIRMED = (
-    "The account {!r} keeps its confirmed {}, and does not take {}. The rest of the line is stored. If the "
-    "address is new and confirmed, import the line with confirmed=true, or with yes in its confirmed column"
+    "The account {!r} keeps its confirmed {}, and does not take {}. {}. If the address is new and confirmed, "
+    "import the line with confirmed=true, or with yes in its confirmed column"
 )
 _KEPT_AGAINST_LIST = (
-    "The account {!r} keeps its {}, and does not take {}, because a mailing list may be outdated. The rest "
-    "of the line is stored. If the file has your accounts' current addresses, add a confirmed column, or "
-    "import it with confirmed=false"
+    "The account {!r} keeps its {}, and does not take {}, because a mailing list may be outdated. {}. If the "
+    "file has your accounts' current addresses, read a column as confirmed, or import it with confirmed=false"
+)
+_REST_IS_STORED = "The rest of the line is stored"
+_STAYS_OFF_LIST = (
+    f"{_REST_IS_STORED}, but it does not add the account to a list: the person may have unsubscribed at that "
+    "address. If they have not, put the account's address into the line"
 )
 
 
@@ -27,7 +31,8 @@ class KeptAddressRule:
     """Keeps outdated lines of one import from redirecting an account's messages, such as password resets.
 
     Only a confirmed address replaces a confirmed one. If the file `is_mailing_list`, a line without
-    `confirmed` replaces no address that the account had before the import.
+    `confirmed` replaces no address that the account had before the import. With another email address, it
+    does not subscribe the account either, because a file of unsubscribes would only stop that address.
     """
 
     def __init__(self, *, is_mailing_list: bool) -> None:
@@ -62,7 +67,8 @@ class KeptAddressRule:
             others = (*consent.other_suppressed, (left_out["email"], consent.suppressed))
             consent = dataclasses.replace(consent, suppressed=None, other_suppressed=others)
         person = replace(person, **dict.fromkeys(left_out))
-        return dataclasses.replace(row, person=person, consent=consent, left_out=left_out)
+        joins = not ("email" in left_out and self._may_be_outdated(person))
+        return dataclasses.replace(row, person=person, consent=consent, left_out=left_out, joins_list=joins)
 
     def warn(
         self, line: int, person: NewUser, stored: StoredUser, left_out: Mapping[str, str]
@@ -72,7 +78,9 @@ class KeptAddressRule:
         for name, one in left_out.items():
             if name not in former and hash((person.external_id, name)) not in self._confirmed:
                 text = _KEPT_CONFIRMED if confirmed_in(stored).get(name) else _KEPT_AGAINST_LIST
-                message = text.format(person.external_id, name, one)
+                stays_off_list = name == "email" and self._may_be_outdated(person)
+                rest = _STAYS_OFF_LIST if stays_off_list else _REST_IS_STORED
+                message = text.format(person.external_id, name, one, rest)
                 yield note(Adjustment.KEPT_DETAILS, line, message, f"$.{name}")
 
     def _keeps_stored(self, person: NewUser, stored: StoredUser, name: str) -> bool:
@@ -82,4 +90,7 @@ class KeptAddressRule:
             return True
         # Among the lines of one file, the last wins, even if an earlier batch has stored the first.
         is_from_this_file = hash((person.external_id, name)) in self._filled
-        return self._is_mailing_list and not isinstance(person.confirmed, bool) and not is_from_this_file
+        return self._may_be_outdated(person) and not is_from_this_file
+
+    def _may_be_outdated(self, person: NewUser) -> bool:
+        return self._is_mailing_list and not isinstance(person.confirmed, bool)

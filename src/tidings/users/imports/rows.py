@@ -33,6 +33,8 @@ class Row:
     """Whether the line is an unsubscribe that earlier imports have stored as a `manual` suppression."""
     left_out: Mapping[str, str] = field(default_factory=dict)
     """The line's addresses that the account does not get, because it keeps its own, by field."""
+    joins_list: bool = True
+    """Whether the line adds its user to the import's audience."""
 
     @property
     def counted(self) -> list[str]:

@@ -198,7 +198,7 @@ class ImportStore:
         detail |= {"cleared": cleared} if cleared else {}
         if audience is not None:
             # This comes after the locks on users, as in an erasure, so that the two cannot deadlock.
-            await add_members(connection, audience, set(ids.values()))
+            await add_members(connection, audience, _joining_users(rows, ids))
             detail["audience"] = audience
         await record(connection, caller.owner, "users.imported", str(import_id), detail)
         if known:
@@ -287,6 +287,14 @@ def _opt_outs_at_left_out_addresses(
         for row in rows
         if row.left_out and (person := row.person) and person.confirmed is not False
     ]
+
+
+def _joining_users(rows: Iterable[Row], ids: Mapping[str, UUID]) -> set[UUID]:
+    """The users whom at least one valid line adds to the audience."""
+    keys = {
+        _key_of_line(row.line, row.person) for row in rows if row.person and row.joins_list and not row.faults
+    }
+    return {user_id for key, user_id in ids.items() if key in keys}
 
 
 def _key_of_line(line: int, person: NewUser) -> str:
