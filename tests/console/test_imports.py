@@ -8,6 +8,7 @@ import pytest
 from playwright.async_api import expect
 
 from tidings.client.sdk import Tidings
+from tidings.contracts.audiences import NewAudience
 from tidings.contracts.users import NewUser
 from users.test_import_workbooks import as_xlsx
 
@@ -269,3 +270,16 @@ async def test_new_list_gets_the_category(page):
     await page.get_by_text("no longer gets News and offers by email").wait_for(state="detached")
     await page.get_by_role("button", name="Import 1 user").click()
     await page.get_by_text("has the category general. Broadcasts to it").wait_for()
+
+
+async def test_check_knows_the_category_of_the_list(page, stack):
+    """The check shows that an account keeps its address, as the import will."""
+    tag = uuid4().hex
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.users.add(NewUser(external_id=tag, email=f"new@{tag}.example"))
+        await tidings.audiences.put(tag, NewAudience(name=tag, category="marketing"))
+    await page.goto("/import-people")
+    await choose(page, "contacts.csv", f"external_id,email\n{tag},old@{tag}.example".encode())
+    await page.get_by_text("replaces the stored email address").wait_for()
+    await page.get_by_label("Add the users to").select_option(tag)
+    await expect(page.get_by_text("a mailing list may be outdated")).to_be_visible()

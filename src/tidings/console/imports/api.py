@@ -121,9 +121,7 @@ class _ImportPage:
             options = self._upload.options(self._corrections)
             options["dry_run"] = not self._storing
             options["max_rows"] = SAMPLE if self._is_sampling else None
-            options["audience"] = (
-                await self._audience() if self._storing and self._upload.adds_users else None
-            )
+            options["audience"] = await self._audience() if self._upload.adds_users else None
             shown_at = 0.0
             steps = self._context.tidings.users.follow_import(self._upload.content, **options)
             async with aclosing(steps):
@@ -157,8 +155,10 @@ class _ImportPage:
             self._storing = False  # the person has not seen these columns
 
     async def _audience(self) -> str | None:
-        """The id of the chosen list. A new list never replaces an audience."""
+        """The id of the chosen list. A new list never replaces an audience, and a check creates none."""
         if self._list == NEW_LIST:
+            if not self._storing:
+                return None
             audiences = self._context.tidings.audiences
             name = self._list_name()
             slug = (slug_of(name) or "import")[:50].rstrip("-")
