@@ -437,8 +437,8 @@ async def test_mailing_list_keeps_addresses_that_are_not_confirmed(users, order,
     assert (account["email"], account["phone"]) == (address, phone)
 
 
-@pytest.mark.parametrize("confirmed", [True, False])
-async def test_outdated_contact_does_not_subscribe_the_account(users, confirmed):
+@pytest.mark.parametrize(("confirmed", "query"), [(True, {}), (True, {"confirmed": "false"}), (False, {})])
+async def test_outdated_contact_does_not_subscribe_the_account(users, confirmed, query):
     """An unsubscribe of the contact's address would miss it. Another phone number alone does not matter."""
     name, address, readers = uuid4().hex, fresh_address(), uuid4().hex
     newsletter = {"name": "Readers", "category": "marketing"}
@@ -446,7 +446,7 @@ async def test_outdated_contact_does_not_subscribe_the_account(users, confirmed)
     phone = fresh_phone()
     await identify(users, name, email=address, phone=phone, confirmed=confirmed)
     outdated = f"external_id,email,phone\n{name},{fresh_address()},{phone}\n"
-    result = await tried_and_imported(users, outdated, audience=readers)
+    result = await tried_and_imported(users, outdated, audience=readers, **query)
     assert result["adjustments"] == {"kept_details": 1}
     assert await list_members(users, readers) == []
     await imported(users, f"{outdated}{name},{address},{fresh_phone()}\n", audience=readers)
@@ -475,3 +475,13 @@ async def test_last_line_of_a_mailing_list_wins_for_a_new_account(users, lines_b
     result = await tried_and_imported(users, content, category="marketing")
     assert result["adjustments"] == {"conflicting_lines": 1}
     assert (await person(users, name))["email"] == last
+
+
+@pytest.mark.parametrize("means", ["unsubscribes", "complaints"])
+async def test_leaver_at_a_former_address_gets_a_warning(users, means):
+    """The contact was imported before its account, which has another address."""
+    name, old = uuid4().hex, fresh_address()
+    for address in (old, fresh_address()):
+        await imported(users, f"external_id,email\n{name},{address}\n")
+    result = await tried_and_imported(users, f"email\n{old}\n", means=means, category="marketing")
+    assert result["adjustments"] == {"missed_opt_outs": 1}

@@ -31,8 +31,8 @@ class KeptAddressRule:
     """Keeps outdated lines of one import from redirecting an account's messages, such as password resets.
 
     Only a confirmed address replaces a confirmed one. If the file `is_mailing_list`, a line without
-    `confirmed` replaces no address that the account had before the import. With another email address, it
-    does not subscribe the account either, because a file of unsubscribes would only stop that address.
+    `confirmed` replaces no address that the account had before the import. If the line's email address is
+    left out, the account does not join the list, because a file of unsubscribes would only stop that address.
     """
 
     def __init__(self, *, is_mailing_list: bool) -> None:
@@ -67,7 +67,7 @@ class KeptAddressRule:
             others = (*consent.other_suppressed, (left_out["email"], consent.suppressed))
             consent = dataclasses.replace(consent, suppressed=None, other_suppressed=others)
         person = replace(person, **dict.fromkeys(left_out))
-        joins = not ("email" in left_out and self._may_be_outdated(person))
+        joins = not ("email" in left_out and self._is_mailing_list)
         return dataclasses.replace(row, person=person, consent=consent, left_out=left_out, joins_list=joins)
 
     def warn(
@@ -78,7 +78,7 @@ class KeptAddressRule:
         for name, one in left_out.items():
             if name not in former and hash((person.external_id, name)) not in self._confirmed:
                 text = _KEPT_CONFIRMED if confirmed_in(stored).get(name) else _KEPT_AGAINST_LIST
-                stays_off_list = name == "email" and self._may_be_outdated(person)
+                stays_off_list = name == "email" and self._is_mailing_list
                 rest = _STAYS_OFF_LIST if stays_off_list else _REST_IS_STORED
                 message = text.format(person.external_id, name, one, rest)
                 yield note(Adjustment.KEPT_DETAILS, line, message, f"$.{name}")
@@ -90,7 +90,4 @@ class KeptAddressRule:
             return True
         # Among the lines of one file, the last wins, even if an earlier batch has stored the first.
         is_from_this_file = hash((person.external_id, name)) in self._filled
-        return self._may_be_outdated(person) and not is_from_this_file
-
-    def _may_be_outdated(self, person: NewUser) -> bool:
-        return self._is_mailing_list and not isinstance(person.confirmed, bool)
+        return self._is_mailing_list and not isinstance(person.confirmed, bool) and not is_from_this_file

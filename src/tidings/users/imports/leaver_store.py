@@ -105,7 +105,7 @@ class LeaverStore:
                 created += not row.faults
         ids = {named[place][0].line: user_id for place, (user_id, _) in found.items()}
         notes: list[ImportFault] = await at_former_addresses(
-            connection, [row for row in rows if row.consent.refused], ids
+            connection, [row for row in rows if row.has_left], ids
         )
         notes += [
             note(Adjustment.CORRECTED_SUPPRESSIONS, line, _CORRECTED, "$.email") for line in misread.values()

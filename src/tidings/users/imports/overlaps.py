@@ -259,7 +259,7 @@ async def at_former_addresses(
     connection: Connection, rows: Sequence[Row], ids: Mapping[int, UUID]
 ) -> list[ImportFault]:
     """Warnings for opt-outs and new users at a user's former address, which may have changed hands."""
-    refusing = {row.line for row in rows if row.consent.refused}
+    refusing = {row.line for row in rows if row.has_left}
     people = {row.line: row.person for row in rows if row.person and row.person.external_id is None}
     given = [
         (at, one.email, one.phone, ids.get(at))

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from tidings.contracts.readings import DateOrder, DecimalMark, Reading
-from tidings.contracts.users import ImportFault, NewUser
+from tidings.contracts.users import ImportFault, NewUser, SuppressionReason
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.batches import note
@@ -35,6 +35,11 @@ class Row:
     """The line's addresses that the account does not get, because it keeps its own, by field."""
     joins_list: bool = True
     """Whether the line adds its user to the import's audience."""
+
+    @property
+    def has_left(self) -> bool:
+        """Whether the person has opted out or reported spam."""
+        return bool(self.consent.refused) or self.consent.suppressed is SuppressionReason.COMPLAINT
 
     @property
     def counted(self) -> list[str]:
