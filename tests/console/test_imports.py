@@ -273,12 +273,13 @@ async def test_new_list_gets_the_category(page):
 
 
 async def test_check_knows_the_category_of_the_list(page, stack):
-    """The check shows that an account keeps its address, as the import will."""
+    """The check shows that an account keeps its address, as the import will. A missing list is ignored."""
     tag = uuid4().hex
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         await tidings.users.add(NewUser(external_id=tag, email=f"new@{tag}.example"))
         await tidings.audiences.put(tag, NewAudience(name=tag, category="marketing"))
-    await page.goto("/import-people")
+    await page.goto(f"/import-people?audience=deleted-{tag}")
+    await page.get_by_label("Users or subscribers").check()
     await choose(page, "contacts.csv", f"external_id,email\n{tag},old@{tag}.example".encode())
     await page.get_by_text("replaces the stored email address").wait_for()
     await page.get_by_label("Add the users to").select_option(tag)

@@ -144,6 +144,9 @@ class _ImportPage:
         tidings = self._context.tidings
         if self._context.may(Scope.USERS_READ):
             self._lists = {one.id: one.name async for one in tidings.audiences.find() if one.filter is None}
+            if self._list not in {NEW_LIST, "", *self._lists}:  # an old link can name a deleted list
+                self._list = NEW_LIST
+                self._storing = False
         self._categories = {
             one.id: one.name for one in await categories_of(self._context) if not one.required
         }
