@@ -477,11 +477,13 @@ async def test_last_line_of_a_mailing_list_wins_for_a_new_account(users, lines_b
     assert (await person(users, name))["email"] == last
 
 
-@pytest.mark.parametrize("means", ["unsubscribes", "complaints"])
-async def test_leaver_at_a_former_address_gets_a_warning(users, means):
+@pytest.mark.parametrize(
+    ("means", "query"), [("unsubscribes", {}), ("complaints", {}), ("complaints", {"confirmed": "true"})]
+)
+async def test_leaver_at_a_former_address_gets_a_warning(users, means, query):
     """The contact was imported before its account, which has another address."""
     name, old = uuid4().hex, fresh_address()
     for address in (old, fresh_address()):
-        await imported(users, f"external_id,email\n{name},{address}\n")
+        await imported(users, f"external_id,email\n{name},{address}\n", **query)
     result = await tried_and_imported(users, f"email\n{old}\n", means=means, category="marketing")
     assert result["adjustments"] == {"missed_opt_outs": 1}

@@ -50,7 +50,7 @@ _FORMER_OWNERS = """
 """
 _MISSED = (
     "This opt-out does not reach the user {}, who had this address earlier. If it is the same person, "
-    "import the opt-out with that external_id and without the address"
+    "import that external_id as an unsubscribe, without the address"
 )
 _SECOND_USER = (
     "This line adds a user with a former address of the user {}, whose opt-outs do not apply to it. If it "
@@ -260,9 +260,11 @@ async def at_former_addresses(
 ) -> list[ImportFault]:
     """Warnings for opt-outs and new users at a user's former address, which may have changed hands."""
     refusing = {row.line for row in rows if row.has_left}
+    # A complaint alone stays with its address, even if that still leads to the account.
+    reached = {row.line: ids.get(row.line) for row in rows if row.consent.refused}
     people = {row.line: row.person for row in rows if row.person and row.person.external_id is None}
     given = [
-        (at, one.email, one.phone, ids.get(at))
+        (at, one.email, one.phone, reached.get(at))
         for at, one in people.items()
         if at in refusing or at not in ids
     ]
