@@ -187,7 +187,7 @@ DefaultTimeZone = Annotated[
     str | None,
     about(
         "time zone of users without one, for local times, schedules, quiet hours, digests and "
-        "templates; without it, times are planned in UTC, and shown as you sent them",
+        "`recipient_time_zone` in templates; without it, times are planned in UTC",
         "Europe/Lisbon",
         extra=SHARED,
     ),

@@ -18,7 +18,7 @@ from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.mistakes import explain_error, find_unnoticed_mistake
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
-from tidings.rendering.lint.unnamed_zones import line_of_unnamed_zone
+from tidings.rendering.lint.unnamed_zones import find_unzoned_times, line_of_unnamed_zone
 from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
@@ -39,7 +39,7 @@ _NEVER_RIGHT = frozenset(
     {"SyntaxError", "UnknownFilter", "UnknownTest", "UnknownFunction", "TemplateNotFound"}
 )
 _USES_PARTIAL = re.compile(r"\{%[-+]?\s*(?:import|from|include|extends)\b")
-_TIME_FILTER = re.compile(r"\|\s*+(?:date|time|datetime)\s*+\(")
+_TIME_FILTER = re.compile(r"\|\s*+(?:date\s*+\(|(?:date)?time\b)")
 _NUL = "it contains a NUL character, which cannot be stored"
 
 
@@ -60,6 +60,16 @@ class _Field(NamedTuple):
     @property
     def path(self) -> str:
         return field_path(self.locale, self.channel, self.name)
+
+
+class ShownTimes(NamedTuple):
+    """The sorted paths of the variables that a template shows as times.
+
+    `zoned`: a filter converts them to a time zone. `unzoned`: they keep their UTC offset, which is not shown.
+    """
+
+    zoned: list[Path]
+    unzoned: list[Path]
 
 
 class TemplateReader:
@@ -142,13 +152,15 @@ class TemplateReader:
         return {channel: found - PROVIDED for channel, found in names.items()}
 
     def formats_times(self) -> bool:
-        """Whether there may be `zoned_times`. This is quick, because it parses nothing."""
+        """Whether there may be `shown_times`. This is quick, because it parses nothing."""
         sources = (*(field.source for field in self._fields), *self._partials.values())
         return any(map(_TIME_FILTER.search, sources))
 
-    def zoned_times(self) -> list[Path]:
-        """The sorted paths of the variables that a filter shows in a time zone."""
-        return sorted({use.path for use in self._all_variable_uses() if use.is_zoned})
+    def shown_times(self) -> ShownTimes:
+        """The variables whose UTC offset decides which hour the recipient reads."""
+        zoned = sorted({use.path for use in self._all_variable_uses() if use.is_zoned})
+        sources = (*(field.source for field in self._fields), *self._partials.values())
+        return ShownTimes(zoned, find_unzoned_times(self._all_variable_uses(), sources))
 
     def used_variables(self, source: str | None = None) -> set[str]:
         """The names that the template uses, or only one `source` of it, including its partials."""

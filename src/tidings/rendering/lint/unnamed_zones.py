@@ -1,9 +1,10 @@
-"""Finds times of day that are shown in `recipient_time_zone`, without telling the reader which zone it is."""
+"""Finds times of day that are shown without telling the reader which time zone they are in."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final
 
+from tidings.rendering.syntax.expressions import Path, VariableUse
 from tidings.rendering.syntax.tags import STRING, tag_contents
 
 _ZONE: Final = "recipient_time_zone"
@@ -14,6 +15,7 @@ _FILTER: Final = re.compile(
 )
 _QUOTED: Final = re.compile(r"'[^']*+'")
 _ZONE_FIELD: Final = re.compile(r"[zZOvVxX]")
+_UTC: Final = re.compile(r"\b(?:UTC|GMT)\b")
 _CLOCK: Final = re.compile(r"[HhKk].{0,20}[ma]")
 """An hour alone is left out, because templates use it to choose a greeting."""
 
@@ -26,29 +28,37 @@ def line_of_unnamed_zone(source: str, beside: Iterable[str]) -> int | None:
     if _ZONE not in source:
         return None
     for begin, code in tag_contents(source):
-        if source.startswith("{{", begin) and any(map(_shows_clock, _FILTER.finditer(code))):
+        if source.startswith("{{", begin) and any(map(_shows_clock, _clock_formats_in(code))):
             return None if any(map(_may_name_zone, beside)) else source.count("\n", 0, begin) + 1
     return None
+
+
+def find_unzoned_times(uses: Iterable[VariableUse], sources: Iterable[str]) -> list[Path]:
+    """The sorted variables whose hour is shown at their own UTC offset, unless the template names a zone."""
+    formats = [(use.path, use.unzoned_format) for use in uses if use.unzoned_format]
+    if any(_shows_zone(format_) for _, format_ in formats) or any(map(_UTC.search, sources)):
+        return []
+    return sorted({path for path, format_ in formats if _shows_clock(format_)})
 
 
 def _may_name_zone(source: str) -> bool:
     """Whether a source has a format with the zone, or prints, tests or replaces the zone itself."""
     return any(
-        _ZONE in _FILTER.sub("", code) or any(map(_shows_zone, _FILTER.finditer(code)))
+        _ZONE in _FILTER.sub("", code) or any(map(_shows_zone, _clock_formats_in(code)))
         for _, code in tag_contents(source)
     )
 
 
-def _shows_clock(call: re.Match[str]) -> bool:
-    format_ = _format_of(call)
-    return call["name"] != "date" and (format_ in {"short", "medium"} or _CLOCK.search(format_) is not None)
+def _clock_formats_in(code: str) -> Iterator[str]:
+    """The formats of a tag's `time` and `datetime` in the recipient's zone. No default names a zone."""
+    for call in _FILTER.finditer(code):
+        if call["name"] != "date":
+            yield call["format"][1:-1] if call["format"] else "short"
 
 
-def _shows_zone(call: re.Match[str]) -> bool:
-    format_ = _format_of(call)
-    return call["name"] != "date" and (format_ in {"long", "full"} or _ZONE_FIELD.search(format_) is not None)
+def _shows_clock(format_: str) -> bool:
+    return format_ in {"short", "medium"} or _CLOCK.search(_QUOTED.sub("", format_)) is not None
 
 
-def _format_of(call: re.Match[str]) -> str:
-    """The format of a filter's call, without its quoted text. No filter's default format names a zone."""
-    return _QUOTED.sub("", call["format"][1:-1]) if call["format"] else "short"
+def _shows_zone(format_: str) -> bool:
+    return format_ in {"long", "full"} or _ZONE_FIELD.search(_QUOTED.sub("", format_)) is not None

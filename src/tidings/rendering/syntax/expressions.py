@@ -40,6 +40,7 @@ _PRINTING: Final = frozenset(
 )
 """Filters that print any value, in some form."""
 _OF_TIMES: Final = frozenset({"date", "datetime", "time"})
+_DEFAULT_CLOCK_FORMATS: Final = {"datetime": "medium", "time": "short"}
 _DEFAULTS: Final = frozenset({"default", "d", "text"})
 _FOR_MISSING: Final = {"|": _DEFAULTS, "is": frozenset({"defined", "undefined"})}
 """Filters and tests that work for a variable without a value."""
@@ -63,6 +64,7 @@ class VariableUse:
     `printed_at` is the position of the `{{` around this place. `is_unconditional` means that this place
     prints the value outside all conditions and loops, and has no other text for a missing one.
     `differs_from` is the path of the variable before a `!=` that compares it with this one.
+    `unzoned_format` is the format of a filter `time` or `datetime` that is given no time zone.
     """
 
     path: Path
@@ -76,6 +78,7 @@ class VariableUse:
     printed_at: int | None = None
     is_unconditional: bool = False
     differs_from: Path | None = None
+    unzoned_format: str | None = None
 
 
 class Operand(NamedTuple):
@@ -275,6 +278,10 @@ class ExpressionReader:
             use.example = _FORMATS.get(name, NUMBER)
         if name in _OF_TIMES and (zone := arguments.get("zone", arguments.get(1))):
             use.is_zoned = zone.literal != "UTC"
+        elif name in _DEFAULT_CLOCK_FORMATS:
+            given = arguments.get("format", arguments.get(0))
+            format_ = given.literal if given else _DEFAULT_CLOCK_FORMATS[name]
+            use.unzoned_format = format_ if isinstance(format_, str) else None
         return Operand(use) if name in _PRINTING | _DEFAULTS | _NUMERIC else _UNKNOWN
 
 

@@ -98,6 +98,20 @@ async def test_variable_without_a_value(caster: Caster, audience: Audience, publ
     assert named == [("unset_variable", "There is no value for `first`")] * is_named
 
 
+@pytest.mark.parametrize(
+    ("text", "at", "code"),
+    [
+        ("{{ at|time }}", "2027-07-01T09:00:00Z", "time_shown_in_utc"),
+        ('{{ at|time("HH:mm zzzz", "Europe/London") }}', "2027-07-01T09:00:00", "time_without_offset"),
+    ],
+)
+async def test_time_with_the_wrong_hour(*, caster: Caster, audience: Audience, publish, text, at, code):
+    """A broadcast gets the same warnings about times as a single notification."""
+    notification = await publish(text) | {"variables": {"at": at}}
+    found = (await caster.post(audience, dry_run=True, notification=notification)).json()["warnings"]
+    assert [(one["code"], one["field"]) for one in found] == [(code, "$.notification.variables.at")]
+
+
 async def test_default_of_a_given_variable(caster: Caster, audience: Audience, publish):
     """An attribute that nobody has is only named if the broadcast does not give its variable."""
     await audience.fill(*people(1))

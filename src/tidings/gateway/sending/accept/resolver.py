@@ -45,7 +45,7 @@ from tidings.gateway.sending.accept.timing import (
     with_template_expiry,
 )
 from tidings.gateway.sending.accept.unstated_addresses import unstated_address_warnings
-from tidings.gateway.sending.accept.variable_times import warn_of_naive_times
+from tidings.gateway.sending.accept.variable_times import warn_of_misleading_times
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
     UNKNOWN_ACTOR,
@@ -363,8 +363,8 @@ class RequestResolver:
         """
         skips = policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts)
         delivery_warnings = [SKIPS_DIGEST] if skips else []
-        if content.template.zoned_times:
-            delivery_warnings += warn_of_naive_times(request.variables, content.template.zoned_times)
+        if content.template.shown_times:
+            delivery_warnings += warn_of_misleading_times(request.variables, content.template.shown_times)
         if request.to is not None or request.fallback is not None:
             delivery_warnings += await channel_warnings(
                 request, recipients, self.recipients, by_template=content.by_template

@@ -20,6 +20,7 @@ from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.brands import brand_in, example_brand_warnings
+from tidings.gateway.sending.accept.variable_times import warn_of_misleading_times
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.unset_variables import unset_variable_warnings
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
@@ -52,6 +53,9 @@ def broadcast_warnings(
     if template is not None:
         found += example_brand_warnings(request, template, sender_id)
         found += unset_variable_warnings(request, template)
+        reader = TemplateReader(template.forms, template.partials)
+        if reader.formats_times():
+            found += warn_of_misleading_times(request.variables, reader.shown_times())
     found += _empty_link_warnings(request, template)
     if not category.required:
         found += _unsubscribe_link_warnings(request, template)
