@@ -185,6 +185,19 @@ async def test_unconfirmed_account_links_its_separate_guest(page, tidings):
     assert (await tidings.users.read(account.id)).confirmed == {"email": True}
 
 
+async def test_replacing_a_confirmed_address_warns(page, tidings):
+    """The warning is written for support staff, and names no field of the API."""
+    email = f"{uuid4().hex}@example.com"
+    account = await tidings.users.identify(
+        Identification(external_id=uuid4().hex, email=email, confirmed=True)
+    )
+    await page.goto(f"/people/{account.id}/details")
+    await page.locator("input[name=email]").fill(f"new-{email}")
+    await page.get_by_role("button", name="Save").click()
+    await page.get_by_text("The new address is not confirmed, but now gets").wait_for()
+    assert await page.get_by_text("confirmed: false").count() == 0
+
+
 async def test_changing_preferences(page, tidings, ada, check):
     """Channels, categories and quiet hours can be changed. The person's own opt-outs have no switch."""
     news, offers = f"news-{uuid4().hex}", f"offers-{uuid4().hex}"

@@ -123,6 +123,25 @@ async def test_mistyped_address_leaves_the_guest_alone(users, store, name, email
     assert guest not in (await users.get(f"/users/{name}/export?include_paired=true")).text
 
 
+@BY_ADDRESS
+@pytest.mark.parametrize(("method", "path"), [("POST", "identify"), ("PUT", "external/{}"), ("PATCH", "{}")])
+async def test_replacing_a_confirmed_address_warns(*, users, name, field, address, method, path):
+    """There is no warning for the same address, for none, or if the call says whether it is confirmed."""
+
+    async def replace_confirmed(old, **fields):
+        await identify(users, name, **{field: old}, confirmed=True)
+        body = {"external_id": name, **fields}
+        response = await users.request(method, f"/users/{path.format(name)}", json=body)
+        return warning_codes(response.raise_for_status())
+
+    old = address()
+    assert await replace_confirmed(old, **{field: address()}) == ["confirmed_address_replaced"]
+    assert await replace_confirmed(old, **{field: old.upper()}) == []
+    assert await replace_confirmed(old, **{field: None}) == []
+    for confirmed in (False, True):
+        assert await replace_confirmed(old, **{field: address()}, confirmed=confirmed) == []
+
+
 async def test_unconfirmed_address_means_a_new_guest(users, name, email):
     """The confirmation merges that guest later."""
     await identify(users, name, email=email)

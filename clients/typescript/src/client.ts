@@ -218,6 +218,9 @@ export class Tidings {
    * Create or change the account with your own id. Details that you leave out do not change.
    * Once the owner has confirmed an address, give it with `confirmed: true`. The account then gets the history, the
    * lists and the opt-outs of the guest at that address.
+   *
+   * The account's messages go to a new address immediately. To keep the confirmed one until the new one is confirmed,
+   * `send` your link to `{ external_id, email, confirmed: false }` instead.
    */
   async identify(externalId: UserName, changes: UserChanges = {}): Promise<Result<"POST /v1/users/identify">> {
     const user = await this.#ask("POST /v1/users/identify", { body: asIdentification(externalId, changes) });

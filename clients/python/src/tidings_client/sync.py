@@ -309,6 +309,9 @@ class Tidings:
 
         Once the owner has confirmed an address, give it with `confirmed=True`. The account then gets the
         history, the lists and the opt-outs of the guest at that address.
+
+        The account's messages go to a new address immediately. To keep the confirmed one until the new one is
+        confirmed, `send` your link to `{"external_id": …, "email": new, "confirmed": False}` instead.
         """
         body = as_identification(external_id, changes)
         user = self._call(IdentifiedUser, "POST", "/v1/users/identify", body)

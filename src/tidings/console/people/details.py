@@ -14,6 +14,10 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.kit.formats.json_values import is_same_json
 
 FIELDS: Final = ("name", *SINGLE_FIELDS, "external_id", "locale", "time_zone")
+_LOST_CONFIRMATION: Final = (
+    "The new address is not confirmed, but now gets all notifications, including password resets. "
+    "Check its spelling"
+)
 
 
 def fields_of(user: User) -> dict[str, str]:
@@ -53,7 +57,10 @@ def describe_effects(form: Form, saved: User, warnings: list[RequestWarning]) ->
         sentences.append(
             "The external ID has not changed, because the one you entered already means this person"
         )
-    return sentences + [one.message for one in warnings if one.code != "name_part_removed"]
+    if any(one.code == "confirmed_address_replaced" for one in warnings):
+        sentences.append(_LOST_CONFIRMATION)
+    described = {"name_part_removed", "confirmed_address_replaced"}
+    return sentences + [one.message for one in warnings if one.code not in described]
 
 
 def difference(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:

@@ -294,6 +294,8 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
     if sent.confirmed and not (has_address and written.user.external_id):
         message = "Nothing was confirmed. The user needs an `external_id`, and the request needs the address"
         warnings.append(RequestWarning(code="nothing_confirmed", field="$.confirmed", message=message))
+    if sent.confirmed is msgspec.UNSET:
+        warnings += map(_warn_of_lost_confirmation, written.lost_confirmations)
     if sent.merge is not False and caller.may(Scope.USERS_READ):
         for guest in written.unmerged_guests:
             message = (
@@ -308,6 +310,16 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
         warnings.append(RequestWarning(code="address_opted_out", field="$", message=message))
     warnings += [_warn_of_left_subscriber(caller, *one) for one in written.left_subscribers]
     return warning_headers(warnings + _warn_of_imported_details(written, sent))
+
+
+def _warn_of_lost_confirmation(field: str) -> RequestWarning:
+    message = (
+        "An unconfirmed address has replaced the account's confirmed one, and now gets its messages, such as "
+        "password resets. To keep the old address until the new one is confirmed, name the new one only in "
+        "the `to` of your link or code, with `external_id` and `confirmed: false`. If you want the change "
+        "immediately, add `confirmed: false` to this call"
+    )
+    return RequestWarning(code="confirmed_address_replaced", field=f"$.{field}", message=message)
 
 
 def _warn_of_left_subscriber(caller: Principal, field: str, guest_id: UUID) -> RequestWarning:

@@ -86,6 +86,7 @@ class WrittenUser:
     `lost_name_parts`: imported first or last names that the user had, and that the new name does not contain.
     `suppressions`: the entries that stop even required emails to a newly confirmed address.
     `left_subscribers`: the guests on a list at a replaced unconfirmed address, each with its field.
+    `lost_confirmations`: the fields in which an unconfirmed address has replaced a confirmed one.
     """
 
     user: User
@@ -97,6 +98,7 @@ class WrittenUser:
     lost_name_parts: list[str]
     suppressions: list[Suppression]
     left_subscribers: list[tuple[str, UUID]]
+    lost_confirmations: list[str]
     by_merged_id: bool = False
 
 
@@ -360,6 +362,7 @@ class UserWriter:
             _find_lost_name_parts(before, user),
             suppressions,
             await find_left_subscribers(connection, dict(before), user),
+            _find_lost_confirmations(before, user),
         )
 
 
@@ -368,6 +371,11 @@ def _newly_confirmed_email(before: Record, user: User) -> str | None:
         return None
     was_confirmed = confirmed_in(dict(before)).get("email") and before["email"].lower() == user.email.lower()
     return None if was_confirmed else user.email
+
+
+def _find_lost_confirmations(before: Record, user: User) -> list[str]:
+    confirmed = [name for name, is_so in confirmed_in(dict(before)).items() if is_so]
+    return [name for name in confirmed if (user.confirmed or {}).get(name) is False]
 
 
 def _find_lost_name_parts(before: Record, user: User) -> list[str]:
