@@ -70,8 +70,18 @@ async def test_erasure_without_after_warns_of_a_due_notification(gateway):
     assert "`after`" in warnings["notification_stopped"]
 
 
+async def test_erasure_with_after_warns_of_another_due_notification(gateway):
+    """The erasure only waits for the goodbye, and not for a receipt before it."""
+    email = fresh_address()
+    await send_goodbye(gateway, email)
+    goodbye = await send_goodbye(gateway, email)
+    assert list(await erase_for_warnings(gateway, addresses=[email], after=goodbye)) == [
+        "notification_stopped"
+    ]
+
+
 async def test_correct_erasures_get_no_warning(gateway, admin):
-    """There is no warning with `after`, for a finished notification, or for a reminder that waits."""
+    """There is no warning for the notification in `after`, a finished one, or a reminder that waits."""
     awaited, finished, reminded = (fresh_address() for _ in range(3))
     goodbye = await send_goodbye(gateway, awaited)
     assert await erase_for_warnings(gateway, addresses=[awaited], after=goodbye) == {}

@@ -39,14 +39,14 @@ _IS_ANY_DUE = """
 select exists (
     select from notifications
     where user_id = any($1) and status in ('accepted', 'queued', 'retrying') and broadcast_id is null
-        and (not $2 or (message ->> 'sandbox')::boolean)
+        and (not $2 or (message ->> 'sandbox')::boolean) and id <> all($3)
 )
 """
 _STOPPED = RequestWarning(
     code="notification_stopped",
     field="$.after",
-    message="The person is erased, so a notification that was due may not arrive. To send a goodbye first, "
-    "pass its id as `after`",
+    message="The person is erased, so a notification that was due may not arrive. An erasure only waits "
+    "for the notification whose id is in `after`, such as a goodbye. Let others finish before you erase",
 )
 
 
@@ -74,13 +74,13 @@ class LastNotifications(SqlStore):
     async def warn_of_stopped(
         self, request: Request[Principal, None, State], policy: ForwardingPolicy, response: ASGIResponse
     ) -> None:
-        """Add a warning to the response if an erasure without `after` stops a notification that is due."""
-        has_erased = _is_erasure(request) and response.status_code == HTTPStatus.OK
-        if not has_erased or LAST_NOTIFICATIONS_HEADER in policy.headers:
+        """Add a warning to the response if an erasure stops a due notification, apart from `after`."""
+        if not _is_erasure(request) or response.status_code != HTTPStatus.OK:
             return
+        awaited = msgspec.json.decode(policy.headers.get(LAST_NOTIFICATIONS_HEADER, "[]"), type=list[UUID])
         user_ids = [str(one) for one in msgspec.json.decode(response.body, type=ErasureResult).erased]
         with suppress(Unavailable):  # the erasure is done, and a retry would not list its users
-            if await self._database.fetchval(_IS_ANY_DUE, user_ids, request.user.sandbox):
+            if await self._database.fetchval(_IS_ANY_DUE, user_ids, request.user.sandbox, awaited):
                 listed = response.headers.get(WARNING_HEADER, "[]")
                 others = msgspec.json.decode(listed, type=list[RequestWarning])
                 response.headers.update(warning_headers([_STOPPED, *others]))
