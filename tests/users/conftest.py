@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 from uuid import uuid4
 
+import asyncpg
 import httpx
 import pytest
 
@@ -88,3 +89,11 @@ def add_user(users: httpx.AsyncClient) -> AddUser:
         return str(answer.json()["id"])
 
     return add
+
+
+@pytest.fixture
+async def connection(users, users_settings):  # noqa: ARG001 - the service creates the tables
+    """A connection to the database of the user service."""
+    opened = await asyncpg.connect(users_settings.database_url, server_settings={"search_path": "users"})
+    yield opened
+    await opened.close()

@@ -4,7 +4,6 @@ import asyncio
 import json
 from uuid import uuid4
 
-import asyncpg
 import pytest
 
 from support.world import fresh_address
@@ -14,13 +13,6 @@ from users.conftest import fresh_phone
 from users.test_recipients import ids_of
 
 GOODBYE = "01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a"
-
-
-@pytest.fixture
-async def connection(users_settings):
-    opened = await asyncpg.connect(users_settings.database_url, server_settings={"search_path": "users"})
-    yield opened
-    await opened.close()
 
 
 async def identify(users, **fields):

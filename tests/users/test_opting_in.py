@@ -2,7 +2,6 @@
 
 from uuid import UUID, uuid4
 
-import asyncpg
 import pytest
 
 from support.servers import SERVICE_SECRET
@@ -113,14 +112,6 @@ async def test_opt_in_of_the_next_user_only_ends_the_opt_out_at_that_address(use
     await move(users, bob, email=new_address())
     await move(users, ada, email=old)
     assert [await wanted(users, one) for one in (ada, bob)] == [False, True]
-
-
-@pytest.fixture
-async def connection(users, users_settings):  # noqa: ARG001 - the service creates the tables
-    """A connection to the database of the user service."""
-    opened = await asyncpg.connect(users_settings.database_url, server_settings={"search_path": "users"})
-    yield opened
-    await opened.close()
 
 
 async def test_opt_outs_do_not_name_an_erased_user(users, add_user, connection):

@@ -1,5 +1,6 @@
 """An account's opt-outs stop the guest at its unconfirmed address. Its export leaves that guest out."""
 
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
@@ -126,7 +127,7 @@ async def move(users, account, **fields):
 @EVERY_WAY
 @pytest.mark.parametrize("confirmed", [False, True])
 async def test_opt_out_stops_the_guest_at_a_former_address(*, users, news, email, ada, turn, confirmed):
-    """Also after a second move, until the account takes it back. Not if the new address is confirmed."""
+    """Also after a second move, until the account takes it back. Not after a corrected typo."""
     guest = await import_subscriber(users, news, email)
     for _ in range(2):
         await move(users, ada, confirmed=confirmed)
@@ -135,6 +136,86 @@ async def test_opt_out_stops_the_guest_at_a_former_address(*, users, news, email
     assert await obstacles_of(users, guest) == ({} if confirmed else {"marketing": OFF})
     await turn(users, news, ada, wanted=True)
     assert await obstacles_of(users, guest) == {}
+
+
+async def make_older(connection, account, days):
+    await connection.execute(
+        "update users set created_at = created_at - $2::interval where id = $1",
+        account["id"],
+        timedelta(days=days),
+    )
+
+
+@EVERY_WAY
+@pytest.mark.parametrize(("days", "is_stopped"), [(29, False), (31, True)])
+async def test_older_account_stops_its_guest_after_confirming_a_new_address(
+    *, users, connection, news, guest, ada, turn, days, is_stopped
+):
+    """Only a change within 30 days counts as the correction of a mistyped sign-up."""
+    await make_older(connection, ada, days)
+    await move(users, ada, confirmed=True)
+    await turn(users, news, ada, wanted=False)
+    assert await obstacles_of(users, guest) == ({"marketing": OFF} if is_stopped else {})
+    await turn(users, news, ada, wanted=True)
+    assert await obstacles_of(users, guest) == {}
+
+
+async def test_corrected_typo_spares_the_guest_later_too(users, connection, news, guest, ada):
+    """The time of the correction counts, and not that of the opt-out or of a further move."""
+    await move(users, ada, confirmed=True)
+    await make_older(connection, ada, 100)
+    await move(users, ada, confirmed=True)
+    await by_call(users, news, ada, wanted=False)
+    assert await obstacles_of(users, guest) == {}
+
+
+async def test_last_time_that_an_address_was_left_counts(*, users, connection, news, email, guest, ada):
+    """An account that returns to its address gets no warning there, and has not mistyped it."""
+    await move(users, ada)
+    await move(users, ada, email=email)
+    assert "Tidings-Warning" not in (await by_call(users, news, ada, wanted=True)).headers
+    await make_older(connection, ada, 100)
+    await move(users, ada, confirmed=True)
+    await by_call(users, news, ada, wanted=False)
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+
+
+@pytest.mark.parametrize("was_typo", [False, True])
+async def test_merge_does_not_turn_a_typo_into_a_move(*, users, connection, news, guest, ada, was_typo):
+    """The age of the account that left the address counts, and not that of the remaining one."""
+    other = await identify(users, email=fresh_address(), confirmed=True)
+    await make_older(connection, other if was_typo else ada, 100)
+    await move(users, ada, confirmed=True)
+    (await users.post(f"/users/{other['id']}/merge", json={"from": ada["id"]})).raise_for_status()
+    await by_call(users, news, other, wanted=False)
+    assert await obstacles_of(users, guest) == ({} if was_typo else {"marketing": OFF})
+
+
+@pytest.mark.usefixtures("guest")
+async def test_subscription_reveals_no_other_list(users, news, ada, service_token):
+    """There is no warning for a list that the guest is not on, or for a key that cannot read users."""
+    await move(users, ada, confirmed=True)
+    other = f"other-{news}"
+    (await users.put(f"/audiences/{other}", json={"name": "Other", "category": "general"})).raise_for_status()
+    writer = {"Authorization": f"Bearer {service_token('users', 'users:write')}"}
+    for name, headers in ((other, {}), (news, writer)):
+        response = await users.post(f"/audiences/{name}/subscribe", json={"to": ada["id"]}, headers=headers)
+        assert "Tidings-Warning" not in response.raise_for_status().headers
+
+
+@pytest.mark.parametrize("confirmed", [False, True])
+async def test_subscription_warns_while_a_former_address_gets_the_list(users, news, guest, ada, confirmed):
+    """There is no warning for a guest who is stopped, or after a merge."""
+
+    async def names_guest(*, wanted):
+        response = (await by_call(users, news, ada, wanted=wanted)).raise_for_status()
+        return guest in response.headers.get("Tidings-Warning", "")
+
+    await move(users, ada, confirmed=confirmed)
+    assert await names_guest(wanted=False) == confirmed
+    assert await names_guest(wanted=True)
+    (await users.post(f"/users/{ada['id']}/merge", json={"from": guest})).raise_for_status()
+    assert not await names_guest(wanted=True)
 
 
 @pytest.mark.parametrize("is_stored", [False, True])
@@ -176,7 +257,7 @@ async def test_move_warns_of_the_subscriber_and_a_merge_moves_it(users, news, gu
     assert "Tidings-Warning" not in (await move(users, ada, email=ada["email"].lower())).headers
     moved = await move(users, ada, confirmed=confirmed)
     assert guest in warnings_of(moved)["subscriber_not_moved"]
-    assert "Tidings-Warning" not in (await move(users, ada)).headers
+    assert "Tidings-Warning" not in (await move(users, ada, confirmed=False)).headers
     email = (await move(users, ada, confirmed=confirmed)).json()["email"]
     await change(users, "subscribe", ada["id"], news)
     (await users.post(f"/users/{ada['id']}/merge", json={"from": guest})).raise_for_status()

@@ -179,6 +179,7 @@ CREATE TABLE left_guests (
     account_id uuid NOT NULL,
     guest_id uuid NOT NULL,
     was_member boolean NOT NULL,
+    was_early boolean DEFAULT true NOT NULL,
     CONSTRAINT left_guests_pkey PRIMARY KEY (account_id, guest_id)
 );
 CREATE INDEX left_guests_by_guest ON left_guests (guest_id);
@@ -856,8 +857,9 @@ CREATE FUNCTION note_left_guests() RETURNS trigger
     SET enable_seqscan TO 'off'
     AS $$
 begin
-    insert into left_guests (account_id, guest_id, was_member)
-    select new.id, id, exists (select from audience_members where user_id = guests.id)
+    insert into left_guests (account_id, guest_id, was_member, was_early)
+    select new.id, id, exists (select from audience_members where user_id = guests.id),
+        old.created_at > now() - interval '30 days'
     from (
         select id from users
         where lower(email) = nullif(lower(old.email), lower(new.email)) and not old.confirmations ? lower(old.email)
@@ -868,7 +870,7 @@ begin
             and erased_at is null and external_id is null
     ) as guests
     order by guests.id
-    on conflict (account_id, guest_id) do update set was_member = excluded.was_member;
+    on conflict (account_id, guest_id) do update set was_member = excluded.was_member, was_early = excluded.was_early;
     return null;
 end
 $$;

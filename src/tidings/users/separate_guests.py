@@ -9,9 +9,11 @@ from uuid import UUID
 
 from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.codes import Channel
+from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User
 from tidings.contracts.warnings import RequestWarning
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.security.auth import Principal
 from tidings.users.addresses import compared, confirmed_in, is_address, is_unconfirmed
 from tidings.users.replies.store import has_shared_replies, has_unconfirmed_replies
 
@@ -31,18 +33,31 @@ _GUESTS_OF_EACH = f"""
         lateral ({_GUESTS_OF.format("coalesce(asked.merged_into, asked.id)")} offset 0) as guests
     where asked.id = any($1::uuid[]) group by asked.id
 """  # noqa: S608 - the same
-# A guest who has joined a first list since the account left may be a new owner of the address.
-# An account that has confirmed its present address had probably mistyped the one that it never confirmed.
-_LEFT_GUESTS = " union ".join(
-    f"""
+_AT_FORMER_ADDRESS = {
+    kind: f"""
     select guest.id from left_guests
         join users as account on account.id = account_id join users as guest on guest.id = guest_id
     where account_id = $1 and '{kind.name}' = any($2::text[]) and guest.external_id is null
         and {compared(kind, f"guest.{kind.name}")} = any(account.former_addresses)
-        and {is_unconfirmed(kind, "account")}
-        and (was_member or not exists (select from audience_members where user_id = guest_id))
+        and {compared(kind, f"guest.{kind.name}")} is distinct from {compared(kind, f"account.{kind.name}")}
     """  # noqa: S608 - the same
     for kind in SINGLE_KINDS
+}
+# An early change to a confirmed address has probably corrected a typo, so that guest is a stranger.
+# A guest who has joined a first list since the account left may be a new owner of the address.
+_LEFT_GUESTS = " union ".join(
+    f"""{sql} and (not was_early or {is_unconfirmed(kind, "account")})
+        and (was_member or not exists (select from audience_members where user_id = guest_id))
+    """
+    for kind, sql in _AT_FORMER_ADDRESS.items()
+)
+_LEFT_MEMBERS = " union ".join(
+    f"""{sql} and was_member and exists (
+        select from audience_members join audiences on number = audience
+        where audiences.id = $3 and user_id = guest_id
+    )
+    """
+    for sql in _AT_FORMER_ADDRESS.values()
 )
 _LEFT_SUBSCRIBERS = {
     kind: f"""
@@ -88,11 +103,28 @@ async def find_left_subscribers(
     return found
 
 
+async def find_left_members(
+    connection: Connection, account_id: UUID, channel: Channel, audience_id: str
+) -> list[UUID]:
+    """The guests on this list at the unconfirmed addresses that an account has left on a channel."""
+    return await _find_guests(connection, _LEFT_MEMBERS, account_id, [channel], audience_id)
+
+
+def warn_of_left_subscriber(caller: Principal, field: str, guest_id: UUID) -> RequestWarning:
+    """The warning that a guest at an account's former address still gets a list. Readers learn the id."""
+    guest = f"the guest {guest_id}" if caller.may(Scope.USERS_READ) else "that guest"
+    message = (
+        "A subscriber stays at the account's old address, which was unconfirmed. If it is the same person, "
+        f"merge {guest} into the account with POST /v1/users/{{id}}/merge"
+    )
+    return RequestWarning(code="subscriber_not_moved", field=f"$.{field}", message=message)
+
+
 async def _find_guests(
-    connection: Connection, sql: str, user_id: UUID, channels: Iterable[Channel]
+    connection: Connection, sql: str, user_id: UUID, channels: Iterable[Channel], *arguments: str
 ) -> list[UUID]:
     fields = [kind.name for channel in channels if (kind := CHANNELS[channel].single_kind)]
-    return [row["id"] for row in await connection.fetch(sql, user_id, fields)] if fields else []
+    return [row["id"] for row in await connection.fetch(sql, user_id, fields, *arguments)] if fields else []
 
 
 async def warn_of_separate_guests(database: Database, user_id: UUID) -> list[RequestWarning]:

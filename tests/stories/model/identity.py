@@ -144,6 +144,7 @@ def opt_out(world: World, user: User, switch: Switch, *addresses: Place) -> None
     for (account, number, address), was_subscriber in world.consent.left_guests.items():
         guest = find_guest(world, address)
         applies = account == user.number and not user.erased and address.channel == switch.channel
+        # No story lasts the 30 days after which a change to a confirmed address is not a corrected typo.
         applies = applies and bool(user.places_on(switch.channel) & user.unconfirmed)
         if applies and guest and guest.number == number and (was_subscriber or not guest.is_subscriber):
             world.consent.stop_guest(guest, switch, user)

@@ -167,8 +167,8 @@ _LEAVE_ADDRESSES = f"""
 # This follows the change of the users, because an account that is emptied leaves its addresses.
 _MOVE_LEFT_GUESTS = """
     with moved as (delete from left_guests where account_id = any($1) returning *)
-    insert into left_guests (account_id, guest_id, was_member)
-    select into_id, guest_id, was_member
+    insert into left_guests (account_id, guest_id, was_member, was_early)
+    select into_id, guest_id, was_member, was_early
     from moved join unnest($1::uuid[], $2::uuid[]) as pair (from_id, into_id) on from_id = account_id
     on conflict do nothing
 """

@@ -37,7 +37,11 @@ from tidings.users.people.stopped_lists import warn_of_stopped_list
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
-from tidings.users.separate_guests import warn_of_separate_guests, warn_of_separate_replies
+from tidings.users.separate_guests import (
+    warn_of_left_subscriber,
+    warn_of_separate_guests,
+    warn_of_separate_replies,
+)
 from tidings.users.suppression_rows import SuppressionRowReader
 from tidings.users.validation import NO_NUL, checked_identification, checked_user, normal_field, normal_locale
 
@@ -308,7 +312,7 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
     if written.gained_opt_outs and caller.may(Scope.USERS_READ):
         message = "The address has opt-outs, which stay with the user until the recipient subscribes again"
         warnings.append(RequestWarning(code="address_opted_out", field="$", message=message))
-    warnings += [_warn_of_left_subscriber(caller, *one) for one in written.left_subscribers]
+    warnings += [warn_of_left_subscriber(caller, *one) for one in written.left_subscribers]
     return warning_headers(warnings + _warn_of_imported_details(written, sent))
 
 
@@ -320,15 +324,6 @@ def _warn_of_lost_confirmation(field: str) -> RequestWarning:
         "immediately, add `confirmed: false` to this call"
     )
     return RequestWarning(code="confirmed_address_replaced", field=f"$.{field}", message=message)
-
-
-def _warn_of_left_subscriber(caller: Principal, field: str, guest_id: UUID) -> RequestWarning:
-    guest = f"the guest {guest_id}" if caller.may(Scope.USERS_READ) else "that guest"
-    message = (
-        "A subscriber stays at the account's old address, which was unconfirmed. If it is the same person, "
-        f"merge {guest} into the account with POST /v1/users/{{id}}/merge"
-    )
-    return RequestWarning(code="subscriber_not_moved", field=f"$.{field}", message=message)
 
 
 def _warn_of_suppression(entry: Suppression) -> RequestWarning:

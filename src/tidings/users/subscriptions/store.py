@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from uuid import UUID
 
@@ -16,7 +17,7 @@ from tidings.contracts.users import Category, Contact, Preferences, SuppressionR
 from tidings.contracts.users.consent import Obstacle, ObstacleReason, find_obstacle
 from tidings.contracts.warnings import RequestWarning
 from tidings.kit.audit.store import record
-from tidings.kit.errors import FieldFault, NotFound, invalid_field
+from tidings.kit.errors import FieldFault, Gone, NotFound, invalid_field
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import confirmed_in, is_address, is_unconfirmed
 from tidings.users.audiences.left_lists import find_left_channels, forget_left_lists, note_left_list
@@ -34,7 +35,7 @@ from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.rules import NamedUser, read_recipient
 from tidings.users.recipients.store import NotStored, RecipientStore
-from tidings.users.separate_guests import find_guests_to_stop
+from tidings.users.separate_guests import find_guests_to_stop, find_left_members
 from tidings.users.validation import refuse
 
 _IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"
@@ -143,6 +144,21 @@ class SubscriptionStore:
         return Subscription(
             user_id=user_id, audience=audience_id, category=category.id, channel=channel, subscribed=False
         )
+
+    async def find_left_receivers(self, changed: Subscription, usual_sender: str) -> list[UUID]:
+        """The guests at the account's former addresses who still get this list."""
+        category = (await self.categories.all()).get(changed.category)
+        if changed.user_id is None or category is None:
+            return []
+        receivers = []
+        async with self.database.connection(by_key=True) as connection:
+            guests = await find_left_members(connection, changed.user_id, changed.channel, changed.audience)
+            for guest_id in guests:
+                with suppress(Gone):  # the guest was erased a moment ago
+                    contact = await self.preferences.read_contact_in(connection, guest_id)
+                    if not find_obstacle(contact, category, changed.channel, category.sender or usual_sender):
+                        receivers.append(guest_id)
+        return receivers
 
     async def _unsubscribe_unconfirmed(self, address: str, leaving: _Leaving) -> None:
         """Unsubscribe the members who have this address unconfirmed, so that they stay off if it changes."""
