@@ -2,6 +2,7 @@
 
 import asyncio
 import csv
+import gzip
 import re
 from collections.abc import AsyncIterator
 from io import StringIO
@@ -166,6 +167,7 @@ async def test_lines_that_are_not_users(line: str, words: str) -> None:
         (CLEAN.encode("cp1252"), 2, "charset=windows-1252"),
         (CLEAN.encode("utf-16")[:-1], 3, "cut off"),
         (b"PK\x03\x04\x14\x00", 1, "CSV UTF-8"),
+        (gzip.compress(CLEAN.encode(), mtime=0), 1, "compressed with gzip"),
     ],
 )
 async def test_unreadable_file(content: str | bytes, line: int, words: str) -> None:

@@ -23,6 +23,7 @@ Chunks = AsyncIterator[bytes]
 
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 """The first bytes of .xlsx and .ods files, and of .xls files."""
+_GZIP = b"\x1f\x8b"
 _LONGEST_MARK = 4
 _END = re.compile(r"\r\n?|\n")
 
@@ -163,6 +164,8 @@ def _decoder(head: bytes, charset: str | None) -> tuple[bytes, IncrementalNewlin
             ".xlsx or “CSV UTF-8”"
         )
         raise UnreadableImport(1, message)
+    if head.startswith(_GZIP):
+        raise UnreadableImport(1, "This file is compressed with gzip. Unpack it, and import the file inside")
     mark, marked = read_mark(head)
     encoding = marked or _without_mark(head) or charset or UTF_8
     try:
