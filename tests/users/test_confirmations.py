@@ -135,11 +135,31 @@ async def test_replacing_a_confirmed_address_warns(*, users, name, field, addres
         return warning_codes(response.raise_for_status())
 
     old = address()
-    assert await replace_confirmed(old, **{field: address()}) == ["confirmed_address_replaced"]
+    assert await replace_confirmed(old, **{field: address()}) == ["new_address_unconfirmed"]
     assert await replace_confirmed(old, **{field: old.upper()}) == []
     assert await replace_confirmed(old, **{field: None}) == []
     for confirmed in (False, True):
         assert await replace_confirmed(old, **{field: address()}, confirmed=confirmed) == []
+
+
+@pytest.mark.parametrize(("stored", "codes"), [({}, ["new_address_unconfirmed"]), ({"confirmed": False}, [])])
+async def test_replacing_an_unstated_address_warns(users, name, email, stored, codes):
+    """An address that was stored without `confirmed` may work. An unconfirmed one may be mistyped."""
+    await by_put(users, name, email=email, **stored)
+    for address, expected in ((email, []), (fresh(), codes)):
+        response = await users.post("/users/identify", json={"external_id": name, "email": address})
+        assert warning_codes(response.raise_for_status()) == expected
+
+
+@BY_ADDRESS
+@pytest.mark.parametrize("is_stored", [False, True])
+async def test_first_address_gets_no_warning(users, name, field, address, is_stored):
+    """A sign-up replaces no address, also if it is repeated, or if the account was stored without one."""
+    if is_stored:
+        await identify(users, name)
+    body = {"external_id": name, field: address()}
+    for _ in range(2):
+        assert warning_codes((await users.post("/users/identify", json=body)).raise_for_status()) == []
 
 
 async def test_unconfirmed_address_means_a_new_guest(users, name, email):

@@ -115,7 +115,8 @@ export class Tidings {
    * Notify one recipient or a list, with a template or your own content. Once accepted, it will not be lost.
    *
    * For an account, call `identify` first, and send to `{ external_id }`. Name the event in `request_id`, such as
-   * "receipt-17". You can then call again, even after a crash: it is sent once.
+   * "receipt-17". You can then call again, even after a crash: it is sent once. By default, Tidings remembers a
+   * `request_id` for 24 hours.
    *
    * Send password resets and codes with `priority: "critical"`. Your own content needs a `category`: see `Message`.
    *
@@ -219,8 +220,8 @@ export class Tidings {
    * Once the owner has confirmed an address, give it with `confirmed: true`. The account then gets the history, the
    * lists and the opt-outs of the guest at that address.
    *
-   * The account's messages go to a new address immediately. To keep the confirmed one until the new one is confirmed,
-   * `send` your link to `{ external_id, email, confirmed: false }` instead.
+   * The account's messages go to a new address immediately. So to change an address, `send` your link with only the new
+   * address as `to`, and call this once it is confirmed.
    */
   async identify(externalId: UserName, changes: UserChanges = {}): Promise<Result<"POST /v1/users/identify">> {
     const user = await this.#ask("POST /v1/users/identify", { body: asIdentification(externalId, changes) });

@@ -107,6 +107,7 @@ class AsyncTidings:
 
         For an account, call `identify` first, and send to `{"external_id": …}`. Name the event in
         `request_id`, such as "receipt-17". You can then call again, even after a crash: it is sent once.
+        By default, Tidings remembers a `request_id` for 24 hours.
 
         For a reminder, give `send_at`, `expires_at`, and a `replace_key` in place of `request_id`. To move
         it, send it again with that key for the same recipient; otherwise cancel by the key first. A call
@@ -312,8 +313,8 @@ class AsyncTidings:
         Once the owner has confirmed an address, give it with `confirmed=True`. The account then gets the
         history, the lists and the opt-outs of the guest at that address.
 
-        The account's messages go to a new address immediately. To keep the confirmed one until the new one is
-        confirmed, `send` your link to `{"external_id": …, "email": new, "confirmed": False}` instead.
+        The account's messages go to a new address immediately. So to change an address, `send` your link
+        with only the new address as `to`, and call this once it is confirmed.
         """
         body = as_identification(external_id, changes)
         user = await self._call(IdentifiedUser, "POST", "/v1/users/identify", body)

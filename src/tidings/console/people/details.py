@@ -14,7 +14,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.kit.formats.json_values import is_same_json
 
 FIELDS: Final = ("name", *SINGLE_FIELDS, "external_id", "locale", "time_zone")
-_LOST_CONFIRMATION: Final = (
+_UNCONFIRMED_CHANGE: Final = (
     "The new address is not confirmed, but now gets all notifications, including password resets. "
     "Check its spelling"
 )
@@ -57,9 +57,9 @@ def describe_effects(form: Form, saved: User, warnings: list[RequestWarning]) ->
         sentences.append(
             "The external ID has not changed, because the one you entered already means this person"
         )
-    if any(one.code == "confirmed_address_replaced" for one in warnings):
-        sentences.append(_LOST_CONFIRMATION)
-    described = {"name_part_removed", "confirmed_address_replaced"}
+    if any(one.code == "new_address_unconfirmed" for one in warnings):
+        sentences.append(_UNCONFIRMED_CHANGE)
+    described = {"name_part_removed", "new_address_unconfirmed"}
     return sentences + [one.message for one in warnings if one.code not in described]
 
 

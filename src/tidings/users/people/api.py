@@ -299,7 +299,7 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
         message = "Nothing was confirmed. The user needs an `external_id`, and the request needs the address"
         warnings.append(RequestWarning(code="nothing_confirmed", field="$.confirmed", message=message))
     if sent.confirmed is msgspec.UNSET:
-        warnings += map(_warn_of_lost_confirmation, written.lost_confirmations)
+        warnings += map(_warn_of_unconfirmed_change, written.unconfirmed_changes)
     if sent.merge is not False and caller.may(Scope.USERS_READ):
         for guest in written.unmerged_guests:
             message = (
@@ -316,14 +316,13 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
     return warning_headers(warnings + _warn_of_imported_details(written, sent))
 
 
-def _warn_of_lost_confirmation(field: str) -> RequestWarning:
+def _warn_of_unconfirmed_change(field: str) -> RequestWarning:
     message = (
-        "An unconfirmed address has replaced the account's confirmed one, and now gets its messages, such as "
-        "password resets. To keep the old address until the new one is confirmed, name the new one only in "
-        "the `to` of your link or code, with `external_id` and `confirmed: false`. If you want the change "
-        "immediately, add `confirmed: false` to this call"
+        "The account's messages, such as password resets, now go to a new address that is not confirmed. To "
+        "keep the old address until the new one is confirmed, send your link or code with only the new one "
+        "in `to`, and store it afterwards. If you want the change immediately, add `confirmed: false`"
     )
-    return RequestWarning(code="confirmed_address_replaced", field=f"$.{field}", message=message)
+    return RequestWarning(code="new_address_unconfirmed", field=f"$.{field}", message=message)
 
 
 def _warn_of_suppression(entry: Suppression) -> RequestWarning:

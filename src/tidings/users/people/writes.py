@@ -86,7 +86,7 @@ class WrittenUser:
     `lost_name_parts`: imported first or last names that the user had, and that the new name does not contain.
     `suppressions`: the entries that stop even required emails to a newly confirmed address.
     `left_subscribers`: the guests on a list at a replaced unconfirmed address, each with its field.
-    `lost_confirmations`: the fields in which an unconfirmed address has replaced a confirmed one.
+    `unconfirmed_changes`: the fields in which an unconfirmed address replaces a confirmed or unstated one.
     """
 
     user: User
@@ -98,7 +98,7 @@ class WrittenUser:
     lost_name_parts: list[str]
     suppressions: list[Suppression]
     left_subscribers: list[tuple[str, UUID]]
-    lost_confirmations: list[str]
+    unconfirmed_changes: list[str]
     by_merged_id: bool = False
 
 
@@ -362,7 +362,7 @@ class UserWriter:
             _find_lost_name_parts(before, user),
             suppressions,
             await find_left_subscribers(connection, dict(before), user),
-            _find_lost_confirmations(before, user),
+            [] if is_new else _find_unconfirmed_changes(before, user),
         )
 
 
@@ -373,9 +373,10 @@ def _newly_confirmed_email(before: Record, user: User) -> str | None:
     return None if was_confirmed else user.email
 
 
-def _find_lost_confirmations(before: Record, user: User) -> list[str]:
-    confirmed = [name for name, is_so in confirmed_in(dict(before)).items() if is_so]
-    return [name for name in confirmed if (user.confirmed or {}).get(name) is False]
+def _find_unconfirmed_changes(before: Record, user: User) -> list[str]:
+    were_confirmed = confirmed_in(dict(before))
+    trusted = [name for name in SINGLE_FIELDS if before[name] and were_confirmed.get(name, True)]
+    return [name for name in trusted if (user.confirmed or {}).get(name) is False]
 
 
 def _find_lost_name_parts(before: Record, user: User) -> list[str]:
