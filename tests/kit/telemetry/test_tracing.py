@@ -43,6 +43,16 @@ sys.modules["opentelemetry"] = None
 with open_tracing("example", {"OTEL_EXPORTER_OTLP_ENDPOINT": "http://127.0.0.1:9"}):
     print("at work")
 """
+# Record a span, and end after a line of input.
+PROCESS_WITH_SPAN = """
+import os, sys
+from tidings.kit.telemetry.tracing.export import open_tracing
+from tidings.kit.telemetry.tracing.spans import span
+with open_tracing("example", os.environ):
+    with span("work"):
+        pass
+    input()
+"""
 
 
 @pytest.fixture
@@ -225,6 +235,17 @@ async def test_silent_collector_does_not_delay_shutdown(monkeypatch: pytest.Monk
     async with answering(None) as silent:
         monkeypatch.setenv(ENDPOINT, silent.url)
         monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "600")
-        async with asyncio.timeout(25):  # without our limit, the SDK would wait for 30 s
-            await asyncio.to_thread(recorded, Collector(), lambda: span("work").__exit__())
-        await eventually(lambda: bool(silent.requests))
+        monkeypatch.setenv("OTEL_BSP_SCHEDULE_DELAY", "10")  # milliseconds
+        # The SDK's thread keeps retrying after the shutdown, so in this process it would disturb later tests.
+        process = await asyncio.create_subprocess_exec(
+            sys.executable, "-c", PROCESS_WITH_SPAN, stdin=subprocess.PIPE
+        )
+        try:
+            await eventually(lambda: bool(silent.requests))
+            async with asyncio.timeout(25):  # without our limit, the SDK would wait for 30 s
+                await process.communicate(b"\n")
+        finally:
+            if process.returncode is None:
+                process.kill()
+                await process.communicate()
+    assert process.returncode == 0
