@@ -160,6 +160,19 @@ async def test_older_account_stops_its_guest_after_confirming_a_new_address(
     assert await obstacles_of(users, guest) == {}
 
 
+@pytest.mark.parametrize("days", [0, 100])
+@pytest.mark.parametrize("at_once", [False, True])
+async def test_guest_keeps_its_lists_when_the_account_confirms_a_new_address(
+    *, users, connection, news, email, guest, ada, days, at_once
+):
+    """A stranger may have signed up with the guest's address, so the account's age makes no difference."""
+    await make_older(connection, ada, days)
+    moved = await move(users, ada, confirmed=at_once)
+    await move(users, ada, email=moved.json()["email"], confirmed=True)
+    assert (await lists_of(users, guest), await lists_of(users, ada["id"])) == ([news], [])
+    assert (await users.get(f"/users/{guest}")).json()["email"] == email
+
+
 async def test_corrected_typo_spares_the_guest_later_too(users, connection, news, guest, ada):
     """The time of the correction counts, and not that of the opt-out or of a further move."""
     await move(users, ada, confirmed=True)
