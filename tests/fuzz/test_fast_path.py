@@ -11,10 +11,8 @@ from hypothesis import strategies as st
 
 from gateway.conftest import API_KEY, TEST_API_KEY, settings, shared_world, user_id, world  # noqa: F401 - fixtures
 from support.ports import free_port
-from support.serving import BESIDE_EXAMPLES, serving
+from support.serving import serving
 from tidings.gateway.app import open_app
-
-pytestmark = BESIDE_EXAMPLES
 
 ONCE, USER = b"<once>", b"<user>"
 """In a body, these stand for a text that differs in each request, and for the id of a stored user."""

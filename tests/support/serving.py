@@ -25,11 +25,6 @@ from tidings.kit.redis.marks import RedisMarks
 from tidings.kit.redis.servers import UNREACHABLE
 from tidings.kit.settings import HttpSettings, SettingsError
 
-BESIDE_EXAMPLES = pytest.mark.filterwarnings(
-    "ignore:Do not use the `random` module inside strategies:hypothesis.errors.HypothesisDeprecationWarning"
-)
-"""For tests that generate examples in a thread: Hypothesis would also control the random numbers of
-services."""
 FEW_OR_MANY_CASES = pytest.mark.parametrize(
     "cases", [pytest.param(2, id="few"), pytest.param(40, id="many", marks=pytest.mark.long)]
 )

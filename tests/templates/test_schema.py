@@ -20,7 +20,7 @@ from schemathesis.specs.openapi.checks import (
 )
 
 from support.ports import free_port
-from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, serving
+from support.serving import FEW_OR_MANY_CASES, serving
 from support.timeouts import TIMEOUT
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
@@ -60,7 +60,6 @@ async def stock(url: str, token: str) -> None:
             assert answer.status_code == 201, answer.text
 
 
-@BESIDE_EXAMPLES
 @FEW_OR_MANY_CASES
 async def test_generated_requests_get_documented_responses(
     url: str, service_token: Callable[..., str], cases: int

@@ -21,7 +21,7 @@ from schemathesis.specs.openapi.checks import (
 )
 
 from support.ports import free_port
-from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, service_process
+from support.serving import FEW_OR_MANY_CASES, service_process
 from support.timeouts import TIMEOUT
 from tidings.users.settings import UsersSettings
 
@@ -97,7 +97,6 @@ async def test_every_path_is_described(schema: Schema) -> None:
     }
 
 
-@BESIDE_EXAMPLES
 @FEW_OR_MANY_CASES
 async def test_generated_requests_get_documented_responses(
     users_settings: UsersSettings, service_token: Callable[..., str], cases: int

@@ -25,7 +25,7 @@ from schemathesis.specs.openapi.checks import (
 from gateway.conftest import API_KEY, NewBody
 from gateway.sending.dead_letters.letters import Letters
 from support.ports import free_port
-from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, serving
+from support.serving import FEW_OR_MANY_CASES, serving
 from support.timeouts import TIMEOUT
 from support.world import World, fresh_address
 from tidings.contracts.broadcasts import EVERYONE
@@ -121,7 +121,6 @@ async def some_ids(url: str, gateway: httpx.AsyncClient, world: World, new_body:
     return ids
 
 
-@BESIDE_EXAMPLES
 @FEW_OR_MANY_CASES
 async def test_generated_requests_get_documented_responses(
     url: str, gateway: httpx.AsyncClient, new_body: NewBody, some_ids: Mapping[str, str], cases: int
