@@ -77,5 +77,5 @@ async def test_no_table_keeps_a_merged_id(users, users_settings, add_user):
     filled = {name for name, value in row.items() if value and value != "{}" and not name.endswith("_at")}
     assert filled == {"id", "external_id", "merged_into"}
     # A new column of `users` needs a rule in merges/rules.py, unless each row keeps its own value.
-    own = {"id", "merged_into", "created_at", "updated_at", "erased_at", "taken_over_at"}
+    own = {"id", "merged_into", "created_at", "created_by_import", "updated_at", "erased_at", "taken_over_at"}
     assert set(row.keys()) == {*COMBINED_COLUMNS, *own}

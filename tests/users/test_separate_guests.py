@@ -160,6 +160,26 @@ async def test_older_account_stops_its_guest_after_confirming_a_new_address(
     assert await obstacles_of(users, guest) == {}
 
 
+@EVERY_WAY
+@pytest.mark.parametrize("has_just_signed_up", [False, True])
+async def test_imported_account_counts_as_an_older_one(
+    *, users, news, email, guest, turn, has_just_signed_up
+):
+    """Its change of address is a move from the first day. An import makes no stored account older."""
+    external_id = uuid4().hex
+    if has_just_signed_up:
+        await move(users, {"external_id": external_id}, email=email)
+    response = await users.post(
+        "/users/import?confirmed=false",
+        content=f"external_id,email\n{external_id},{email}\n",
+        headers={"Content-Type": "text/csv"},
+    )
+    response.raise_for_status()
+    account = (await move(users, {"external_id": external_id}, confirmed=True)).json()
+    await turn(users, news, account, wanted=False)
+    assert await obstacles_of(users, guest) == ({} if has_just_signed_up else {"marketing": OFF})
+
+
 @pytest.mark.parametrize("days", [0, 100])
 @pytest.mark.parametrize("at_once", [False, True])
 async def test_guest_keeps_its_lists_when_the_account_confirms_a_new_address(

@@ -450,6 +450,7 @@ CREATE TABLE users (
     used_at timestamptz DEFAULT now() NOT NULL,
     kept_by_put boolean DEFAULT false NOT NULL,
     origin text,
+    created_by_import boolean DEFAULT false NOT NULL,
     CONSTRAINT users_external_id_key UNIQUE (external_id),
     CONSTRAINT users_pkey PRIMARY KEY (id)
 );
@@ -859,7 +860,7 @@ CREATE FUNCTION note_left_guests() RETURNS trigger
 begin
     insert into left_guests (account_id, guest_id, was_member, was_early)
     select new.id, id, exists (select from audience_members where user_id = guests.id),
-        old.created_at > now() - interval '30 days'
+        old.created_at > now() - interval '30 days' and not old.created_by_import
     from (
         select id from users
         where lower(email) = nullif(lower(old.email), lower(new.email)) and not old.confirmations ? lower(old.email)

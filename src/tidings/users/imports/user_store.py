@@ -43,8 +43,8 @@ def _first_set(first: str, second: str, names: Sequence[str]) -> str:
 
 # Fields that a line leaves out do not change, because imports often have only a few columns.
 IMPORT_USERS = f"""
-    insert into users as kept (id, {FIELD_COLUMNS}, readings, origin)
-    select id, {FIELD_COLUMNS}, readings, '{Origin.STORED}' from {_GIVEN}
+    insert into users as kept (id, {FIELD_COLUMNS}, readings, origin, created_by_import)
+    select id, {FIELD_COLUMNS}, readings, '{Origin.STORED}', true from {_GIVEN}
     on conflict (external_id) do update set
         name = merged_name(excluded.name, excluded.attributes, kept.name, kept.attributes),
         {_first_set("excluded", "kept", (*SINGLE_FIELDS, "locale", "time_zone"))},
