@@ -45,6 +45,7 @@ def change_places(world: World, user: User, channel: str, places: set[Place], *,
     """Replace the user's places on a channel. An address that does not change keeps its state."""
     old = user.places_on(channel)
     _leave_guests(world, user, (old - places) & user.unconfirmed)
+    confirmed = set(user.confirmed)
     with world.consent.following(user):
         for place in old - places:
             if user.confirmed.pop(place, None):
@@ -55,6 +56,15 @@ def change_places(world: World, user: User, channel: str, places: set[Place], *,
         if unconfirmed and places - old:
             user.states_addresses = True
             user.unconfirmed |= places - old
+    _convert_suppressions(world, user, confirmed - user.places)
+
+
+def _convert_suppressions(world: World, user: User, left: set[Place]) -> None:
+    """A complaint or an unsubscribe becomes an opt-out when the account leaves a confirmed email address."""
+    for address in left:
+        reasons = world.consent.suppressions.of(address, world.now).keys()
+        if address.channel == "email" and reasons & {"complaint", "unsubscribe"}:
+            world.consent.opt_out(user, Switch("email", None))
 
 
 def _leave_guests(world: World, user: User, addresses: set[Place]) -> None:
@@ -88,6 +98,7 @@ def merge(world: World, user: User, other: User) -> None:
     unconfirmed = user.unconfirmed | other.unconfirmed
     with world.consent.following(user, other):
         _merge_places(user, other)
+    _convert_suppressions(world, user, other.confirmed.keys() - user.places)
     world.consent.left_guests = {
         (user.number if account == other.number else account, guest, address): was_subscriber
         for (account, guest, address), was_subscriber in world.consent.left_guests.items()

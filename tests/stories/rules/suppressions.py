@@ -3,7 +3,7 @@
 from stories.rules.parts import ACCEPT, BOTH, DEFER, FAMILY, REJECT, events, story
 from stories.steps.actions import Erase, Repeat, Replay
 from stories.steps.facts import Move, Store, Suppress, Trouble
-from stories.steps.people import Merge
+from stories.steps.people import Identify, Merge
 from stories.steps.reports import LateComplaint, Report
 from stories.steps.sending import Broadcast, Outbox, Schedule, Send
 from stories.steps.step import Until
@@ -55,6 +55,13 @@ SUPPRESSIONS = [
     story("a complaint and a bounce", *COMPLAINED, BOUNCE, *resets("bounces"), ACCEPT, *PROBES),
     story("a cause outlives the user", *COMPLAINED, Erase("ada"), Store("ada"), *PROBES),
     story("a cause stays in a merge", *COMPLAINED, Move("bo", ()), Merge("bo", "ada"), *PROBES),
+    *(
+        story(
+            f"a complaint at a confirmed address outlasts {name}",
+            *[Identify("ada", "ada", confirmed=True), *COMPLAINED, change, *PROBES],
+        )
+        for name, change in (("a move", Move("ada", ("new",))), ("a merge", Merge("bo", "ada")))
+    ),
     story("a copy gets no exception", *COMPLAINED, *resets("m", to=("bo",), copy="ada")),
     story("a text message gets no exception", Suppress("ada", "sms", "invalid"), *resets("m", channel="sms")),
     story(

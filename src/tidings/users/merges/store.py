@@ -17,6 +17,7 @@ from tidings.users.addresses import address_columns, is_unconfirmed
 from tidings.users.locks import IN_ORDER, lock_users
 from tidings.users.merges.rules import COMBINED_COLUMNS, Row, combine_users, discarded_details, own_addresses
 from tidings.users.older_calls.pairs import PAIRED
+from tidings.users.opt_outs.from_suppressions import converting_suppressions
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.pending_erasures import refuse_pending_erasures
 
@@ -255,7 +256,8 @@ class Merger:
         for statement in _MOVE_OWNED_ROWS:
             await connection.execute(statement, from_ids, into_ids)
         await connection.execute(_DROP_DEVICES, into_ids, self.max_devices)
-        await _update_users(connection, plan, from_ids, into_ids)
+        async with converting_suppressions(connection, from_ids):
+            await _update_users(connection, plan, from_ids, into_ids)
         await self.opt_outs.spread(connection, into_ids)
         actions = [
             AuditedAction(action="user.merged", subject=str(into_id), detail={"merged_id": from_id})

@@ -14,6 +14,7 @@ from tidings.contracts.users import Category, NewUser, OptOut, is_sender_key, se
 from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import address_columns, compared, is_address, is_unconfirmed
 from tidings.users.older_calls.pairs import PAIRED
+from tidings.users.opt_outs.from_suppressions import converting_suppressions
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
 from tidings.users.separate_guests import find_guests_to_stop, release_guest
 
@@ -425,7 +426,8 @@ class OptOuts:
         """A block that changes the addresses of these users, whose opt-outs apply to both."""
         if user_ids:
             await self.take_over(connection, user_ids)
-        yield
+        async with converting_suppressions(connection, user_ids):
+            yield
         if user_ids:
             await self.spread(connection, user_ids)
 

@@ -310,7 +310,10 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
         warnings += [_warn_of_suppression(one) for one in written.suppressions]
         warnings += [warn_of_stopped_list("$.confirmed", one) for one in written.stopped_audiences]
     if written.gained_opt_outs and caller.may(Scope.USERS_READ):
-        message = "The address has opt-outs, which stay with the user until the recipient subscribes again"
+        message = (
+            "The user has gained opt-outs from the new or the old address. They stay until the recipient "
+            "subscribes again"
+        )
         warnings.append(RequestWarning(code="address_opted_out", field="$", message=message))
     warnings += [warn_of_left_subscriber(caller, *one) for one in written.left_subscribers]
     return warning_headers(warnings + _warn_of_imported_details(written, sent))

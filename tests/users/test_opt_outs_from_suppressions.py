@@ -1,0 +1,111 @@
+"""A complaint or an unsubscribe on the suppression list becomes an opt-out when an account moves."""
+
+from uuid import uuid4
+
+import pytest
+
+from support.world import fresh_address
+from users.obstacles import identify, obstacles_of, suppress
+from users.test_merges import add_audience, merge
+from users.test_replies import warnings_of
+from users.test_subscriptions import change
+
+OPTIONAL = {"general", "marketing"}
+
+
+@pytest.fixture
+def name():
+    return uuid4().hex
+
+
+@pytest.fixture
+def email():
+    return fresh_address()
+
+
+@pytest.fixture(params=["complaint", "unsubscribe"])
+async def entry(request, users, name, email):
+    await identify(users, name, email=email.upper(), confirmed=True)
+    return await suppress(users, email, request.param)
+
+
+async def by_identify(users, name, email):
+    await identify(users, name, email=email, confirmed=True)
+
+
+async def by_put(users, name, email):
+    (await users.put(f"/users/external/{name}", json={"email": email})).raise_for_status()
+
+
+async def by_patch(users, name, email):
+    (await users.patch(f"/users/{name}", json={"email": email})).raise_for_status()
+
+
+async def by_import(users, name, email):
+    response = await users.post(
+        "/users/import?confirmed=true",
+        content=f"external_id,email\n{name},{email}\n",
+        headers={"Content-Type": "text/csv"},
+    )
+    response.raise_for_status()
+
+
+async def by_merge(users, name, email):
+    await merge(users, await identify(users, uuid4().hex, email=email, confirmed=True), name)
+
+
+EVERY_WAY = pytest.mark.parametrize("give_address", [by_identify, by_put, by_patch, by_import, by_merge])
+
+
+@EVERY_WAY
+@pytest.mark.usefixtures("entry")
+async def test_optional_emails_stay_stopped_at_the_new_address(users, name, give_address):
+    """Required emails arrive, and a new subscription turns its category on."""
+    await give_address(users, name, fresh_address())
+    assert (await obstacles_of(users, name)).keys() == OPTIONAL
+    await change(users, "subscribe", {"external_id": name}, await add_audience(users), category="marketing")
+    assert (await obstacles_of(users, name)).keys() == {"general"}
+
+
+@EVERY_WAY
+async def test_same_address_gives_no_opt_out(users, name, email, entry, give_address):
+    """Removing the entry from the suppression list is still enough."""
+    await give_address(users, name, email)
+    (await users.delete(f"/suppressions/{entry}")).raise_for_status()
+    assert await obstacles_of(users, name) == {}
+
+
+@pytest.mark.usefixtures("entry")
+async def test_opt_out_outlasts_a_time_without_an_address(users, name):
+    """The account clears its address, and gets another one later."""
+    await by_patch(users, name, None)
+    await by_identify(users, name, fresh_address())
+    assert (await obstacles_of(users, name)).keys() == OPTIONAL
+
+
+@pytest.mark.usefixtures("entry")
+async def test_change_of_address_warns_of_the_opt_out(users, name):
+    """The application learns that the new address does not get all emails."""
+    response = await users.patch(f"/users/{name}", json={"email": fresh_address(), "confirmed": True})
+    assert "address_opted_out" in warnings_of(response)
+
+
+async def test_expired_entry_gives_no_opt_out(users, connection, name, entry):
+    """Only an entry that still stops emails counts."""
+    await connection.execute(
+        "update suppressions set expires_at = now() - interval '1 day' where id = $1", entry
+    )
+    await by_identify(users, name, fresh_address())
+    assert await obstacles_of(users, name) == {}
+
+
+@pytest.mark.parametrize(
+    ("reason", "stated"),
+    [("complaint", {}), ("complaint", {"confirmed": False}), ("hard_bounce", {"confirmed": True})],
+)
+async def test_other_entries_stay_with_their_address(*, users, add_user, name, email, reason, stated):
+    """A bounce is not a choice, and a stranger may have complained at an address that is not confirmed."""
+    await add_user(external_id=name, email=email, **stated)
+    await suppress(users, email, reason)
+    await by_identify(users, name, fresh_address())
+    assert await obstacles_of(users, name) == {}
