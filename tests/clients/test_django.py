@@ -505,6 +505,19 @@ async def test_options_of_a_backend(remote: Remote, backend: type) -> None:
     assert asked.body.items() >= {"category": "news", "priority": "critical", "confidential": True}.items()
 
 
+@both_backends
+@pytest.mark.parametrize(("options", "key"), [({}, "tdg_setting"), ({"api_key": "tdg_own"}, "tdg_own")])
+async def test_setting_names_the_gateway(remote: Remote, backend, options, key, monkeypatch) -> None:
+    """The setting replaces the environment, and a backend's own API key has priority."""
+    monkeypatch.delenv("TIDINGS_URL")
+    setting = {"url": remote.url, "api_key": "tdg_setting", "patience": 60}
+    with override_settings(TIDINGS_EMAIL=setting):
+        await send(backend, mail.EmailMessage("Hello", "Hello", to=["bob@example.com"]), **options)
+    (asked,) = remote.asked
+    assert asked.headers["authorization"] == f"Bearer {key}"
+    assert not asked.body.keys() & setting.keys()
+
+
 if HAS_MAILERS:  # A skip would fail in CI. test_django_versions.py runs these tests with Django 6.1.
 
     async def test_waiting_emails_keep_their_mailer(remote: Remote) -> None:

@@ -13,7 +13,7 @@ from django.core.mail.backends.base import BaseEmailBackend
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
 from tidings_client.django.checks import warn_if_readable
-from tidings_client.django.messages import SEPARATE, earlier_form, email_of, options_of
+from tidings_client.django.messages import SEPARATE, earlier_form, email_of, options_of, read_setting
 from tidings_client.errors import TidingsError
 from tidings_client.options import NewNotification, Options
 from tidings_client.sync import Tidings, tidings
@@ -38,7 +38,10 @@ class TidingsBackend(BaseEmailBackend):
         # From Django 6.1, a backend that supports this argument has to keep it itself.
         self.fail_silently = fail_silently
         self.options = cast("NewNotification", given)
-        self._url, self._api_key, self._patience = url, api_key, patience
+        setting = read_setting()
+        self._url = setting.get("url") if url is None else url
+        self._api_key = setting.get("api_key") if api_key is None else api_key
+        self._patience = setting.get("patience") if patience is None else patience
 
     def client(self, patience: float | None = None) -> Tidings:
         """The client for the mailer's gateway, optionally with another `patience`."""

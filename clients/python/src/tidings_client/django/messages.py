@@ -36,8 +36,14 @@ SEPARATE = "separate_emails"
 """The option that hides several recipients in `to` from each other. It is not sent to the API."""
 REQUIRED_CATEGORIES = frozenset({DEFAULT_CATEGORY, "security"})
 """The built-in categories without a link to unsubscribe. Only the gateway knows an application's own."""
+_CLIENT_ARGUMENTS = frozenset({"url", "api_key", "patience"})
 
 _log = logging.getLogger("tidings_client")
+
+
+def read_setting() -> dict[str, Any]:
+    """The setting `TIDINGS_EMAIL`: the arguments of `Tidings`, and options for all emails."""
+    return dict(getattr(settings, "TIDINGS_EMAIL", None) or {})
 
 
 def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotification:
@@ -46,8 +52,8 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
     Raises:
         Refused: `invalid_request`: a header for Tidings is not valid.
     """
-    options: dict[str, Any] = {}
-    for given in (getattr(settings, "TIDINGS_EMAIL", None), of_mailer, getattr(message, "tidings", None)):
+    options = {name: value for name, value in read_setting().items() if name not in _CLIENT_ARGUMENTS}
+    for given in (of_mailer, getattr(message, "tidings", None)):
         kept = {name: options[name] for name in options.keys() & {*PROTECTIONS, SEPARATE}}
         options.update(given or {})
         options |= {name: value for name, value in kept.items() if options[name] in {None, ""}}
