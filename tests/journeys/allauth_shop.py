@@ -120,14 +120,16 @@ def play_life(shop: Shop) -> None:
     manual["NEWSLETTER"] = f"no-{shop.audience}"
     delete_unverified_account(shop, manual, "bo")
     manual["NEWSLETTER"] = shop.audience
-    leaver = f"cy@{shop.audience}.example.com"
-    subscriber = tidings.subscribe(shop.audience, leaver)
+    leavers = [f"{name}@{shop.audience}.example.com" for name in ("cy", "di")]
+    subscribers = [tidings.subscribe(shop.audience, one) for one in leavers]
     delete_unverified_account(shop, manual, "cy")
+    delete_moved_account(shop, manual, "di")
     shop.send_newsletter("Last issue")
     shop.read_email(stranger, "Last issue")
-    for notification in tidings.find(user_id=subscriber.user_id).notifications:
-        tidings.wait(notification.id)
-    assert not shop.find_emails(leaver, "Last issue")
+    for leaver, subscriber in zip(leavers, subscribers, strict=True):
+        for notification in tidings.find(user_id=subscriber.user_id).notifications:
+            tidings.wait(notification.id)
+        assert not shop.find_emails(leaver, "Last issue")
 
 
 def delete_unverified_account(shop: Shop, manual: dict, name: str) -> None:
@@ -136,6 +138,20 @@ def delete_unverified_account(shop: Shop, manual: dict, name: str) -> None:
     shop.submit("/accounts/signup/", username=name, email=address, password1=PASSWORD, password2=PASSWORD)
     manual["delete_account"](get_user_model().objects.get(username=name))
     shop.read_email(address, "Goodbye")
+
+
+def delete_moved_account(shop: Shop, manual: dict, name: str) -> None:
+    """Import an unverified account, verify another address for it, and delete it."""
+    address = f"{name}@{shop.audience}.example.com"
+    user = get_user_model().objects.create_user(name, address, PASSWORD)
+    file = f"external_id,email\n{user.pk},{address}\n"
+    tidings.call("POST /v1/users/import", query={"confirmed": False}, body=file)
+    shop.browser = Client()
+    shop.browser.force_login(user)
+    shop.change_address(f"new.{address}")
+    user.refresh_from_db()
+    manual["delete_account"](user)
+    shop.read_email(f"new.{address}", "Goodbye")
 
 
 if __name__ == "__main__":
