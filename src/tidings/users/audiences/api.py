@@ -111,8 +111,8 @@ async def put_audience(
         and await audience_store.find_other_lists(audience_id, data.category)
     ):
         message = (
-            f"Another list has the category {data.category}, so unsubscribing from one stops both. "
-            "Give each list a category of its own"
+            f"Another list has the category {data.category}, so unsubscribing from one stops both, and "
+            "subscribing to one can restart the other. Give each list a category of its own"
         )
         warnings.append(RequestWarning(code="shared_category", field="$.category", message=message))
     return Response(audience, status_code=201 if is_new else 200, headers=warning_headers(warnings))
