@@ -120,6 +120,12 @@ def unsubscribe(request: HttpRequest) -> HttpResponse:
 def delete_account(request: HttpRequest) -> HttpResponse:
     """Erase the customer in Tidings, and then here. After an outage, the customer can thus try again."""
     user = request.user
+    try:
+        # `erase` does not remove a subscriber at an unconfirmed address.
+        tidings.unsubscribe(NEWSLETTER, user.pk)
+    except Refused as refused:
+        if refused.code != "unknown_user":  # after an outage, Tidings may not have the account
+            raise
     if _is_confirmed(user):
         goodbye = tidings.send(
             {"external_id": user.pk},
@@ -130,12 +136,7 @@ def delete_account(request: HttpRequest) -> HttpResponse:
         )
         tidings.erase(user.pk, addresses=[user.email], after=goodbye)
     else:
-        # The address may be a stranger's, so its own history stays. Its newsletter ends anyway.
-        try:
-            tidings.unsubscribe(NEWSLETTER, user.pk)
-        except Refused as refused:
-            if refused.code != "unknown_user":  # after an outage, Tidings may not have the account
-                raise
+        # The address may be a stranger's, so its own history stays.
         tidings.erase(user.pk)
         messages.warning(request, ADDRESS_STAYS)
     user.delete()

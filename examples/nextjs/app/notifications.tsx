@@ -49,12 +49,13 @@ export async function unsubscribe({ id }: Customer) {
 
 /** Says goodbye, and erases the customer once that email is sent. */
 export async function erase({ id, email, confirmed }: Customer) {
+  // `erase` does not remove a subscriber at an unconfirmed address.
+  await tidings.unsubscribe(NEWSLETTER, { external_id: id }).catch((error) => {
+    // After an outage, Tidings may not have the account.
+    if (!(error instanceof Refused && error.code === "unknown_user")) throw error;
+  });
   if (!confirmed) {
-    // The address may be a stranger's, so its own history stays. Its newsletter ends anyway.
-    await tidings.unsubscribe(NEWSLETTER, { external_id: id }).catch((error) => {
-      // After an outage, Tidings may not have the account.
-      if (!(error instanceof Refused && error.code === "unknown_user")) throw error;
-    });
+    // The address may be a stranger's, so its own history stays.
     await tidings.erase({ external_id: id });
     return;
   }
