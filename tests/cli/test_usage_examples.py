@@ -88,8 +88,9 @@ def in_each_language(pages: list[Path]) -> pytest.MarkDecorator:
 
 
 @in_each_language(TOURS)
-def test_tours(started: Stack, page: Path, language: str) -> None:
+async def test_tours(started: Stack, page: Path, language: str) -> None:
     """Every example of README.md and the tutorial succeeds, and prints the output that the page shows."""
+    await started.close_smtp_connections()
     before, known = f"{printed_by(started)}\n", {SIMULATOR: started.simulator}
     outputs = run(page, folder_for(language, started), language, before=before, known=known)
     for (block, expected), output in zip(examples(page, language), outputs, strict=True):

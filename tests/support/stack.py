@@ -179,8 +179,18 @@ class Stack:
         """
         if any("times" in fault and "match" not in fault for fault in faults):
             await eventually(self._cancel_unfinished)
+        if any("times" in fault and "smtp_code" in fault for fault in faults):
+            await self.close_smtp_connections()
         answer = await self.http.put(f"{self.simulator}/api/faults", json=list(faults))
         assert answer.is_success, answer.text
+
+    async def close_smtp_connections(self) -> None:
+        """Restart the email service, so that the next rejection ends its attempt.
+
+        After 100 emails on a connection, the service repeats a rejected email on a new one. That would use up
+        a fault with `times` without a trace.
+        """
+        await self.restart("email", signal.SIGTERM)
 
     async def clear(self) -> None:
         """Remove all faults, end all notifications and empty the simulator, so that it stays empty."""
