@@ -55,6 +55,7 @@ async def test_whole_life(stack: Stack, client: AsyncTidings, application: str) 
     first, second, stranger = (f"{one}@{name}.example.com" for one in ("ada", "lovelace", "adam"))
     await client.put_audience(name, "News", category="marketing")
     await client.subscribe(name, stranger)
+    await stack.close_smtp_connections()
     await asyncio.to_thread(build)
     settings = {
         "TIDINGS_URL": stack.gateway,
