@@ -1,10 +1,11 @@
-"""A complaint or an unsubscribe on the suppression list becomes an opt-out when an account moves."""
+"""A recipient's choice on the suppression list becomes an opt-out when an account moves."""
 
 from uuid import uuid4
 
 import pytest
 
 from support.world import fresh_address
+from users.conftest import fresh_phone
 from users.obstacles import identify, obstacles_of, suppress
 from users.test_merges import add_audience, merge
 from users.test_replies import warnings_of
@@ -50,11 +51,18 @@ async def by_import(users, name, email):
     response.raise_for_status()
 
 
+async def by_send(users, name, email):
+    wanted = {"to": {"external_id": name, "email": email, "confirmed": True}, "actor": "test"}
+    (await users.post("/recipients", json={"recipients": [wanted]})).raise_for_status()
+
+
 async def by_merge(users, name, email):
     await merge(users, await identify(users, uuid4().hex, email=email, confirmed=True), name)
 
 
-EVERY_WAY = pytest.mark.parametrize("give_address", [by_identify, by_put, by_patch, by_import, by_merge])
+EVERY_WAY = pytest.mark.parametrize(
+    "give_address", [by_identify, by_put, by_patch, by_import, by_send, by_merge]
+)
 
 
 @EVERY_WAY
@@ -88,6 +96,25 @@ async def test_change_of_address_warns_of_the_opt_out(users, name):
     """The application learns that the new address does not get all emails."""
     response = await users.patch(f"/users/{name}", json={"email": fresh_address(), "confirmed": True})
     assert "address_opted_out" in warnings_of(response)
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_choice"), [("stopped", True), ("unsubscribe", True), ("invalid", False)]
+)
+async def test_stop_outlasts_a_change_of_number(users, name, email, reason, is_choice):
+    """The opt-out covers only text messages, and a change of the email address does not cause it."""
+
+    async def read_switches():
+        preferences = (await users.get(f"/users/{name}/preferences")).json()
+        return preferences["email"], preferences["sms"]
+
+    phone = fresh_phone()
+    await identify(users, name, email=email, phone=phone, confirmed=True)
+    (await users.post("/suppressions", json={"phone": phone, "reason": reason})).raise_for_status()
+    await by_identify(users, name, fresh_address())
+    assert await read_switches() == (True, True)
+    await identify(users, name, phone=fresh_phone(), confirmed=True)
+    assert await read_switches() == (True, not is_choice)
 
 
 async def test_expired_entry_gives_no_opt_out(users, connection, name, entry):

@@ -60,11 +60,11 @@ def change_places(world: World, user: User, channel: str, places: set[Place], *,
 
 
 def _convert_suppressions(world: World, user: User, left: set[Place]) -> None:
-    """A complaint or an unsubscribe becomes an opt-out when the account leaves a confirmed email address."""
+    """A recipient's choice becomes an opt-out when the account leaves a confirmed address."""
     for address in left:
         reasons = world.consent.suppressions.of(address, world.now).keys()
-        if address.channel == "email" and reasons & {"complaint", "unsubscribe"}:
-            world.consent.opt_out(user, Switch("email", None))
+        if reasons & {"complaint", "unsubscribe", "stopped"}:
+            world.consent.opt_out(user, Switch(address.channel, None))
 
 
 def _leave_guests(world: World, user: User, addresses: set[Place]) -> None:

@@ -62,6 +62,14 @@ SUPPRESSIONS = [
         )
         for name, change in (("a move", Move("ada", ("new",))), ("a merge", Merge("bo", "ada")))
     ),
+    story(
+        "a STOP at a confirmed number outlasts a move",
+        Identify("ada", "ada", confirmed=True, channel="sms"),
+        Suppress("ada", "sms", "stopped"),
+        Move("ada", ("new",), "sms"),
+        Send("news", channel="sms"),
+        *resets("code", channel="sms"),
+    ),
     story("a copy gets no exception", *COMPLAINED, *resets("m", to=("bo",), copy="ada")),
     story("a text message gets no exception", Suppress("ada", "sms", "invalid"), *resets("m", channel="sms")),
     story(

@@ -1,37 +1,46 @@
-"""Turns a complaint or an unsubscribe on the suppression list into an opt-out when an account moves.
+"""Turns a recipient's choice on the suppression list into an opt-out when an account leaves the address.
 
-That list only knows addresses, so the unwanted emails would otherwise continue at the new one.
+That list only knows addresses, so the unwanted messages would otherwise continue at the new one.
 """
 
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from uuid import UUID
 
-from tidings.contracts.codes import Channel
-from tidings.contracts.email import EMAIL_ADDRESS
+from tidings.contracts.channels import SINGLE_KINDS, channels_with
 from tidings.contracts.users import SuppressionReason
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import confirmed_at
+from tidings.users.addresses import compared, confirmed_at, is_address
 
-# At an address that is not confirmed, the entry may come from a stranger who got the emails by mistake.
-_SUPPRESSED_BY_CHOICE = f"""
-    select id, lower(email) from users
-    where id = any($1) and {confirmed_at(EMAIL_ADDRESS)} is not null and exists (
-        select from suppressions
-        where lower(suppressions.email) = lower(users.email)
-            and reason in ('{SuppressionReason.COMPLAINT}', '{SuppressionReason.UNSUBSCRIBE}')
-            and (expires_at is null or expires_at > $2)
-        offset 0
+_CHOICES = (SuppressionReason.COMPLAINT, SuppressionReason.UNSUBSCRIBE, SuppressionReason.STOPPED)
+_KIND_BY_CHANNEL = {channel: kind for kind in SINGLE_KINDS for channel in channels_with(kind)}
+
+# At an address that is not confirmed, the entry may come from a stranger who got the messages by mistake.
+_SUPPRESSED_BY_CHOICE = " union all ".join(
+    f"""
+    select id, '{channel}', {compared(kind, kind.name)} from users
+    where id = any($1) and {confirmed_at(kind)} is not null and exists (
+        select from (
+            select reason, expires_at from {kind.suppression_table}
+            where {is_address(kind, f"users.{kind.name}")} offset 0
+        ) as entries
+        where reason = any($2) and (expires_at is null or expires_at > $3)
     )
-"""  # noqa: S608 - constants of ours
+    """  # noqa: S608 - constants of ours
+    for channel, kind in _KIND_BY_CHANNEL.items()
+)
+_HAS_MOVED = " or ".join(
+    f"(channel = '{channel}' and {compared(kind, f'users.{kind.name}')} is distinct from address)"
+    for channel, kind in _KIND_BY_CHANNEL.items()
+)
 _OPT_OUT_IF_MOVED = f"""
     insert into opt_outs (subject, channel, category)
-    select distinct uuid_send(users.id), '{Channel.EMAIL}', ''
-    from unnest($1::uuid[], $2::text[]) as earlier (user_id, address)
+    select distinct uuid_send(users.id), channel, ''
+    from unnest($1::uuid[], $2::text[], $3::text[]) as earlier (user_id, channel, address)
         join users on users.id = (select coalesce(merged_into, id) from users where id = user_id)
-    where lower(users.email) is distinct from address
-    order by 1
+    where {_HAS_MOVED}
+    order by 1, 2
     on conflict do nothing
 """  # noqa: S608 - the same
 
@@ -39,7 +48,7 @@ _OPT_OUT_IF_MOVED = f"""
 @asynccontextmanager
 async def converting_suppressions(connection: Connection, user_ids: Collection[UUID]) -> AsyncIterator[None]:
     """A block that may merge these users, or change their addresses. Spread their opt-outs afterwards."""
-    rows = await connection.fetch(_SUPPRESSED_BY_CHOICE, list(user_ids), now()) if user_ids else []
+    rows = await connection.fetch(_SUPPRESSED_BY_CHOICE, list(user_ids), _CHOICES, now()) if user_ids else []
     yield
     if rows:
         await connection.execute(_OPT_OUT_IF_MOVED, *zip(*rows, strict=True))
