@@ -19,6 +19,7 @@ from tidings.kit.installation.guard import current_guard
 from tidings.kit.postgres.commit_barrier import EMPTY_COMMIT, CommitBarrier
 from tidings.kit.postgres.indexes import build_indexes_concurrently
 from tidings.kit.postgres.migrations import CONNECT_TIMEOUT, Migrator, retry_until_available
+from tidings.kit.postgres.planner import NO_JIT, PlannerSettings, planner_sql
 from tidings.kit.postgres.pool_slots import PoolSlots
 from tidings.kit.postgres.pooler import PoolerConnection, check_search_path, store_role_settings
 from tidings.kit.postgres.session_limits import pool_limits_sql
@@ -170,6 +171,14 @@ class Database:
         async with self.connection(limit=limit) as connection:
             return await connection.fetch(statement, *values)
 
+    async def fetch_planned(
+        self, settings: PlannerSettings, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+    ) -> list[asyncpg.Record]:
+        """Run one statement with settings for the planner, and return its rows."""
+        async with self.transaction(limit=limit) as connection:
+            await connection.execute(planner_sql(settings))
+            return await connection.fetch(statement, *values)
+
     async def fetchrow(
         self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
     ) -> asyncpg.Record | None:
@@ -287,13 +296,11 @@ def _direct_pool_options(schema: str, min_timeout: float) -> dict[str, Any]:
         await _register_json_codecs(connection)
         # Supabase's pooler keeps a session for each client, but may ignore its `server_settings`.
         await connection.execute(
-            f'set search_path = "{schema}"; set jit = off; {pool_limits_sql(min_timeout)}'
+            f'set search_path = "{schema}"; {planner_sql(NO_JIT, local=False)}; {pool_limits_sql(min_timeout)}'
         )
 
-    # By default, PostgreSQL compiles statements that seem expensive, such as searches that may use only one
-    # index. This takes seconds, and running them a millisecond.
     return {
-        "server_settings": {"search_path": schema, "jit": "off", "application_name": f"tidings-{schema}"},
+        "server_settings": {"search_path": schema, "application_name": f"tidings-{schema}"} | NO_JIT,
         "init": prepare,
     }
 
