@@ -247,6 +247,9 @@ CREATE INDEX callback_deliveries_by_notification ON callback_deliveries (notific
 CREATE INDEX callback_deliveries_by_status ON callback_deliveries (endpoint_id, status, id);
 CREATE INDEX callback_deliveries_due ON callback_deliveries (endpoint_id, due_at) WHERE (status = 'pending');
 CREATE INDEX callback_deliveries_listed ON callback_deliveries (endpoint_id, id DESC);
+CREATE INDEX callback_deliveries_of_destinations ON callback_deliveries ("substring"(encode(body, 'escape'),
+        '"user_id":"([^"]*)"'))
+    WHERE (type = 'destination.removed');
 CREATE INDEX callback_deliveries_of_replies ON callback_deliveries (event_id) WHERE (type = 'reply.received');
 CREATE INDEX callback_deliveries_old ON callback_deliveries (created_at);
 CREATE INDEX callback_deliveries_out ON callback_deliveries (endpoint_id) WHERE (queued_at IS NOT NULL);

@@ -7,7 +7,7 @@ import pytest
 
 from support.servers import PATIENCE
 from tidings.kit.postgres.database import open_database
-from tidings.kit.postgres.indexes import Index, build_indexes_concurrently
+from tidings.kit.postgres.indexes import Index, build_indexes_concurrently, missing_indexes
 
 AGED = Index("visits_by_age", "visits", "(age) where age is not null")
 NAMED = Index("guests_by_name", "guests", "(name)")
@@ -96,3 +96,40 @@ async def test_small_tables_get_indexes_immediately(service_database):
         database.connection() as connection,
     ):
         assert "books_by_title" in await built(connection)
+
+
+@pytest.fixture
+def package_with(tmp_path, monkeypatch):
+    """Writes a package whose `indexes.sql` has a text, and returns its name."""
+
+    def write(text):
+        folder = tmp_path / tmp_path.name / "migrations"
+        folder.mkdir(parents=True)
+        (folder.parent / "__init__.py").touch()
+        (folder / "indexes.sql").write_text(text)
+        monkeypatch.syspath_prepend(tmp_path)
+        return tmp_path.name
+
+    return write
+
+
+async def test_entry_with_line_breaks(connection, package_with):
+    """An entry can have comments, and a line break between any two words."""
+    package = package_with(
+        "-- Names; for lists.\ncreate index guests_by_name\n    on guests -- all\n(name);\n"
+    )
+    assert await missing_indexes(connection, package) == [NAMED]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "create unique index guests_by_name on guests (name);",
+        "create index if not exists guests_by_name on guests (name);",
+        "create index guests_by_name on guests (name)\ncreate index visits_by_age on visits (age);",
+    ],
+)
+async def test_unreadable_entry(connection, package_with, text):
+    """An entry in another form is an error that names the file and the entry."""
+    with pytest.raises(ValueError, match=r"indexes\.sql: .*guests_by_name"):
+        await missing_indexes(connection, package_with(text))

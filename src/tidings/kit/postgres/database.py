@@ -294,10 +294,9 @@ async def _open_first_connection(pool: asyncpg.Pool, seconds: float) -> None:
 def _direct_pool_options(schema: str, min_timeout: float) -> dict[str, Any]:
     async def prepare(connection: asyncpg.Connection) -> None:
         await _register_json_codecs(connection)
+        no_jit = planner_sql(NO_JIT, local=False)
         # Supabase's pooler keeps a session for each client, but may ignore its `server_settings`.
-        await connection.execute(
-            f'set search_path = "{schema}"; {planner_sql(NO_JIT, local=False)}; {pool_limits_sql(min_timeout)}'
-        )
+        await connection.execute(f'set search_path = "{schema}"; {no_jit}; {pool_limits_sql(min_timeout)}')
 
     return {
         "server_settings": {"search_path": schema, "application_name": f"tidings-{schema}"} | NO_JIT,

@@ -114,7 +114,13 @@ async def _create_index_concurrently(
 def _read_declared_indexes(package: str) -> list[Index]:
     script = Path(str(files(package))) / "migrations" / "indexes.sql"
     text = script.read_text() if script.exists() else ""
-    return [Index(*found.groups()) for found in _INDEX.finditer(text)]
+    indexes = []
+    for entry in filter(None, map(str.strip, _COMMENT.sub("", text).split(";"))):
+        found = _INDEX.fullmatch(entry)
+        if found is None:
+            raise ValueError(f"{script}: write `create index <name> on <table> …;` instead of `{entry}`")
+        indexes.append(Index(*found.groups()))
+    return indexes
 
 
 async def _filter_missing_indexes(connection: asyncpg.Connection, indexes: Sequence[Index]) -> list[Index]:
@@ -123,7 +129,9 @@ async def _filter_missing_indexes(connection: asyncpg.Connection, indexes: Seque
     return [index for index in indexes if index.name in missing]
 
 
-_INDEX: Final = re.compile(r"^create index (\w+) on (\w+)\s++([^;]++);", re.MULTILINE)
+_COMMENT: Final = re.compile(r"--.*")
+# A second `create` means that a semicolon is missing.
+_INDEX: Final = re.compile(r"create\s+index\s+(\w+)\s+on\s+(\w+)\s+(?!.*\bcreate\b)(.+)", re.DOTALL)
 _TRY_LOCK: Final = "select pg_try_advisory_lock(hashtext($1))"
 _NOT_VALID: Final = """
 select name from unnest($1::text[]) as name
