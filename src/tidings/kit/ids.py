@@ -7,6 +7,9 @@ from uuid import UUID
 import msgspec
 from uuid_utils import uuid7
 
+CLOCK_SLACK_MS = 5_000
+"""Maximum difference between the time in a new id and the time that is stored beside it."""
+
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _RANDOM_BITS = 80
 _in_our_form = re.compile(r"[0-9a-f]{8}-(?:[0-9a-f]{4}-){3}[0-9a-f]{12}").fullmatch

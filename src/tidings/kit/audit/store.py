@@ -9,7 +9,7 @@ from typing import Final
 from uuid import UUID
 
 from tidings.kit.audit.entries import AuditedAction, AuditEntries, AuditEntry, AuditFilter
-from tidings.kit.ids import new_id, now
+from tidings.kit.ids import CLOCK_SLACK_MS, first_id_at, new_id, now
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.session_limits import lock_timeout_sql
 from tidings.kit.postgres.stores import SqlStore
@@ -93,6 +93,8 @@ def _build_page_query(wanted: AuditFilter, before: UUID | None) -> tuple[str, li
         "subject = {}": wanted.subject,
         "correlation_id = {}": wanted.correlation_id,
         "at >= {}": wanted.since,
+        # Pages are in the order of ids, so only this bound ends the search on the last page.
+        "id >= {}": wanted.since and first_id_at(wanted.since, shift_ms=-CLOCK_SLACK_MS),
         "id < {}": before,
     }
     given = {condition: value for condition, value in asked.items() if value is not None}
