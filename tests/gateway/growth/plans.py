@@ -1,5 +1,6 @@
 """The plans that PostgreSQL chooses for the gateway's own statements."""
 
+import asyncio
 import re
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -15,6 +16,8 @@ _WHOLE = re.compile(
     r"Seq Scan on (notifications_2|events_2|dead_letters|callback_deliveries|schedules|audit_log"
     r"|replay_items|broadcast_recipients|attachments|idempotency_keys|dedupe_keys|kept_answers)"
 )
+_TURNED_OFF = re.compile(r"Disabled: true|cost=\d{11}")
+"""PostgreSQL 18 marks a step that a setting has turned off. Earlier versions add ten billion to its cost."""
 _ROWS = (
     "Actual Rows",
     "Rows Removed by Filter",
@@ -70,11 +73,10 @@ class Watched(Database):
 
         If the gateway has chosen one of the two for a statement, that plan is returned.
         """
-        mode = "force_generic_plan" if generic else "force_custom_plan"
         plans = []
         for one in sent:
             async with self._database.transaction(limit=60) as connection:
-                await connection.execute(f"set local plan_cache_mode = {mode}; {one.settings}")
+                await _apply_settings(connection, one, generic=generic)
                 plans.append(await plan_of(connection, one))
         return plans
 
@@ -84,6 +86,20 @@ class Watched(Database):
         plans = [*await self.plans(sent), *await self.plans(sent, generic=True)]
         return [plan for plan in plans if _WHOLE.search(plan)]
 
+    async def work(self, *, generic: bool = False) -> dict[str, Work]:
+        """The work of each statement since the last call, by its text. Each runs again, and is rolled back.
+
+        `generic` is the same as for `plans`.
+        """
+        found = {}
+        await asyncio.sleep(0)  # asyncpg reports a statement in the next turn of the loop
+        for one in self.forget():
+            async with self._database.dry_run(limit=60) as connection:
+                await _apply_settings(connection, one, generic=generic)
+                await plan_of(connection, one)
+                found[one.text] = await work_of(connection, one)
+        return found
+
     def _remember(self, query: asyncpg.connection.LoggedQuery) -> None:
         if query.query.lstrip().startswith(("SELECT", "WITH")):  # asyncpg looks up a type that is new to it
             return
@@ -91,12 +107,19 @@ class Watched(Database):
         if begins in _PLANNED:
             self._sent.append(Sent(query.query, query.args, query.elapsed, self._settings))
         else:  # the beginning of a transaction, its settings, or its end
-            self._settings = query.query if begins == "set" else ""
+            self._settings = query.query if begins == "set" and "= default" not in query.query else ""
+
+
+async def _apply_settings(connection: Connection, sent: Sent, *, generic: bool) -> None:
+    mode = "force_generic_plan" if generic else "force_custom_plan"
+    await connection.execute(f"set local plan_cache_mode = {mode}; {sent.settings}")
 
 
 async def plan_of(connection: Connection, sent: Sent) -> str:
-    """The plan for a statement, as `connection` sees the data."""
-    return "\n".join(await _explain(connection, sent, "costs"))
+    """The plan for a statement, as `connection` sees the data. It must not need a step that is turned off."""
+    plan = "\n".join(await _explain(connection, sent, "costs"))
+    assert not _TURNED_OFF.search(plan), f"{sent.settings}\n{sent.text}\n{plan}"
+    return plan
 
 
 async def work_of(connection: Connection, sent: Sent) -> Work:

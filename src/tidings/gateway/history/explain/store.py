@@ -11,8 +11,8 @@ from tidings.contracts.codes import Reached, Status
 from tidings.contracts.messages import Decision
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.notifications.dispatch.store import SOURCE_OF_ROW
-from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
 from tidings.gateway.notifications.storage.short_rows import WHOLE_TRACE
+from tidings.kit.postgres.planner import PLAN_ONCE, planned
 from tidings.kit.postgres.stores import SqlStore
 
 MAX_REPLAYS = 100
@@ -64,8 +64,7 @@ class ExplanationStore(SqlStore):
 
     async def read_facts(self, notification_id: UUID) -> ExplanationFacts | None:
         """The facts behind a notification; None if the id is unknown."""
-        async with self._database.transaction() as connection:
-            await connection.execute(PLAN_ONCE)
+        async with self._database.transaction() as connection, planned(connection, PLAN_ONCE):
             row = await connection.fetchrow(_READ, notification_id, MAX_REPLAYS)
             if row is None:
                 return None

@@ -1,4 +1,4 @@
-"""Builds the statement that finds a page of notifications.
+"""Finds the ids of the newest notifications that match a filter.
 
 Two filters can each match many notifications, but none together. PostgreSQL only knows how common each filter
 is. It would expect to fill the page from the newest notifications, and read all of them. So such a search
@@ -10,14 +10,15 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from tidings.contracts.codes import Channel, Status
+from msgspec.structs import replace
+
+from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.topics import is_prefix
-from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, PLAN_ONCE
-from tidings.kit.ids import first_id_at, stored_forms
+from tidings.kit.ids import CLOCK_SLACK_MS, first_id_at, stored_forms
+from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.planner import IN_INDEX_ORDER, PLAN_EACH_TIME, PLAN_ONCE, planned
 
-CLOCK_SLACK_MS: Final = 5_000
-"""Maximum difference between the time in an id and `accepted_at`, which is read after it."""
 _NIL = UUID(int=0)
 _MAX = UUID(int=2**128 - 1)
 
@@ -69,8 +70,8 @@ _TESTS_BY_STATUS = _Index(("channel", "status"), _TESTS)
 _FRESH_BY_STATUS = _Index(("status",), "status not in ('sent', 'delivered')")
 
 
-class SearchQueryBuilder:
-    """A search for notifications: the parts of its statement, and their `values`.
+class NotificationSearch:
+    """One search for notifications.
 
     `before`: the id at which the previous page ended. `only_tests`: include only notifications sent with test
     keys, whatever the filter says. `other_ids`: further ids of the filter's user, from merges. `owner`:
@@ -87,7 +88,9 @@ class SearchQueryBuilder:
         other_ids: Sequence[str],
         owner: str | None = None,
     ) -> None:
-        self.values: list[object] = []
+        if wanted.digested and wanted.reason is None:  # Only the reason has an index.
+            wanted = replace(wanted, digested=None, reason=Reason.DIGESTED)
+        self._values: list[object] = []
         self._wanted = wanted
         self._other_ids = other_ids
         self._owner = owner
@@ -101,17 +104,22 @@ class SearchQueryBuilder:
         self._first = self._bind_parameter(first)
         self._end = self._bind_parameter(min(end, before or _MAX))
 
-    @property
-    def source(self) -> str:
-        """The SQL subquery from which the page is selected, newest first.
-
-        It contains at least all matching notifications of the page.
-        """
-        index = self._choose_index()
-        if index is None:
+    async def find_ids(self, connection: Connection) -> list[UUID]:
+        """Run the search in the transaction of `connection`. The newest notification comes first."""
+        if index := self._choose_index():
+            settings = PLAN_ONCE | IN_INDEX_ORDER
+            statement = self._all_scans_sql(index)
+        else:
+            settings = PLAN_EACH_TIME
             where = " and ".join([self._id_range_sql, *self._conditions()])
-            newest = f"order by id desc limit {self._limit:d}"
-            return f"(select * from notifications where {where} {newest}) as page"  # noqa: S608 - names of ours
+            statement = f"select id from notifications where {where} order by id desc limit {self._limit:d}"  # noqa: S608 - names of ours
+        async with planned(connection, settings):
+            rows = await connection.fetch(statement, *self._values)
+        # The statement cannot merge its scans, because it must not sort.
+        return sorted((row["id"] for row in rows), reverse=True)[: self._limit]
+
+    def _all_scans_sql(self, index: _Index) -> str:
+        """SQL that scans `index`, and another one for the states that it leaves out."""
         statuses = self._wanted.status or (_BOUNCED if self._wanted.bounced else list(Status))
         scans = []
         if index.only == _SETTLING:
@@ -121,22 +129,7 @@ class SearchQueryBuilder:
                 scans.append(self._index_scans_sql(_FRESH_BY_STATUS, fresh))
         if statuses:
             scans.append(self._index_scans_sql(index, statuses))
-        return f"({' union all '.join(scans)}) as page"
-
-    @property
-    def settings(self) -> str:
-        """The `set local` statements that configure PostgreSQL's planner for this search.
-
-        If PostgreSQL has a choice of indexes, the best one depends on how common the values are, so it has to
-        plan each search.
-        """
-        given = {name for name in _CONDITIONS if getattr(self._wanted, name) is not None} - _TIMES
-        is_open = self._choose_index() is None and (self._tests or not given <= {"request_id"})
-        planning = "set local plan_cache_mode = force_custom_plan" if is_open else PLAN_ONCE
-        # No index has the notifications of a prefix, a group or a key in order, so those have to be sorted.
-        wanted = self._wanted
-        is_sorted = self._choose_index() is None and (wanted.topic or wanted.group_id or wanted.replace_key)
-        return planning if is_sorted else f"{planning}; {ONLY_BY_INDEX}"
+        return " union all ".join(scans)
 
     @property
     def _id_range_sql(self) -> str:
@@ -167,7 +160,9 @@ class SearchQueryBuilder:
         """The index that fits the filter; None to let PostgreSQL choose."""
         wanted = self._wanted
         links = (wanted.replay_of, wanted.schedule_id, wanted.group_id, wanted.digest_id)
-        if wanted.request_id or wanted.topic or wanted.replace_key or any(links):
+        # Most users have few notifications, and PostgreSQL's statistics name the others.
+        depends_on_user = wanted.user_id and (wanted.reason or wanted.broadcast_id or self._tests)
+        if wanted.request_id or wanted.topic or wanted.replace_key or any(links) or depends_on_user:
             return None
         given = [wanted.user_id, wanted.template_id, wanted.channel, wanted.reason]
         several = len(given) - given.count(None) + self._tests > 1
@@ -197,26 +192,20 @@ class SearchQueryBuilder:
             f" as its_{name} ({name})"
             for name in index.columns
         )
-        columns = ", ".join(index.columns)
-        its = ", ".join(f"its_{name}.{name}" for name in index.columns)
-        if index is _FRESH_BY_STATUS:  # of which the newest come first
-            bounds = f"({columns}) >= ({its}) and ({columns}) <= ({its})"
-            order = f"{columns}, id desc"
-        else:
-            bounds = (
-                f"({columns}, id) >= ({its}, {self._first}::uuid)"
-                f" and ({columns}, id) < ({its}, {self._end}::uuid)"
-            )
-            order = ", ".join(f"{name} desc" for name in (*index.columns, "id"))
+        first, *others = index.columns
+        # With `=` for the first column too, the primary key would have the same order.
+        keys = [f"{first} = any(array[its_{first}.{first}])"]
+        keys += [f"{name} = its_{name}.{name}" for name in others]
+        order = f"{first}, id desc" if index is _FRESH_BY_STATUS else f"{first} desc, id desc"
         where = " and ".join(
-            [bounds, self._id_range_sql, index.only, *self._conditions(without=index.columns)]
+            [*keys, self._id_range_sql, index.only, *self._conditions(without=index.columns)]
         )
         return f"""
-            select found.* from {choosing} cross join lateral (
-                select * from notifications where {where} order by {order} limit {self._limit:d}
+            select found.id from {choosing} cross join lateral (
+                select id from notifications where {where} order by {order} limit {self._limit:d}
             ) as found
         """  # noqa: S608 - names of ours
 
     def _bind_parameter(self, value: object) -> str:
-        self.values.append(value)
-        return f"${len(self.values)}"
+        self._values.append(value)
+        return f"${len(self._values)}"

@@ -19,15 +19,15 @@ from tidings.contracts.secrets import hidden_address, json_path
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.lookup import LOOKUP_TIMEOUT, look_up
-from tidings.gateway.history.search.search import SearchQueryBuilder
+from tidings.gateway.history.search.search import NotificationSearch
 from tidings.gateway.history.search.subjects import find_subjects
-from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE, WHOLE_TRACE
 from tidings.kit.http.pages import position_of
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import time_of
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.planner import PLAN_ONCE, planned
 from tidings.kit.postgres.stores import SqlStore
 
 PROVIDERS_CLOCK = timedelta(seconds=1)
@@ -48,8 +48,11 @@ class SearchStore(SqlStore):
 
     async def notification(self, notification_id: UUID, *, reads_users: bool = False) -> Notification | None:
         """A notification with its timeline, both read at the same time."""
-        async with self._database.connection() as connection, _snapshot_transaction(connection):
-            await connection.execute(PLAN_ONCE)
+        async with (
+            self._database.connection() as connection,
+            _snapshot_transaction(connection),
+            planned(connection, PLAN_ONCE),
+        ):
             row = await connection.fetchrow(_READ, notification_id)
             if row is None:
                 return None
@@ -72,13 +75,11 @@ class SearchStore(SqlStore):
         `only_tests`: include only notifications sent with test keys.
         """
         other_ids = await read_other_ids(self._database, wanted.user_id)
-        search = SearchQueryBuilder(
+        search = NotificationSearch(
             wanted, before=before, only_tests=only_tests, limit=limit, other_ids=other_ids
         )
-        statement = f"select {_SHOWN} from {search.source} order by id desc limit {limit:d}"
-        async with self._database.connection() as connection, connection.transaction(readonly=True):
-            await connection.execute(search.settings)
-            rows = await connection.fetch(statement, *search.values)
+        async with self._database.connection() as connection, _snapshot_transaction(connection):
+            rows = await _read_several(connection, await search.find_ids(connection))
         return [_notification_from_row(row, [], reads_users=reads_users) for row in rows]
 
     async def by_subject(
@@ -93,7 +94,7 @@ class SearchStore(SqlStore):
         before = position_of(search.cursor)
         async with self._database.connection() as connection, _snapshot_transaction(connection):
             ids, rest = await find_subjects(connection, search, before=before, only_tests=only_tests)
-            rows = await connection.fetch(_READ_SEVERAL, *span_of(ids), list(Channel)) if ids else []
+            rows = await _read_several(connection, ids)
         return SubjectMatches(
             notifications=[_notification_from_row(row, [], reads_users=reads_users) for row in rows],
             next_cursor=str(rest) if rest else None,
@@ -107,6 +108,13 @@ class SearchStore(SqlStore):
             _snapshot_transaction(connection),
         ):
             return await look_up(connection, wanted, sandbox=sandbox)
+
+
+async def _read_several(connection: Connection, ids: Sequence[UUID]) -> list[asyncpg.Record]:
+    if not ids:
+        return []
+    async with planned(connection, PLAN_ONCE):
+        return await connection.fetch(_READ_SEVERAL, ids, list(Channel))
 
 
 def _snapshot_transaction(connection: Connection) -> Transaction:
@@ -198,9 +206,11 @@ broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, re
 ) as subject
 """
 _READ = f"select {_SHOWN}, deleted_secrets(message) as deleted_secrets from notifications page where id = $1"
+# With one id at a time, PostgreSQL opens only its partition.
 _READ_SEVERAL = f"""
-select {_SHOWN} from notifications page
-where id = any($1::uuid[]) and id between $2 and $3 and channel = any($4::text[]) order by id desc
+select {_SHOWN} from unnest($1::uuid[]) as wanted_id
+cross join lateral (select * from notifications where id = wanted_id limit 1) as page
+where channel = any($2::text[]) order by id desc
 """
 _READ_EVENTS = """
 select attempt, status, at, reason, detail, provider, provider_ref, next_attempt_at, target,

@@ -15,8 +15,7 @@ from uuid import UUID
 from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.subjects import SubjectSearch
 from tidings.gateway.access.merges.store import read_other_ids
-from tidings.gateway.history.search.search import SearchQueryBuilder
-from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
+from tidings.gateway.history.search.search import NotificationSearch
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection
 
@@ -52,24 +51,22 @@ async def find_subjects(
     limit = query.limit
     if "\0" in text or not text.split():
         raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
-    values: list[object]
+    searched: list[UUID] | UUID
     if only_tests or wanted != NotificationFilter():
         other_ids = await read_other_ids(connection, wanted.user_id)
-        search = SearchQueryBuilder(
+        search = NotificationSearch(
             wanted, before=before, only_tests=only_tests, limit=MAX_FILTERED, other_ids=other_ids
         )
         most = MAX_FILTERED
-        source = _FILTERED.format(search.source)
-        values = search.values
-        await connection.execute(f"{search.settings}; {_NO_JIT}")
+        source = _FILTERED
+        searched = await search.find_ids(connection)
     else:
         most = MAX_READ
         source = _ALL
-        values = [before or _LAST]
-        await connection.execute(f"{ONLY_BY_INDEX}; {_NO_JIT}")
-    statement = _FIND.format(source=source, words=f"${len(values) + 1}", most=most, limit=limit)
+        searched = before or _LAST
+    statement = _FIND.format(source=source, most=most, limit=limit)
     words = sorted(_split_search_words(text), key=len, reverse=True)  # a long word rules out most subjects
-    rows = await connection.fetch(statement, *values, [_word_pattern(word) for word in words])
+    rows = await connection.fetch(statement, searched, [_word_pattern(word) for word in words])
     ids = [row["id"] for row in rows if row["fits"]]
     if not rows or (len(rows) < limit and not rows[-1]["is_last"]):
         return Matches(ids, None)
@@ -105,7 +102,6 @@ def _spellings() -> dict[str, str]:
     return dict(found)
 
 
-_NO_JIT = "set local jit = off"
 # A path that tests each decision takes five times as long, so the usual places in a trace are tried first.
 _USUAL = " ".join(f"when trace -> {at} ->> 0 = 'subject' then trace -> {at} ->> 2" for at in (7, 8, 9))
 _ANYWHERE = """jsonb_path_query_first(trace, 'strict $[*] ? (@[0] == "subject")[2]', silent => true) ->> 0"""
@@ -120,13 +116,13 @@ select id, (
     select {_SUBJECT} from events where notification_id = page.id and {_SUBJECT} is not null
     order by attempt desc limit 1
 ) as subject
-from {{}} order by id desc
+from unnest($1::uuid[]) as page (id) order by id desc
 """  # noqa: S608 - the same
 # The last row that was read is always returned, because the next request continues there.
 _FIND = """
 select id, coalesce(bool_or(fits), false) as fits, bool_or(place = {most}) as is_last
 from (
-    select id, subject ~ all({words}::text[]) as fits,
+    select id, subject ~ all($2::text[]) as fits,
         row_number() over (order by id desc rows unbounded preceding) as place
     from ({source} limit {most}) as newest
 ) as judged

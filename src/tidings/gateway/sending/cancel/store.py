@@ -13,7 +13,7 @@ from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.access.merges.store import read_other_ids
-from tidings.gateway.history.search.search import SearchQueryBuilder
+from tidings.gateway.history.search.search import NotificationSearch
 from tidings.gateway.notifications.progress import LockedNotification
 from tidings.gateway.notifications.replacing.cancelled_keys import all_owners, record_cancel
 from tidings.gateway.notifications.replacing.store import lock_keys
@@ -62,12 +62,10 @@ async def _select_by_filter(
     if wanted.replace_key and wanted.sandbox is None:
         waiting = msgspec.structs.replace(waiting, sandbox=caller.sandbox)
     owner = None if caller.may(Scope.NOTIFICATIONS_READ) or not wanted.replace_key else caller.owner
-    search = SearchQueryBuilder(
+    search = NotificationSearch(
         waiting, before=before, only_tests=caller.sandbox, limit=max_count, other_ids=other_ids, owner=owner
     )
-    await connection.execute(search.settings)
-    statement = f"select id from {search.source} order by id desc limit {max_count:d}"
-    ids = [row["id"] for row in await connection.fetch(statement, *search.values)]
+    ids = await search.find_ids(connection)
     return Selection(ids[:MAX_CANCELS], len(ids[MAX_CANCELS:]), [])
 
 
@@ -173,12 +171,11 @@ class CancelStore:
         waiting = msgspec.structs.replace(chosen, status=list(WAITING), sandbox=caller.sandbox)
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             other_ids = await read_other_ids(connection, chosen.user_id)
-            search = SearchQueryBuilder(
+            search = NotificationSearch(
                 waiting, before=wanted.before, only_tests=caller.sandbox, limit=1, other_ids=other_ids
             )
-            await connection.execute(search.settings)
-            row = await connection.fetchrow(f"select owner from {search.source}", *search.values)
-        return row is not None and row["owner"] != caller.owner
+            ids = await search.find_ids(connection)
+            return bool(ids) and await connection.fetchval(_OWNER, ids[0]) != caller.owner
 
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
         """Select the notifications that a bulk cancellation names: waiting ones first, then the oldest first.
@@ -296,6 +293,7 @@ async def _prevent_broadcast_replacements(
         await connection.execute(_REPLACE_NO_MORE, cancelled)
 
 
+_OWNER = "select owner from notifications where id = $1"
 _OF_EVENTS = "select fallback_id from notifications where digest_id = any($1) and fallback_id is not null"
 _NEVER_REPLACE = """
 update broadcast_recipients r set round = null

@@ -22,7 +22,6 @@ from tidings.gateway.notifications.redaction import (
     redact_destinations,
 )
 from tidings.gateway.notifications.states import SETTLED, UNTOUCHED, NotificationStates, lock
-from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.gateway.sending.broadcasts.recipients import forget_recipient
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.claims.store import delete_claims, find_unclaimed
@@ -33,6 +32,7 @@ from tidings.kit.audit.store import record as audit
 from tidings.kit.ids import now, spellings_of
 from tidings.kit.jobs import Wakeup
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.planner import IN_INDEX_ORDER, planned
 
 NEXT_ERASURE: Final = "select min(look_again_at) from erasures"
 
@@ -79,7 +79,6 @@ class HistoryEraser:
             row = await connection.fetchrow(_NEXT, now())
             if row is None:
                 return False
-            await connection.execute(ONLY_BY_INDEX)
             names = await _read_id_spellings(connection, row["user_id"])
             written = [*spellings_of(row["user_id"]), *names]
             await end_for_erased(connection, written, actor=ACTOR)
@@ -151,9 +150,10 @@ async def _select_batch(
     connection: Connection, user_id: UUID, names: Sequence[str], barred: list[UUID]
 ) -> _ErasureBatch:
     """Select the next notifications and dead letters of an erased user, without locking them."""
-    scheduled = await connection.fetch(_SCHEDULED, names, list(Channel), [Status.SCHEDULED], BATCH)
-    settled = await connection.fetch(_SETTLED_ONES, names, list(Channel), SETTLED, BATCH)
-    letters = await connection.fetch(_LETTER_IDS, names, BATCH)
+    async with planned(connection, IN_INDEX_ORDER):
+        scheduled = await connection.fetch(_SCHEDULED, names, list(Channel), [Status.SCHEDULED], BATCH)
+        settled = await connection.fetch(_SETTLED_ONES, names, list(Channel), SETTLED, BATCH)
+        letters = await connection.fetch(_LETTER_IDS, names, BATCH)
     own = [[row["id"] for row in rows] for rows in (scheduled, settled, letters)]
     return _ErasureBatch(*[*own, await caused_by(connection, user_id, limit=BATCH), barred])
 
@@ -237,8 +237,8 @@ select found.id from unnest($1::text[]) as its_user (user_id)
 cross join unnest($2::text[]) as its_channel (channel) cross join unnest($3::text[]) as its_status (status)
 cross join lateral (
     select id from notifications
-    where (user_id, channel, status) >= (its_user.user_id, its_channel.channel, its_status.status)
-        and (user_id, channel, status) <= (its_user.user_id, its_channel.channel, its_status.status)
+    where user_id = any(array[its_user.user_id]) and channel = its_channel.channel
+        and status = its_status.status
         and status not in ('accepted', 'queued') {and_more}
     order by user_id, channel, status, id limit $4
 ) as found limit $4
