@@ -5,11 +5,11 @@ Each single kind has a column in `users`, and each kind has one in its table of 
 
 from collections.abc import Mapping, Sequence
 from operator import attrgetter
-from typing import Any, Final
+from typing import Any, Final, get_args, get_type_hints
 
 from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
-from tidings.contracts.users import NewUser
+from tidings.contracts.users import NewPushToken, NewUser
 
 FIELDS: Final = tuple(name for name in NewUser.__struct_fields__ if name not in {"confirmed", "merge"})
 """The columns of `users` that callers set."""
@@ -17,6 +17,7 @@ TEXT_FIELDS: Final = tuple(name for name in FIELDS if name != "attributes")
 FIELD_COLUMNS: Final = ", ".join(FIELDS)
 field_values: Final = attrgetter(*FIELDS)
 """Returns the values of a `NewUser` for `FIELD_COLUMNS`."""
+PUSH_PROVIDERS: Final = get_args(get_type_hints(NewPushToken)["provider"])
 FORMER_ADDRESS_DAYS: Final = 30
 IMPORT_SOURCE: Final = "import"
 """The `source` of imported suppressions, unless their file names another."""
@@ -36,6 +37,12 @@ def compared(kind: AddressKind, address: str) -> str:
 def is_address(kind: AddressKind, address: str) -> str:
     """The condition that the row which is being read has this address."""
     return f"{compared(kind, kind.name)} = {compared(kind, address)}"
+
+
+def is_device(digests: str) -> str:
+    """The condition that a row of `push_tokens` has one of these digests. The index also needs a provider."""
+    providers = ", ".join(f"'{provider}'" for provider in PUSH_PROVIDERS)
+    return f"provider in ({providers}) and token_sha256 = any({digests})"
 
 
 def confirmed_at(kind: AddressKind, row: str = "") -> str:

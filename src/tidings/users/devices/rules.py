@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from hashlib import sha256
-from typing import Any, Final, get_args, get_type_hints
+from typing import Any
 from urllib.parse import urlsplit
 from uuid import UUID
 
@@ -17,7 +17,6 @@ from tidings.kit.formats.base64url import decode_base64url
 from tidings.kit.ids import uuid_of
 from tidings.users.validation import fit, known_time_zone, normal_locale, refuse, unstorable
 
-PROVIDERS: Final = get_args(get_type_hints(NewPushToken)["provider"])
 SECRET_BYTES = 16
 """The length of a subscription's authentication secret (RFC 8291, section 3.2)."""
 

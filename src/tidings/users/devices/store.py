@@ -13,8 +13,9 @@ from tidings.kit.audit.store import record_all
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
+from tidings.users.addresses import PUSH_PROVIDERS
 from tidings.users.devices.ownership import SignIn, is_outdated
-from tidings.users.devices.rules import PROVIDERS, Device, IdOrToken
+from tidings.users.devices.rules import Device, IdOrToken
 from tidings.users.locks import lock_users
 from tidings.users.people.store import DEVICE_AS_JSON, Forget, lock_user
 
@@ -214,7 +215,7 @@ async def _sign_out_without_device(
     connection: Connection, user_id: UUID, named: IdOrToken, reason: str | None
 ) -> bool:
     """Note a sign-out that removed nothing; returns whether the device has left the user before."""
-    earlier = await connection.fetchrow(FIND_EARLIER_DEVICE, user_id, named.id, named.token, PROVIDERS)
+    earlier = await connection.fetchrow(FIND_EARLIER_DEVICE, user_id, named.id, named.token, PUSH_PROVIDERS)
     is_signed_out = earlier is not None and bool(earlier["is_signed_out"])
     if earlier is None or earlier["id"] != named.id:
         # A record with the provider lets a repetition succeed too, whoever has the device by then.

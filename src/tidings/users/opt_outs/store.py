@@ -12,7 +12,7 @@ from tidings.contracts.definitions import AddressKind
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.users import Category, NewUser, OptOut, is_sender_key, sender_key
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import address_columns, compared, is_address, is_unconfirmed
+from tidings.users.addresses import address_columns, compared, is_address, is_device, is_unconfirmed
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.from_suppressions import converting_suppressions
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
@@ -270,7 +270,7 @@ _LIFT_COPIES = """
 """
 
 # A digest does not lead back to its address, so this looks at the addresses of the users who had the copies.
-_HAD_COPIES = "select user_id as id from push_tokens where token_sha256 = any($2)" + "".join(
+_HAD_COPIES = f"select user_id as id from push_tokens where {is_device('$2')}" + "".join(
     f"""
     union select unnest(own.id || array(
         select id from users where {is_address(kind, "address")} and erased_at is null

@@ -16,7 +16,7 @@ from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import SUPPRESSION_TABLES, SUPPRESSIONS, compared, is_address
+from tidings.users.addresses import SUPPRESSION_TABLES, SUPPRESSIONS, compared, is_address, is_device
 from tidings.users.destinations.rules import shown
 from tidings.users.people.destinations import destination_key
 from tidings.users.people.store import Forget
@@ -79,7 +79,7 @@ _USERS_BY_ADDRESS = " union ".join(
 )
 _USERS_OF = f"""
     {_USERS_BY_ADDRESS}
-    union select user_id from push_tokens where token_sha256 = any($1::bytea[])
+    union select user_id from push_tokens where {is_device("$1::bytea[]")}
     union select user_id from destinations where key = any($2::text[])
 """
 _REMOVE = "delete from {} where {} returning *"
