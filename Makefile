@@ -2,6 +2,8 @@
 # Options for the command go into ARGS: make up ARGS="--port-base 9000", make test ARGS="tests/users -x"
 
 ARGS ?=
+# Other versions of the servers for the tests, from scripts/server-sets.txt: make test SERVERS=oldest
+SERVERS :=
 BIN := .venv/bin
 READY := .venv/.set-up
 # The same with the tools for checks and tests.
@@ -27,7 +29,8 @@ PROCESSES_OFTEN_WAITING := $(shell echo $$(($(PROCESSES) + 2)))
 # Long ones put the system under load.
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
 PYTEST_OPTIONS := --dist loadfile --no-loadscope-reorder
-PYTEST := $(BIN)/pytest $(PYTEST_OPTIONS)
+WITH_SERVERS = $(if $(SERVERS),scripts/with-servers.sh $(SERVERS))
+PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS)
 QUICK := not process and not long
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
 	curl git systemd gcc libc6-dev
@@ -81,11 +84,11 @@ test-long: packages
 
 test-newest-python:
 	@scripts/setup.sh --newest-python
-	@exec .venv-newest/bin/pytest $(PYTEST_OPTIONS) -m "($(QUICK)) or (smoke and not system)" -n $(PROCESSES) $(ARGS)
+	@exec $(WITH_SERVERS) .venv-newest/bin/pytest $(PYTEST_OPTIONS) -m "($(QUICK)) or (smoke and not system)" -n $(PROCESSES) $(ARGS)
 
 stories: $(READY_TO_TEST)
 	@scripts/install-packages.sh gcc libc6-dev
-	@PYTHONPATH=tests exec $(BIN)/python -m stories $(ARGS)
+	@PYTHONPATH=tests exec $(WITH_SERVERS) $(BIN)/python -m stories $(ARGS)
 
 fuzz: $(READY_TO_TEST)
 	@PYTHONPATH=tests exec $(BIN)/python -m fuzz $(ARGS)

@@ -72,7 +72,7 @@ async def test_secrets_are_private_in_an_open_home(folder):
     async with run_server(Postgres, home.postgres, home), run_server(Valkey, home.valkey, home):
         pass
     created = set(folder.rglob("*")) - existing
-    assert home.valkey / "appendonlydir" in created
+    assert any(path.suffix == ".aof" for path in created)
     assert [path for path in created if path.stat().st_mode & 0o077] == []
 
 

@@ -11,10 +11,14 @@ import socket
 from collections.abc import Iterator, Sequence
 from itertools import cycle
 
-FIRST, LAST = 10_240, 32_767
+from tidings.lab.prove.valkeys import BUS_OFFSET
+
+FIRST, LAST = 13_100, 32_767
 OFFSETS = (*range(11), 25, 26, 27)
 """The ports of `tidings up`, relative to its first one."""
 
+_FIRST_BUS = 11_100
+"""The ports from here to `FIRST` are for the buses of Valkey clusters."""
 _STACK = 30
 """The distance between the first ports of two stacks."""
 
@@ -29,6 +33,14 @@ def free_port_base() -> int:
     return next(base for base in _bases if all(_is_free(base + offset) for offset in OFFSETS))
 
 
+def free_cluster_ports() -> Iterator[int]:
+    """For each node of a Valkey cluster, its port and then the default port of its bus."""
+    for bus in _buses:
+        pair = (bus - BUS_OFFSET, bus)
+        if all(map(_is_free, pair)):
+            yield from pair
+
+
 def _is_free(port: int) -> bool:
     try:
         socket.create_server(("127.0.0.1", port)).close()
@@ -37,10 +49,10 @@ def _is_free(port: int) -> bool:
     return True
 
 
-def _own() -> range:
+def _own(first: int = FIRST, last: int = LAST) -> range:
     worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-    size = (LAST - FIRST) // int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    return range(FIRST + worker * size, FIRST + (worker + 1) * size)
+    size = (last - first) // int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+    return range(first + worker * size, first + (worker + 1) * size)
 
 
 def _shuffled(ports: Sequence[int]) -> Iterator[int]:
@@ -51,3 +63,4 @@ def _shuffled(ports: Sequence[int]) -> Iterator[int]:
 _middle = len(_own()) // 2
 _singles = _shuffled(_own()[:_middle])
 _bases = _shuffled(_own()[_middle:-_STACK:_STACK])
+_buses = _shuffled(_own(_FIRST_BUS, FIRST))

@@ -1,4 +1,4 @@
-"""A private RabbitMQ node on free ports, from Debian's package, which leaves nothing behind."""
+"""A private RabbitMQ node on free ports, which leaves nothing behind."""
 
 import os
 import re
@@ -12,8 +12,9 @@ from pathlib import Path
 
 from support.ports import free_port
 from support.programs import require_program
+from tidings.cli.engines.rabbitmq import find_rabbitmq
 
-SERVER = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")  # the wrapper in /usr/sbin needs the service's user
+SERVER = find_rabbitmq()
 
 _PLUGINS = re.compile("(?!rabbitmq_)|rabbitmq_(prelaunch|management|web_dispatch)")
 """The libraries of a node. It reads every installed plugin at each start, which takes two seconds of CPU

@@ -127,7 +127,7 @@ class ValkeyNode:
             os.kill(pid, signal.SIGCONT)
 
     def _log(self) -> Path:
-        (log,) = self._server.data_dir.glob("appendonlydir/*.incr.aof")
+        (log,) = self._server.data_dir.rglob("*.aof")
         return log
 
 

@@ -13,7 +13,7 @@ from redis.crc import key_slot
 from redis.maint_notifications import MaintNotificationsConfig
 
 from support.polling import eventually
-from support.ports import free_port
+from support.ports import free_cluster_ports, free_port
 from support.servers import ASKED_AGAIN
 from support.timeouts import TIMEOUT
 from tidings.cli.home import Home
@@ -145,7 +145,8 @@ async def running_valkeys(kind: str) -> AsyncIterator[Valkeys]:
     async with AsyncExitStack() as stack:
         home = Home(Path(stack.enter_context(tempfile.TemporaryDirectory())))
         home.make()
-        group = GROUPS[kind](home, PASSWORD, iter(free_port, None), NEVER_MS)
+        ports = free_cluster_ports() if kind == "cluster" else iter(free_port, None)
+        group = GROUPS[kind](home, PASSWORD, ports, NEVER_MS)
         servers = Valkeys(group.url)
         for name, member in group.members.items():
             if name == "sentinel-1":  # it would only look for the replica again after 10 s

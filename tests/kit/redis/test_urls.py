@@ -66,12 +66,14 @@ async def test_clients_of_one_url_switch_together():
 async def test_doctor_examines_each_primary(cluster):
     """A wrong setting of one primary is reported with its address."""
     node = await cluster.primary_of("any")
-    await node.config_set("maxmemory", "10gb", "maxmemory-policy", "allkeys-lru")
+    await node.config_set("maxmemory", "10gb")
+    await node.config_set("maxmemory-policy", "allkeys-lru")
     try:
         async with open_redis(cluster.url) as redis:
             found = await redis_check(redis, production=True).examine()
     finally:
-        await node.config_set("maxmemory", "0", "maxmemory-policy", "noeviction")
+        await node.config_set("maxmemory", "0")
+        await node.config_set("maxmemory-policy", "noeviction")
     problems = [one.subject for one in found if one.severity != "ok" and one.area == "cache"]
     assert problems == [f"redis memory at 127.0.0.1:{port_of(node)}"]
 

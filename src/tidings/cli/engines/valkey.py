@@ -46,7 +46,7 @@ class Valkey:
             "daemonize no\n"
             "appendonly yes\n"
             'save ""\n'
-            "hash-max-listpack-value 512\n"
+            "hash-max-ziplist-value 512\n"  # every version knows this name of hash-max-listpack-value
         )
         config = self._data / "valkey.conf"
         # In a file, because all users of the machine can read command lines.

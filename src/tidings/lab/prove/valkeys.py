@@ -16,6 +16,8 @@ DOWN_SECONDS = 4.0
 """How long a killed server stays down. If it came back immediately, no replica would take over."""
 SHARDS = 3
 SLOTS = 16_384
+BUS_OFFSET = 10_000
+"""The default distance from a node's port to that of the cluster bus. Redis 6.2 allows no other."""
 
 
 class Member(Valkey):
@@ -76,7 +78,8 @@ def as_cluster(home: Home, password: str, free: Iterator[int], suspect_ms: int =
             lines.append(f"{number + 1:040} {LOOPBACK}:{its_port}@{its_bus} {myself}{role}\n")
         (home.root / name).mkdir(mode=0o700)
         (home.root / name / "nodes.conf").write_text("".join(lines))
-        servers[name] = port, f"cluster-enabled yes\ncluster-port {bus}\ncluster-node-timeout {suspect_ms}\n"
+        other_bus = "" if bus == port + BUS_OFFSET else f"cluster-port {bus}\n"
+        servers[name] = port, f"cluster-enabled yes\n{other_bus}cluster-node-timeout {suspect_ms}\n"
     hosts = ",".join(f"{LOOPBACK}:{port}" for port, _ in ports)
     return Group(_members(home, password, servers), f"redis+cluster://:{password}@{hosts}")
 

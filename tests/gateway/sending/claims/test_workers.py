@@ -148,7 +148,8 @@ async def shared(world, settings, tmp_path_factory):
 
 @pytest.fixture
 async def system(shared):
-    await shared.tell_redis("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction")
+    await shared.tell_redis("CONFIG", "SET", "maxmemory", 0)
+    await shared.tell_redis("CONFIG", "SET", "maxmemory-policy", "noeviction")
     await shared.tell_redis("FLUSHALL")
     await misbehave(shared.simulator)
     return replace(shared, address=fresh_address())
@@ -195,7 +196,8 @@ async def test_cancel_holds_if_redis_evicts_it(system):
     async with system.worker():
         message = await system.send()
         assert (await system.cancel(message)).status_code == 200
-    await system.tell_redis("CONFIG", "SET", "maxmemory", 1, "maxmemory-policy", "volatile-lru")
+    await system.tell_redis("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+    await system.tell_redis("CONFIG", "SET", "maxmemory", 1)
     await system.tell_redis("CONFIG", "SET", "maxmemory", 0)
     async with system.worker() as worker:
         assert await deliver(worker, message) == Acknowledge()
