@@ -23,6 +23,7 @@ from tidings.gateway.sending.claims.store import bar_retries, find_unclaimed
 from tidings.kit.audit.store import record as audit
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.postgres.planner import PLAN_EACH_TIME, planned
 from tidings.kit.security.auth import Principal
 
 
@@ -73,7 +74,8 @@ async def _count_waiting(
     connection: Connection, condition: str, terms: Sequence[object], max_count: int
 ) -> int:
     statement = _COUNT.format(condition=condition)
-    counted: int = await connection.fetchval(statement, *terms, WAITING, max_count)
+    async with planned(connection, PLAN_EACH_TIME):
+        counted: int = await connection.fetchval(statement, *terms, WAITING, max_count)
     return counted
 
 
@@ -188,8 +190,10 @@ class CancelStore:
                 return await _select_by_filter(connection, wanted.filter, wanted.before, caller)
             condition, terms = _selection_sql(wanted, caller)
             # Rare and common names need different indexes, and a cached plan does not know which it has.
-            await connection.execute("set local plan_cache_mode = force_custom_plan")
-            rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
+            async with planned(connection, PLAN_EACH_TIME):
+                rows = await connection.fetch(
+                    _WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS
+                )
             remaining = MAX_CANCELS - len(rows)
             max_count = MAX_CANCELS + MAX_LEFT
             left = (
@@ -217,7 +221,6 @@ class CancelStore:
                 found = await _select_by_filter(connection, wanted.filter, wanted.before, caller)
                 return min(len(found.ids) + found.left, MAX_LEFT)
             condition, terms = _selection_sql(wanted, caller)
-            await connection.execute("set local plan_cache_mode = force_custom_plan")
             return await _count_waiting(connection, condition, terms, MAX_LEFT)
 
     async def cancel(self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms) -> Locked:
@@ -285,20 +288,23 @@ async def _prevent_broadcast_replacements(
     ]
     if recipients:
         # Do this before the ledger bars them, because a worker or a pause may cancel them first.
-        await connection.execute("set local plan_cache_mode = force_custom_plan")
-        await connection.execute(_NEVER_REPLACE, *map(list, zip(*recipients, strict=True)))
+        async with planned(connection, PLAN_EACH_TIME):
+            await connection.execute(_NEVER_REPLACE, *map(list, zip(*recipients, strict=True)))
     cancelled = [one.id for one in found if one.status is Status.CANCELLED]
     if cancelled:
-        await connection.execute("set local plan_cache_mode = force_custom_plan")
-        await connection.execute(_REPLACE_NO_MORE, cancelled)
+        async with planned(connection, PLAN_EACH_TIME):
+            await connection.execute(_REPLACE_NO_MORE, cancelled)
 
 
 _OWNER = "select owner from notifications where id = $1"
 _OF_EVENTS = "select fallback_id from notifications where digest_id = any($1) and fallback_id is not null"
+# These comparisons only fit the primary key (migrations/0035_recipients_by_key.sql).
 _NEVER_REPLACE = """
 update broadcast_recipients r set round = null
 from unnest($1::uuid[], $2::uuid[]) as cancelled (broadcast_id, user_id)
-where r.broadcast_id = cancelled.broadcast_id and r.user_id = cancelled.user_id
+where r.user_id = cancelled.user_id
+    and (r.user_id, r.broadcast_id) >= (cancelled.user_id, cancelled.broadcast_id)
+    and (r.user_id, r.broadcast_id) <= (cancelled.user_id, cancelled.broadcast_id)
 """
 # A paused broadcast would otherwise create another notification for the same recipient.
 _REPLACE_NO_MORE = """
