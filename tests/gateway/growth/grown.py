@@ -122,7 +122,7 @@ from unnest('{{{ENDPOINT}, {DEAD_ENDPOINT}}}'::uuid[]) as id;
 
 insert into callback_deliveries (id, endpoint_id, event_id, type, notification_id, body, status, attempts,
     created_at)
-select id, endpoint_id, id, 'notification.sent', id, '{{}}',
+select id, endpoint_id, id, 'notification.sent', id, '{{"data": {{}}}}',
     case when endpoint_id = '{ENDPOINT}' and request_id not like '%77' then 'delivered' else 'failed' end, 1,
     accepted_at
 from notifications cross join lateral (

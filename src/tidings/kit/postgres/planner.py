@@ -2,7 +2,7 @@
 
 A statement must be able to run without the steps that its settings turn off. Otherwise PostgreSQL 15 to 17
 add a huge cost to all its plans, which then seem equal, and may choose one that reads a whole table.
-See docs/design/query-plans.md.
+See docs/design/storage.md#query-plans.
 """
 
 from collections.abc import AsyncIterator

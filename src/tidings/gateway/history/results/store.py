@@ -150,11 +150,14 @@ _SUMS = _format_columns("sum({0}) as {0}")
 # Changes in the form of `results`. The labels are in the order of `ResultLabels`.
 _AS_RESULTS = f"""
 select hour, sandbox, channel, template_id, coalesce(broadcast_id::text, '') as broadcast_id,
-    coalesce(label[2], '') as category, coalesce(label[3], '') as sender,
-    coalesce(label[4], '') as mailbox_provider, coalesce(label[5], '') as country,
+    coalesce(split_part(labels, ' ', 2), '') as category,
+    coalesce(split_part(labels, ' ', 3), '') as sender,
+    coalesce(split_part(labels, ' ', 4), '') as mailbox_provider,
+    coalesce(split_part(labels, ' ', 5), '') as country,
     {", ".join(f"case when {rule} then change else 0 end as {name}" for name, rule in _COUNTED.items())},
-    case when {_WAS_SENT} then change * coalesce(label[1]::integer, 0) else 0 end as parts
-from (select *, string_to_array(labels, ' ') as label from changes offset 0) as changes
+    case when {_WAS_SENT} then change * coalesce(nullif(split_part(labels, ' ', 1), '')::integer, 0)
+        else 0 end as parts
+from changes
 """
 _TOTAL = "sum(waiting + skipped - digested + sent + refused + failed)"
 # One statement reads both tables, so that changes that are being added are counted once.

@@ -114,8 +114,8 @@ select id, (
     || case when {SIZE_OF_MESSAGE} < 8192 then '{{}}' else '{{"variables": {{}}}}' end::jsonb
 ) as message
 from notifications n
-where id = any($1::uuid[]) and id between $2 and $3 and redacted_at is null and not exists (
-    select from events e
-    where e.notification_id = n.id and {WHOLE_TRACE.format(event="e", row="n")} @> '[["subject"]]' offset 0
-)
+where id = any($1::uuid[]) and id between $2 and $3 and redacted_at is null and (
+    select true from events e
+    where e.notification_id = n.id and {WHOLE_TRACE.format(event="e", row="n")} @> '[["subject"]]' limit 1
+) is null
 """  # noqa: S608 - constants of ours

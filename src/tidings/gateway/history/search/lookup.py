@@ -7,9 +7,10 @@ import asyncpg
 
 from tidings.contracts.decoding import convert
 from tidings.contracts.lookups import MAX_COUNTED, LookedUp, NewLookup
-from tidings.gateway.notifications.storage.id_spans import GROUP_BITS, ONLY_BY_INDEX, PLAN_ONCE
+from tidings.gateway.notifications.storage.id_spans import GROUP_BITS
 from tidings.kit.errors import Unprocessable
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.planner import BY_INDEX, PLAN_ONCE, planned
 
 LOOKUP_TIMEOUT = 5.0
 """Seconds for a lookup. The usual limit is too short to count the largest groups."""
@@ -23,10 +24,11 @@ async def look_up(connection: Connection, wanted: NewLookup, *, sandbox: bool) -
     Raises:
         Unprocessable: `lookup_too_large`.
     """
-    await connection.execute(f"{PLAN_ONCE}; {ONLY_BY_INDEX}; {_NEVER_WHOLE_TABLES}")
-    ids = wanted.ids or await connection.fetchval(_FIRST_IDS, list(set(wanted.request_ids or ())), sandbox)
-    rows = await connection.fetch(_READ, sorted(set(ids)), sandbox)
-    counts = await _count_outcomes(connection, rows)
+    request_ids = list(set(wanted.request_ids or ()))
+    async with planned(connection, PLAN_ONCE | BY_INDEX):
+        ids = wanted.ids or await connection.fetchval(_FIRST_IDS, request_ids, sandbox)
+        rows = await connection.fetch(_READ, sorted(set(ids)), sandbox)
+        counts = await _count_outcomes(connection, rows)
     return convert([{**row, "counts": counts[row["group_id"] or row["id"]]} for row in rows], list[LookedUp])
 
 
@@ -50,10 +52,9 @@ async def _count_outcomes(
     return counts
 
 
-# A plan that was made for empty partitions is kept while they grow. A high estimate must not start JIT.
-_NEVER_WHOLE_TABLES = "set local enable_seqscan = off; set local jit = off"
 _IS_TEST = "coalesce((message ->> 'sandbox')::boolean, false)"
 # Repeats and replays keep the `request_id`. A test must never count as proof that a live request was sent.
+# With `=` for the `request_id`, the primary key would have the same order as its index.
 _FIRST_IDS = f"""
 select array(
     select coalesce((
@@ -62,7 +63,7 @@ select array(
     ), newest.id)
     from unnest($1::text[]) as wanted (name) cross join lateral (
         select id, group_id from notifications
-        where request_id = wanted.name and replay_of is null and {_IS_TEST} = $2
+        where request_id = any(array[wanted.name]) and replay_of is null and {_IS_TEST} = $2
         order by request_id, id desc limit 1
     ) as newest
 )
@@ -81,7 +82,7 @@ from (
     select first_id, its.* from unnest($1::uuid[], $2::uuid[]) as request (first_id, last_id)
     cross join lateral (
         select status, reason, digest_id from notifications
-        where id between first_id and last_id and coalesce(group_id, id) = first_id offset 0
+        where id between first_id and last_id and coalesce(group_id, id) = first_id limit {MAX_COUNTED + 1}
     ) as its
     limit {MAX_COUNTED + 1}
 ) as member

@@ -27,7 +27,7 @@ from tidings.kit.http.pages import position_of
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import time_of
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.planner import PLAN_ONCE, planned
+from tidings.kit.postgres.planner import BY_INDEX, PLAN_ONCE, planned
 from tidings.kit.postgres.stores import SqlStore
 
 PROVIDERS_CLOCK = timedelta(seconds=1)
@@ -113,7 +113,7 @@ class SearchStore(SqlStore):
 async def _read_several(connection: Connection, ids: Sequence[UUID]) -> list[asyncpg.Record]:
     if not ids:
         return []
-    async with planned(connection, PLAN_ONCE):
+    async with planned(connection, PLAN_ONCE | BY_INDEX):
         return await connection.fetch(_READ_SEVERAL, ids, list(Channel))
 
 

@@ -17,6 +17,7 @@ from tidings.kit.audit.store import record as record_audit
 from tidings.kit.formats.datetimes import format_time
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
+from tidings.kit.postgres.planner import BY_KEY, IN_INDEX_ORDER, PLAN_ONCE, planner_sql
 
 KEPT_ATTEMPTS: Final = 20
 LEASE: Final = timedelta(seconds=10)
@@ -199,12 +200,11 @@ async def _stop_endpoint(
         await record_endpoint_stopped(connection, row, news)
 
 
-# The plans are kept, so they must not depend on how small the table was. The commit does not wait for the
-# disk: if a power failure takes results, their events are posted again. Release 0.1 holds the lock while
-# it leases single events.
-_BEGIN_ROUND = """
-set local plan_cache_mode = force_generic_plan; set local enable_seqscan = off; set local enable_sort = off;
-set local enable_bitmapscan = off; set local enable_hashjoin = off; set local enable_mergejoin = off;
+# The plans are kept, so they must not depend on how small the table was. The statements share their settings,
+# which saves six round trips. The commit does not wait for the disk: if a power failure takes results, their
+# events are posted again. Release 0.1 holds the lock while it leases single events.
+_BEGIN_ROUND = f"""
+{planner_sql(PLAN_ONCE | BY_KEY | IN_INDEX_ORDER)};
 set local synchronous_commit = off;
 select pg_advisory_xact_lock_shared(hashtext(current_schema() || '.callbacks'))
 """

@@ -15,6 +15,7 @@ from tidings.kit.audit.store import ACTOR
 from tidings.kit.audit.store import record as audit
 from tidings.kit.ids import first_id_at
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.planner import BY_INDEX, planned
 from tidings.kit.postgres.session_limits import LONGEST_USE, TABLE_WAIT, lock_timeout_sql
 from tidings.kit.postgres.stores import SqlStore
 
@@ -186,8 +187,10 @@ async def _find_ids_to_keep(
 ) -> list[UUID]:
     """The notifications that must survive the drop of a partition: unfinished or recently changed ones."""
     # Plain index scans mark the entries of dead rows, so a second search is quick even without a vacuum.
-    await connection.execute("set local enable_seqscan = off; set local enable_bitmapscan = off")
-    rows = await connection.fetch(_KEPT.format(table=f"notifications_{partition.suffix}"), unchanged_since)
+    async with planned(connection, BY_INDEX):
+        rows = await connection.fetch(
+            _KEPT.format(table=f"notifications_{partition.suffix}"), unchanged_since
+        )
     return [row["id"] for row in rows]
 
 
