@@ -86,7 +86,7 @@ TIMED = [
     ("gateway HTTP GET /templates/welcome/compiled", "checks for a newer version"),
     ("templates SQL select newest, archived_at …", "finds the newest version"),
     ("… HTTP POST /contacts", "gets categories and senders, and permission to read the cache"),
-    ("users SQL select last_value > … from contact_cache_paused_until", "checks that the cache is in use"),
+    ("users SQL select pg_sequence_last_value(…", "checks that the cache is in use"),
     ("users Redis MGET users:contacts:generation", "reads the generation of the cache"),
     ("users SQL select … from categories", "reads the categories"),
     ("users SQL select * from senders", "reads the senders"),

@@ -8,6 +8,7 @@ import asyncpg
 
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.planner import BY_KEY, NO_JIT, PlannerSettings, planner_sql
 from tidings.kit.postgres.session_limits import application_limits_sql
 from tidings.kit.postgres.urls import close_pool, create_pool
 
@@ -15,14 +16,13 @@ STATEMENT_SECONDS: Final = 10.0
 CONNECTIONS: Final = 4
 
 # The time limits end our locks and waits on the server, even if the relay hangs or its network is gone.
-# Statistics are often wrong for a queue, and a plan that reads the whole table would run ten times a second.
 # At a stricter isolation level, our statements would make the application's commits fail.
 _SETTINGS: Final = f"""
 set transaction isolation level read committed;
-{application_limits_sql(STATEMENT_SECONDS)};
-set local enable_seqscan = off; set local enable_bitmapscan = off; set local jit = off;
-set local enable_hashjoin = off; set local enable_mergejoin = off
+{application_limits_sql(STATEMENT_SECONDS)}
 """
+# Statistics are often wrong for a queue, and a plan that reads the whole table would run ten times a second.
+_FOR_QUEUE: Final = BY_KEY | NO_JIT
 _ONLY_FOR_PRISMA: Final = frozenset(
     {"schema", "pgbouncer", "connection_limit", "pool_timeout", "socket_timeout", "statement_cache_size"}
 )
@@ -57,8 +57,13 @@ class ApplicationDatabase:
         async with self.transaction() as connection:
             return await connection.fetch(statement, *values)
 
+    async def read_catalogue(self, statement: str, *values: object) -> list[asyncpg.Record]:
+        """The same for PostgreSQL's own tables, which do not have an index for every question."""
+        async with self.transaction(NO_JIT) as connection:
+            return await connection.fetch(statement, *values)
+
     @asynccontextmanager
-    async def transaction(self) -> AsyncIterator[Connection]:
+    async def transaction(self, planner: PlannerSettings = _FOR_QUEUE) -> AsyncIterator[Connection]:
         """A connection in a transaction with the relay's settings.
 
         Raises:
@@ -66,7 +71,7 @@ class ApplicationDatabase:
         """
         try:
             async with self._database.transaction() as connection:
-                await connection.execute(_SETTINGS)
+                await connection.execute(f"{_SETTINGS}; {planner_sql(planner)}")
                 yield connection
         except _CAUSED_BY_DATA as error:
             raise UnreadableData(error) from None

@@ -87,7 +87,8 @@ class TableInspection:
         self._table = quoted(table)
 
     async def flaws(self) -> TableDefects:
-        [(rights, may_hide_rows, columns, indexes)] = await self._database.fetch(_CATALOGUE, self._table)
+        rows = await self._database.read_catalogue(_CATALOGUE, self._table)
+        [(rights, may_hide_rows, columns, indexes)] = rows
         types = {name: _EQUIVALENT.get(kind, kind) for name, kind in columns}
         return TableDefects(
             rights,
@@ -98,11 +99,12 @@ class TableInspection:
 
     async def inserting_roles(self) -> list[str]:
         """The roles with the right to insert, except superusers and PostgreSQL's own."""
-        return [name for (name,) in await self._database.fetch(_INSERTING, self._table)]
+        return [name for (name,) in await self._database.read_catalogue(_INSERTING, self._table)]
 
     async def exposed_roles(self) -> list[str]:
         """The roles of a public API that can read, insert or change any row."""
-        return [name for (name,) in await self._database.fetch(_EXPOSED, self._table, PUBLIC_API_ROLES)]
+        rows = await self._database.read_catalogue(_EXPOSED, self._table, PUBLIC_API_ROLES)
+        return [name for (name,) in rows]
 
     async def has_rows_from_the_future(self) -> bool:
         [(found,)] = await self._database.fetch(_AHEAD.format(table=self._table))

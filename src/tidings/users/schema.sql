@@ -8,6 +8,7 @@ CREATE SEQUENCE contact_cache_paused_until;
 CREATE TABLE address_salt (
     salt bytea NOT NULL
 );
+CREATE UNIQUE INDEX address_salt_by_salt ON address_salt (salt);
 
 
 CREATE TABLE alembic_version (
@@ -674,7 +675,8 @@ CREATE FUNCTION erase_left_guests() RETURNS trigger
     SET enable_seqscan TO 'off'
     AS $$
 begin
-    delete from left_guests where guest_id = old.id or (account_id = old.id and new.merged_into is null);
+    delete from left_guests where guest_id = old.id;
+    delete from left_guests where account_id = old.id and new.merged_into is null;
     return null;
 end
 $$;

@@ -140,7 +140,7 @@ async def warn_of_separate_guests(database: Database, user_id: UUID) -> list[Req
 
 async def warn_of_separate_replies(database: Database, user_id: UUID) -> list[RequestWarning]:
     """A warning if the user's export leaves out replies from an unconfirmed or a shared number."""
-    async with database.connection(by_key=True) as connection:
+    async with database.connection() as connection:
         if await has_unconfirmed_replies(connection, [user_id]):
             message = (
                 "This export leaves out replies from the account's unconfirmed phone number. If the number "

@@ -15,6 +15,7 @@ from tidings.contracts.users import Users
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.planner import BY_INDEX, PLAN_EACH_TIME, planned
 from tidings.users.audiences.filters.nodes import Node, conditions_in, member_of
 from tidings.users.audiences.filters.sql import Definition, Parameters, Selection, checks_of, selection_of
 from tidings.users.audiences.store import AUDIENCE, AudienceStore
@@ -25,7 +26,6 @@ from tidings.users.merged_ids import remaining_ids
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of
 from tidings.users.people.store import USER, PageQuery, UserStore
-from tidings.users.plans import by_key
 
 COUNT_SECONDS = 2.0
 PAGE_SECONDS = 1.0
@@ -71,14 +71,15 @@ class AudienceMembers:
             NotFound: there is no such audience.
             Conflict: `audience_has_filter`.
         """
-        async with by_key(self._database) as connection:
+        async with self._database.transaction() as connection:
             number = await lock_list(connection, audience_id)
-            found = await find_users(connection, [*changes.add, *changes.remove])
-            # A user whom a caller removes must not come back by ending an opt-out.
-            await connection.execute(_FORGET_LEFT, number, list(ids_of(found, changes.remove)))
-            added, removed = await change_list(
-                connection, number, add=ids_of(found, changes.add), remove=ids_of(found, changes.remove)
-            )
+            async with planned(connection, BY_INDEX | PLAN_EACH_TIME):
+                found = await find_users(connection, [*changes.add, *changes.remove])
+                # A user whom a caller removes must not come back by ending an opt-out.
+                await connection.execute(_FORGET_LEFT, number, list(ids_of(found, changes.remove)))
+                added, removed = await change_list(
+                    connection, number, add=ids_of(found, changes.add), remove=ids_of(found, changes.remove)
+                )
             if added or removed:
                 detail = {"added": added, "removed": removed}
                 await record(connection, actor, "audience_members.changed", audience_id, detail)

@@ -8,7 +8,7 @@ from litestar.params import FromPath, JSONBody
 from tidings.contracts.audiences import MAX_RECEIVERS, ReceiverChanges
 from tidings.kit.http.routes import Routes
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX, PLAN_EACH_TIME, planned
 from tidings.kit.security.auth import only_services, requires
 from tidings.users.audiences.filters.nodes import conditions_in
 from tidings.users.audiences.members import change_list
@@ -43,10 +43,10 @@ async def change_receivers(
 ) -> int:
     """Stores who got a broadcast and who did not, and returns the number of its list, which may be new."""
     async with database.transaction(limit=TIMEOUT) as connection:
-        await connection.execute(BY_KEY)
         number: int = await connection.fetchval(_LIST, broadcast_id)
         await hold_erasures(connection)
-        await change_list(connection, number, add=data.add, remove=data.remove)
+        async with planned(connection, BY_INDEX | PLAN_EACH_TIME):
+            await change_list(connection, number, add=data.add, remove=data.remove)
         if len(data.add) + len(data.remove) < MAX_RECEIVERS:  # probably the last part
             await connection.execute(_DELETE_UNUSED)
     return number

@@ -34,7 +34,7 @@ from tidings.kit.formats.phone_numbers import country_of
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX
 from tidings.kit.security.auth import only_services, requires
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
 from tidings.users.audiences.store import AudienceStore
@@ -118,9 +118,7 @@ class AudienceSlices:
             if _fate_of(contact, category, sender, query.channel) == "reachable"
         }
         statement = _KEYS.format(key=_key(query.channel), has_address=has_address(query.channel))
-        async with self.database.transaction(limit=KEYS_TIMEOUT) as connection:
-            await connection.execute(BY_KEY)
-            rows = await connection.fetch(statement, list(ids.values()))
+        rows = await self.database.fetch_planned(BY_INDEX, statement, list(ids.values()), limit=KEYS_TIMEOUT)
         keys = {row[0]: row[1] for row in rows}
         return Reachable(
             address_keys={UUID(bytes=asked.bytes): keys[one] for asked, one in ids.items() if one in keys}

@@ -11,7 +11,7 @@ from uuid import UUID
 
 from tidings.contracts.audiences import AudienceCount
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_KEY
 from tidings.users.audiences.filters.sql import Parameters, Selection
 
 FIRST: Final = UUID(int=0)
@@ -144,9 +144,7 @@ async def _step(
         result=result(parameters),
         **order,
     )
-    async with database.transaction(limit=STEP_LIMIT) as connection:
-        await connection.execute(BY_KEY)
-        (row,) = await connection.fetch(sql, *parameters.values)
+    (row,) = await database.fetch_planned(BY_KEY, sql, *parameters.values, limit=STEP_LIMIT)
     if row["fit"] == limit:
         reached = row["last_fit"]
     else:

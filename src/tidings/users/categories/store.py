@@ -24,7 +24,10 @@ PUT_SECONDS = 60.0
 
 _OWN_COLUMNS = frozenset({Channel.EMAIL, Channel.PUSH})
 """The defaults for other channels are together in the column `channels`."""
-_READ_ALL = "select id, name, description, required, email, push, channels, sender, digest from categories"
+# The order lets a transaction that only allows index scans read the categories too.
+_READ_ALL = """
+    select id, name, description, required, email, push, channels, sender, digest from categories order by id
+"""
 _READ_TRANSLATED = "select * from categories"
 _READ = "select * from categories where id = $1"
 _PAGE = "select * from categories where $1::text is null or id > $1 order by id limit $2"

@@ -13,7 +13,10 @@ RECHECK_SECONDS = 0.1
 """How long a process of this service relies on its last check of the pause."""
 
 _BEGIN = "select setval('contact_cache_paused_until', extract(epoch from clock_timestamp())::bigint + $1)"
-_APPLIES = "select last_value > extract(epoch from clock_timestamp()) from contact_cache_paused_until"
+# Reading the sequence as a table would need a sequential scan, which look-ups by key turn off.
+_APPLIES = """
+    select pg_sequence_last_value('contact_cache_paused_until') > extract(epoch from clock_timestamp())
+"""
 
 _waits: ContextVar[list[float]] = ContextVar("waits")
 """The times that the current request has to wait for. It is a list, so that all its tasks share them."""
@@ -33,7 +36,7 @@ class CachePause:
         if (asked_at := monotonic()) >= self._recheck_at:
             # The look-ups before and after it are by key, so the session's settings need not change twice.
             async with self._database.connection(by_key=True) as connection:
-                self._applies = await connection.fetchval(_APPLIES)
+                self._applies = bool(await connection.fetchval(_APPLIES))
             self._recheck_at = asked_at + RECHECK_SECONDS
         return self._applies
 

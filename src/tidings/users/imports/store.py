@@ -16,8 +16,8 @@ from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict, NotFound, Unavailable, invalid_field
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.planner import BY_KEY, planner_sql
 from tidings.kit.postgres.session_limits import lock_timeout_sql
-from tidings.kit.postgres.session_plans import BY_KEY
 from tidings.kit.security.auth import Principal
 from tidings.users.addresses import IMPORT_SOURCE
 from tidings.users.audiences.members import add_members, lock_list
@@ -164,7 +164,7 @@ class ImportStore:
         """The transaction for one batch."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             # A plan from the first batches of a new installation can read all users for each line.
-            await connection.execute(f"{BY_KEY}; discard plans")
+            await connection.execute(f"{planner_sql(BY_KEY)}; discard plans")
             yield connection
 
     async def _store(

@@ -15,7 +15,7 @@ from tidings.users.opt_outs.store import REFUSED
 
 _SUBSCRIBERS = f"""
     select id, preferences, {REFUSED % "$2"} as refused,
-        array(select id from categories where not required) as optional
+        array(select id from categories where not required order by id) as optional
     from users
     where id = any($1) and erased_at is null
         and jsonb_path_exists(preferences, '$.categories.*.* ? (@ == true)')

@@ -24,13 +24,15 @@ _REMOVED_DEVICES = """
 _REMOVED_DESTINATIONS = "select * from removed_destinations where user_id = $1 order by removed_at, id"
 
 _LEFT_ADDRESSES = "array(select address from left_addresses where user_id = $2)"
-_SUPPRESSIONS = f"""
-    select * from {SUPPRESSIONS} where token_sha256 = any($1)
-        or key = any(array(select key from destinations where user_id = $2))
-        or {" or ".join(is_address(kind, f"${number}") for number, kind in enumerate(SINGLE_KINDS, start=3))}
-        or {" or ".join(f"{compared(kind, kind.name)} = any({_LEFT_ADDRESSES})" for kind in SINGLE_KINDS)}
-    order by created_at, id
-"""  # noqa: S608 - constants of ours
+_CONDITIONS = [
+    "token_sha256 = any($1)",
+    "key = any(array(select key from destinations where user_id = $2))",
+    *(is_address(kind, f"${number}") for number, kind in enumerate(SINGLE_KINDS, start=3)),
+    *(f"{compared(kind, kind.name)} = any({_LEFT_ADDRESSES})" for kind in SINGLE_KINDS),
+]
+# With `or` between the conditions, PostgreSQL would read the whole suppression list.
+_ENTRIES = " union ".join(f"select * from {SUPPRESSIONS} where {one}" for one in _CONDITIONS)  # noqa: S608 - constants of ours
+_SUPPRESSIONS = f"{_ENTRIES} order by created_at, id"
 
 _FORMER_ADDRESSES = "select coalesce(former_addresses, '{}') from users where id = $1"
 _MERGED_EXTERNAL_IDS = (

@@ -16,6 +16,7 @@ from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import uuid_of
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.planner import BY_INDEX, PLAN_EACH_TIME, planner_sql
 from tidings.users.addresses import confirmed_in
 from tidings.users.locks import lock_users
 from tidings.users.merged_ids import MERGED_IDS, remaining_id, remaining_ids
@@ -25,7 +26,6 @@ from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.identities import find_users
 from tidings.users.people.topics import mutes_as_json
-from tidings.users.plans import by_key
 
 
 class _UserResource(Resource):
@@ -135,7 +135,8 @@ class UserStore:
             NotFound: there is no such user.
             Gone: the user is erased.
         """
-        async with by_key(self.database) as connection:
+        async with self.database.transaction() as connection:
+            await connection.execute(planner_sql(PLAN_EACH_TIME))
             found = (await find_users(connection, [name]))[name]
             if found is None and await connection.fetchval(_IS_ERASED, uuid_of(name)):
                 raise erased_user(name)
@@ -143,8 +144,8 @@ class UserStore:
 
     async def mutes(self, user_id: UUID) -> list[StoredMute]:
         """All mutes of a user, by topic."""
-        async with by_key(self.database) as connection:
-            return convert(await connection.fetchval(SELECT_MUTES, user_id) or [], list[StoredMute])
+        rows = await self.database.fetch_planned(BY_INDEX | PLAN_EACH_TIME, SELECT_MUTES, user_id)
+        return convert(rows[0][0] if rows else [], list[StoredMute])
 
     async def page(self, query: PageQuery) -> list[User]:
         """A page of users, newest first, without erased ones."""

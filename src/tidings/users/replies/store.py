@@ -60,9 +60,10 @@ _ANY_UNCONFIRMED = f"""
             and user_id is null and (sharer_ids is null or users.id = any(unconfirmed_ids))
     )
 """
+# For `exists`, PostgreSQL would expect an early match, and read all replies instead of the index of sharers.
 _ANY_SHARED = f"""
-    select exists (
-        select from replies, ({_OWN_IDS}) as own
+    select (
+        select count(*) > 0 from replies, ({_OWN_IDS}) as own
         where sharer_ids && ids and not (sharer_ids || unconfirmed_ids) <@ ids
     ) or exists (
         select from users join replies using (phone), ({_OWN_IDS}) as own

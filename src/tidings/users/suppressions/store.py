@@ -79,7 +79,7 @@ _USERS_BY_ADDRESS = " union ".join(
 )
 _USERS_OF = f"""
     {_USERS_BY_ADDRESS}
-    union select user_id from push_tokens where {is_device("$1::bytea[]")}
+    union select user_id from push_tokens where {is_device("array_remove($1::bytea[], null)")}
     union select user_id from destinations where key = any($2::text[])
 """
 _REMOVE = "delete from {} where {} returning *"

@@ -21,6 +21,7 @@ from tidings.contracts.topics import Mute, prefixes_of
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.planner import BY_KEY, PLAN_EACH_TIME, planned, planner_sql
 from tidings.kit.postgres.stores import SqlStore
 from tidings.users.merged_ids import MERGED_IDS, remaining_id
 from tidings.users.older_calls.pairs import PAIRED, paired_with
@@ -29,7 +30,9 @@ from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of
 from tidings.users.people.store import Forget, lock_user
 from tidings.users.people.topics import ALTOGETHER, MUTES, range_of, topics_of
-from tidings.users.plans import by_key
+
+# Statistics and cached plans may be from before an import, when the tables were small.
+_LOOK_UPS = BY_KEY | PLAN_EACH_TIME
 
 # Changes of one topic run one at a time, so that each counts what the one before has added.
 _LOCK_TOPIC = "select pg_advisory_xact_lock(hashtext(current_schema || '.followers'), hashtext($1))"
@@ -87,7 +90,7 @@ class FollowerStore(SqlStore):
         Raises:
             Conflict: `too_many_followers`.
         """
-        async with by_key(self._database) as connection:
+        async with self._database.transaction() as connection, planned(connection, _LOOK_UPS):
             # A placeholder can be deleted until it has ended, so the names are looked up again.
             await end_placeholders(connection, ids_of(await find_users(connection, changes.add), changes.add))
             await connection.execute(_LOCK_TOPIC, topic)
@@ -110,9 +113,10 @@ class FollowerStore(SqlStore):
 
     async def leave(self, user_id: UUID, name: str, *, actor: str) -> ChangedFollowers:
         """Remove a user from a topic, or from all topics with a prefix."""
-        async with by_key(self._database) as connection:
+        async with self._database.transaction() as connection:
             await hold_erasures(connection)
-            removed = await connection.fetchval(_REMOVE_TOPICS, user_id, *range_of(name))
+            async with planned(connection, _LOOK_UPS):
+                removed = await connection.fetchval(_REMOVE_TOPICS, user_id, *range_of(name))
             if removed:
                 await record(connection, actor, "followers.changed", name, {"added": 0, "removed": removed})
         return ChangedFollowers(removed=removed, topic=name, user_ids=[user_id])
@@ -120,18 +124,19 @@ class FollowerStore(SqlStore):
     async def followers(self, topic: str, *, after: UUID | None, limit: int) -> list[Follower]:
         """Followers by id, from the one that follows `after`."""
         names = [topic, *prefixes_of(topic)]
-        async with by_key(self._database) as connection:
-            rows = await connection.fetch(_FOLLOWERS, topic, names, after or UUID(int=0), limit)
+        start = after or UUID(int=0)
+        rows = await self._database.fetch_planned(_LOOK_UPS, _FOLLOWERS, topic, names, start, limit)
         return [msgspec.convert(dict(row), Follower) for row in rows]
 
     async def topics(self, user_id: UUID, name: str | None, *, after: str, limit: int) -> list[FollowedTopic]:
         """A page of a user's topics."""
-        async with by_key(self._database) as connection:
+        async with self._database.transaction() as connection, planned(connection, _LOOK_UPS):
             return await topics_of(connection, user_id, name, after=after, limit=limit)
 
     async def participants(self, query: ParticipantQuery) -> Participants:
         """The actor of an event, and the followers of its topic."""
-        async with by_key(self._database) as connection:
+        async with self._database.transaction() as connection:
+            await connection.execute(planner_sql(_LOOK_UPS))
             names = [*query.names, query.actor] if query.actor else query.names
             found = await find_users(connection, names) if names else {}
             actor_id = found.get(query.actor or "")
@@ -163,7 +168,7 @@ class MuteStore:
             Gone: the user is erased.
             Conflict: `too_many_mutes`.
         """
-        async with by_key(self._database) as connection:
+        async with self._database.transaction() as connection, planned(connection, _LOOK_UPS):
             user_id = (await lock_user(connection, user_id))["id"]
             pair = [user_id, *await paired_with(connection, user_id)]
             # A merge can leave more than the limit. These mutes can still be replaced.

@@ -6,6 +6,7 @@ import msgspec
 
 from tidings.kit.broker.port import Message
 from tidings.kit.broker.postgres.schema import Connection
+from tidings.kit.postgres.planner import BY_INDEX, NO_JIT, PLAN_ONCE, planner_sql
 
 CHANNEL = "tidings_broker"
 """The NOTIFY channel; the payload is the queue's name."""
@@ -77,15 +78,8 @@ async def plan_once(connection: Connection) -> None:
     """Make this session reuse generic query plans with index scans.
 
     The message table may be empty when a statement is planned, and huge a second later.
-
-    Plain index scans also mark the entries of deleted rows, and then skip them until the next vacuum.
     """
-    await connection.execute(
-        """
-        SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off; SET enable_bitmapscan = off;
-        SET jit = off
-        """
-    )
+    await connection.execute(planner_sql(PLAN_ONCE | BY_INDEX | NO_JIT, local=False))
 
 
 async def take_ownership(connection: Connection, owner: int) -> None:
