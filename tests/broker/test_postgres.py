@@ -9,6 +9,7 @@ from broker.scripted import Script, messages
 from support.pgbouncer import pgbouncer, through
 from support.polling import eventually
 from support.servers import PATIENCE, create_database, provision
+from support.taps import tap
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import BrokerUnavailable
 
@@ -44,6 +45,41 @@ async def test_idle_consumers_share_one_connection(url, topology, queue, postgre
         await eventually(lambda: len(script.deliveries) == 1)
         assert await connections() == ["tidings-broker", "tidings-broker", f"tidings-broker {queue}"]
     await admin.close()
+
+
+async def start_idle_consumer(broker, queue):
+    async def is_watching():
+        return (await broker.counts(queue)).consumers == 1
+
+    await broker.consume(queue, Script(), concurrency=1)
+    await eventually(is_watching)
+
+
+async def test_ping_and_poll_share_one_statement(url, topology, queue):
+    """The regular pings of an idle service add no statement to its polls."""
+    calls, counts = [], []
+    async with (
+        tap(url, "broker", calls) as tapped,
+        open_broker(tapped, topology, publish_limit=PATIENCE) as broker,
+    ):
+        await start_idle_consumer(broker, queue)
+        for _ in range(5):
+            calls.clear()
+            await broker.ping()
+            counts.append(len(calls))
+    assert min(counts) == 1  # the clock can add a poll to some
+
+
+async def test_ping_of_idle_consumer_needs_write_access(url, topology, queue):
+    """A broker that can still poll is unhealthy if it could not publish."""
+    async with open_broker(url, topology, publish_limit=PATIENCE) as broker:
+        await start_idle_consumer(broker, queue)
+        await broker.ping()
+        owner = await asyncpg.connect(url)
+        await owner.execute("revoke insert on broker.message from current_user")
+        await owner.close()
+        with pytest.raises(BrokerUnavailable, match="permission denied"):
+            await broker.ping()
 
 
 async def test_abandoned_publish_ends_in_server(url, topology, queue):

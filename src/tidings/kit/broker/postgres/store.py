@@ -122,26 +122,43 @@ async def next_due(connection: Connection, queue: str) -> float | None:
     return seconds
 
 
+# Each half has its own index.
+_SECONDS_UNTIL_WORK = """
+SELECT least(
+    $2::float8,
+    (SELECT 0 FROM broker.message WHERE queue = name AND owner IS NOT NULL LIMIT 1),
+    (SELECT extract(epoch FROM available_at - clock_timestamp())::float8 FROM broker.message
+     WHERE queue = name AND owner IS NULL ORDER BY available_at, seq LIMIT 1)
+) FROM unnest($1::text[]) WITH ORDINALITY AS queues (name, place) ORDER BY place
+"""
+
+
 async def seconds_until_work(connection: Connection, queues: Sequence[str], *, most: float) -> list[float]:
     """For each queue, the seconds until its next message is due, up to `most`.
 
     A message that a consumer holds counts as due now, so that other consumers keep polling and can take it
     over if that consumer dies.
     """
-    # Each half has its own index.
-    rows = await connection.fetch(
-        """
-        SELECT least(
-            $2::float8,
-            (SELECT 0 FROM broker.message WHERE queue = name AND owner IS NOT NULL LIMIT 1),
-            (SELECT extract(epoch FROM available_at - clock_timestamp())::float8 FROM broker.message
-             WHERE queue = name AND owner IS NULL ORDER BY available_at, seq LIMIT 1)
-        ) FROM unnest($1::text[]) WITH ORDINALITY AS queues (name, place) ORDER BY place
+    rows = await connection.fetch(_SECONDS_UNTIL_WORK, queues, most)
+    return [seconds for (seconds,) in rows]
+
+
+async def poll_as_writer(
+    connection: Connection, queues: Sequence[str], *, most: float
+) -> tuple[list[float], bool]:
+    """The result of `seconds_until_work`, and whether a standby has to confirm writes.
+
+    The statement inserts no row, but fails without write access.
+    """
+    [(waits, has_standby)] = await connection.fetch(
+        f"""
+        WITH probe AS (INSERT INTO broker.message (queue) SELECT '' WHERE false)
+        SELECT array({_SECONDS_UNTIL_WORK}), current_setting('synchronous_standby_names') <> ''
         """,
         queues,
         most,
     )
-    return [seconds for (seconds,) in rows]
+    return waits, has_standby
 
 
 async def acknowledge(connection: Connection, owner: int, seqs: Sequence[int]) -> None:

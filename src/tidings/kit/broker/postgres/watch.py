@@ -97,9 +97,7 @@ class QueueWatcher:
                 self._poll.clear()
                 asked = len(pings)
                 registered = await self._sync_consumer_registrations(connection, registered)
-                self._poll.wake_in(await self._wake_consumers(connection))
-                if asked:
-                    await check_publishing(connection)
+                await self._wake_consumers(connection, checks_publishing=asked > 0)
                 _resolve_pings(pings[:asked], responds=True)
                 del pings[:asked]
                 await self._poll.wait()
@@ -118,14 +116,24 @@ class QueueWatcher:
             await store.unregister_consumer(connection, one.queue, one.key)
         return present
 
-    async def _wake_consumers(self, connection: Connection) -> float:
-        """Wake the idle consumers that have work; returns the seconds until the next poll."""
+    async def _wake_consumers(self, connection: Connection, *, checks_publishing: bool) -> None:
+        """Wake the idle consumers that have work, and schedule the next poll.
+
+        Each service pings its broker as often as it polls, so one statement normally serves both.
+        """
         idle = [one for one in self._subscribers if not one.has_work.is_set()]
-        waits = await store.seconds_until_work(connection, [one.queue for one in idle], most=IDLE_POLL)
+        queues = [one.queue for one in idle]
+        needs_commit = False
+        if checks_publishing:
+            waits, needs_commit = await store.poll_as_writer(connection, queues, most=IDLE_POLL)
+        else:
+            waits = await store.seconds_until_work(connection, queues, most=IDLE_POLL)
         for one, seconds in zip(idle, waits, strict=True):
             if seconds <= 0:
                 one.has_work.set()
-        return min((seconds for seconds in waits if seconds > 0), default=IDLE_POLL)
+        self._poll.wake_in(min((seconds for seconds in waits if seconds > 0), default=IDLE_POLL))
+        if needs_commit:
+            await check_publishing(connection)
 
     def _on_notification(self, _connection: object, _pid: int, _channel: str, queue: object) -> None:
         for one in self._subscribers:
