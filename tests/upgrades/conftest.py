@@ -29,6 +29,8 @@ FOURTH_FORMAT = "ec478a4"
 """The oldest release that can run beside the current one. Older ones are stopped before that starts."""
 FIFTH_FORMAT = "f75ddc97"
 """Release 1.0.0."""
+SIXTH_FORMAT = "e903566f"
+"""Release 1.1.0."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"

@@ -16,7 +16,7 @@ from support.polling import eventually
 from support.servers import PATIENCE, create_database, provision
 from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
-from upgrades.conftest import FIFTH_FORMAT, FOURTH_FORMAT, PACKAGE, extract_release
+from upgrades.conftest import FIFTH_FORMAT, FOURTH_FORMAT, PACKAGE, SIXTH_FORMAT, extract_release
 from upgrades.installation import API_KEY, open_installation
 from upgrades.third_format import call
 
@@ -29,7 +29,7 @@ TEA = {"attributes": {"tag": "tea"}}
 
 # An address is written without its domain. "Closed to dan" is the subject, and the addresses in the headers.
 # `history` counts a user's notifications.
-IN_BOTH = {
+IN_ALL = {
     "mailbox ann": ["Hello Ann to ann", "Receipt to ann", "Shipped to ann"],
     "mailbox ann.new": ["Secret to ann.new"],
     "device of-ann": ["Hello Ann"],
@@ -45,9 +45,21 @@ IN_BOTH = {
     "guest dan": {"history": 1},
     "guest dee": {"history": 1},
 }
+SINCE_FIFTH_FORMAT = {
+    **IN_ALL,
+    "mailbox ada": ["Receipt to ada"],
+    "mailbox bob": ["News to bob"],
+    "account bob at bob": {"history": 3},
+    "mailbox pia": ["Offer to pia", "Reminder to pia"],
+    "guest pia": {"history": 2},
+    "mailbox dan": ["Closed to dan, dee"],
+    "mailbox dee": ["Closed to dan, dee"],
+    "mailbox archive": ["Closed to dan, dee"],
+    "guest archive": {"history": 1},
+}
 RELEASED = {
     FOURTH_FORMAT: {
-        **IN_BOTH,
+        **IN_ALL,
         "mailbox sue": ["Subscribed to sue", "Tea to sue"],
         "guest sue": TEA | {"history": 2},
         "account sue at sue": {},
@@ -61,20 +73,16 @@ RELEASED = {
         "mailbox archive": ["Closed to dan"],
     },
     FIFTH_FORMAT: {
-        **IN_BOTH,
+        **SINCE_FIFTH_FORMAT,
         "mailbox sue": ["Subscribed to sue"],
         "account sue at sue": {"history": 1},
-        "mailbox ada": ["Receipt to ada"],
-        "mailbox bob": ["News to bob"],
-        "account bob at bob": {"history": 3},
         # This client sends None as null, which removes a default in every release.
         "mailbox oli": ["Offer to oli"],
-        "mailbox pia": ["Offer to pia", "Reminder to pia"],
-        "guest pia": {"history": 2},
-        "mailbox dan": ["Closed to dan, dee"],
-        "mailbox dee": ["Closed to dan, dee"],
-        "mailbox archive": ["Closed to dan, dee"],
-        "guest archive": {"history": 1},
+    },
+    SIXTH_FORMAT: {
+        **SINCE_FIFTH_FORMAT,
+        "mailbox sue": ["Subscribed to sue", "Tea to sue"],
+        "account sue at sue": TEA | {"history": 2},
     },
 }
 """The effects of `shop.py` with each release's own client and servers."""
@@ -84,6 +92,7 @@ CORRECTED = {
         "mailbox sue": ["Subscribed to sue", "Tea to sue"],
         "account sue at sue": TEA | {"history": 2},
     },
+    SIXTH_FORMAT: {},
 }
 """The wrong results of each release, as they are now. The changelog must name each correction."""
 

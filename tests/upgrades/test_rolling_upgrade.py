@@ -20,6 +20,7 @@ from upgrades.conftest import (
     FOURTH_FORMAT,
     RELEASE,
     SECOND_FORMAT,
+    SIXTH_FORMAT,
     THIRD_FORMAT,
     first_database,
 )
@@ -28,7 +29,7 @@ from upgrades.third_format import assert_whole, call, has, stock, use, within
 
 RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
 STOPPED_FIRST = (RELEASE, SECOND_FORMAT, THIRD_FORMAT)
-RUNNING_BESIDE = (FOURTH_FORMAT, FIFTH_FORMAT)
+RUNNING_BESIDE = (FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT)
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 ORDERS = {
