@@ -18,7 +18,6 @@ from tidings.contracts.templates import NewTemplate
 from tidings.contracts.users import NewCategory, NewUser
 
 DAYS = 30
-FOR_EACH_PERSON = 10
 BROADCASTS = 12
 CATEGORIES = ("order", "payment", "account", "review", "offer", "delivery")
 TEMPLATES = [
@@ -53,12 +52,12 @@ async def add_content(stack: Stack) -> None:
         await eventually(are_finished)
 
 
-async def fill(engines: Engines, rows: int) -> None:
+async def fill(engines: Engines, *, rows: int, users: int) -> None:
     """Add the notifications, while Tidings is stopped. Most are in one partition, which is slowest."""
     tables = ("gateway.notifications", "gateway.events", "gateway.broadcast_recipients", "users.users")
     async with open_pool(engines.database) as pool, without_indexes(pool, *tables):
         await pool.execute(_PLANNED)
-        await pool.execute(_PEOPLE, max(1, rows // FOR_EACH_PERSON))
+        await pool.execute(_PEOPLE, users)
         await in_parts(pool, _PLAN, rows=rows)
         await pool.execute(_COUNT)
         await asyncio.gather(*map(pool.execute, (_NOTIFICATIONS, _EVENTS, _RECIPIENTS)))
@@ -118,7 +117,7 @@ with drawn as materialized (
         (array(select id from broadcasts order by id))[broadcast + 1] as broadcast_id,
         case when broadcast is not null or way < 0.55 then 'email'
             when way < 0.75 then 'inbox' when way < 0.9 then 'push' else 'sms' end as channel
-    from drawn join shoppers on number = n % greatest(1, $4::bigint / {FOR_EACH_PERSON})
+    from drawn join shoppers on number = n % (select count(*) from shoppers)
 ), ended as (
     select *, case when luck < 0.002 then 'dead_lettered' when luck < 0.004 then 'failed'
         when channel = 'email' and luck < case
