@@ -12,6 +12,7 @@ from tidings.contracts.broadcasts import SkipReason
 from tidings.gateway.sending.broadcasts.counts import change_counts
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, DueRecipient
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.planner import BY_INDEX, planned
 
 
 async def deduplicate_addresses(
@@ -31,7 +32,8 @@ async def deduplicate_addresses(
     await connection.execute(_RELEASE, broadcast_id, [one.user_id for one in changed])
     moved = [one for one in changed if one.user_id in present]
     first = {present[one.user_id]: one.user_id for one in reversed(moved)}
-    claims = await connection.fetch(_CLAIM, broadcast_id, list(first.values()), list(first))
+    async with planned(connection, BY_INDEX):
+        claims = await connection.fetch(_CLAIM, broadcast_id, list(first.values()), list(first))
     holders = {row["user_id"] for row in claims}
     skipped = {one.user_id: one.details for one in moved if one.user_id not in holders}
     addresses = [present[user_id] for user_id in skipped]
@@ -53,9 +55,10 @@ async def release_unused_addresses(
     The keys of `used` are the hashes of the addresses to release. Each value is the hash of the address that
     the notification went to instead, or None. That address is reserved, so that it gets no second copy.
     """
-    released = await connection.fetch(_RELEASE_ADDRESSES, broadcast_id, list(used))
-    moved = {used[row["address"]]: row["user_id"] for row in released if used[row["address"]]}
-    await connection.execute(_CLAIM, broadcast_id, list(moved.values()), list(moved))
+    async with planned(connection, BY_INDEX):
+        released = await connection.fetch(_RELEASE_ADDRESSES, broadcast_id, list(used))
+        moved = {used[row["address"]]: row["user_id"] for row in released if used[row["address"]]}
+        await connection.execute(_CLAIM, broadcast_id, list(moved.values()), list(moved))
     await requeue_skipped_duplicates(connection, broadcast_id, list(used))
 
 
@@ -63,7 +66,8 @@ async def requeue_skipped_duplicates(
     connection: Connection, broadcast_id: UUID, addresses: Sequence[UUID]
 ) -> None:
     """Make users due again who were skipped as duplicates of these addresses, which are free now."""
-    again = await connection.fetchval(_MAKE_DUE, broadcast_id, addresses)
+    async with planned(connection, BY_INDEX):
+        again = await connection.fetchval(_MAKE_DUE, broadcast_id, addresses)
     await count_skipped(connection, broadcast_id, -again)
 
 

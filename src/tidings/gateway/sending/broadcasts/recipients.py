@@ -19,7 +19,7 @@ from tidings.contracts.codes import Status
 from tidings.gateway.sending.broadcasts.addresses import requeue_skipped_duplicates
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX, planned
 from tidings.kit.postgres.stores import SqlStore
 
 TIMEOUT: Final = 5.0
@@ -109,8 +109,8 @@ class RecipientStore(SqlStore):
 
 async def peek_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
     """The next due recipients of a broadcast. Unlike `take_due`, this changes nothing."""
-    await connection.execute(BY_KEY)
-    return [row["user_id"] for row in await connection.fetch(_NEXT, broadcast_id, limit)]
+    async with planned(connection, BY_INDEX):
+        return [row["user_id"] for row in await connection.fetch(_NEXT, broadcast_id, limit)]
 
 
 async def find_recipients_without_details(
@@ -121,7 +121,8 @@ async def find_recipients_without_details(
     Templates read these details as the variable `person`. None are stored if the recipient is being retried,
     or if the broadcast only began to use `person` after an edit.
     """
-    rows = await connection.fetch(_WITHOUT_DETAILS, broadcast_id, [str(one) for one in user_ids])
+    async with planned(connection, BY_INDEX):
+        rows = await connection.fetch(_WITHOUT_DETAILS, broadcast_id, [str(one) for one in user_ids])
     return [row["user_id"] for row in rows]
 
 
@@ -133,8 +134,9 @@ async def take_due(
     Call it in the transaction that creates their notifications. `round_number` is stored with each recipient.
     It identifies the broadcast's current period of sending, and grows with each pause or edit.
     """
-    await connection.execute(BY_KEY)
-    return [DueRecipient(*row) for row in await connection.fetch(_TAKE, broadcast_id, limit, round_number)]
+    async with planned(connection, BY_INDEX):
+        rows = await connection.fetch(_TAKE, broadcast_id, limit, round_number)
+    return [DueRecipient(*row) for row in rows]
 
 
 async def forget_recipient(connection: Connection, user_id: UUID) -> None:

@@ -16,11 +16,12 @@ from tidings.contracts.decoding import known
 from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.states import NotificationStates, lock
-from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
+from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, filter_sql
 from tidings.kit.audit.store import record as audit
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.postgres.planner import PLAN_ONCE
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,18 +129,14 @@ class DeadLetterStore:
         """Matching dead letters grouped by cause, the largest groups first."""
         where, values = filter_sql(wanted, only_tests=only_tests)
         statement = _GROUPS.format(where=where, limit=len(values) + 1)
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await connection.execute(_WITHOUT_SORTING)
-            rows = await connection.fetch(statement, *values, limit)
+        rows = await self._database.fetch(statement, *values, limit, limit=BACKGROUND_TIMEOUT)
         return [msgspec.convert(dict(row), DeadLetterGroup) for row in rows]
 
     async def read_many(
         self, ids: Sequence[UUID], *, only_tests: bool, limit: float = DATABASE_TIMEOUT
     ) -> list[StoredDeadLetter]:
         """The existing dead letters with these ids."""
-        async with self._database.transaction(limit=limit) as connection:
-            await connection.execute(PLAN_ONCE)
-            rows = await connection.fetch(_READ, list(ids), only_tests)
+        rows = await self._database.fetch_planned(PLAN_ONCE, _READ, list(ids), only_tests, limit=limit)
         return [_dead_letter_from_row(row) for row in rows]
 
     async def edit(
@@ -229,17 +226,18 @@ _PAGE = f"""
 select {_SUMMARY} from {LETTERS} where {{where}} and (${{before}}::uuid is null or id < ${{before}})
 order by id desc limit ${{limit}}
 """
-# PostgreSQL expects as many groups as dead letters, so it would sort all of them first, which takes longer.
-_WITHOUT_SORTING = "set local enable_sort = off; set local enable_incremental_sort = off"
+# Without `materialized`, PostgreSQL expects as many groups as dead letters, and sorts all of them first.
 # The details of a group are looked up once for each group, not for each dead letter. PostgreSQL before 18 has
 # no max() for uuids, and an ordered aggregate would sort all dead letters.
 _GROUPS = f"""
+with chosen as materialized (
+    select id, reason, provider, template_id, cause, replayed_as, recorded_at from {LETTERS} where {{where}}
+)
 select {GROUP} as "group", reason, provider, template_id, cause, count(*) as count,
        count(*) filter (where cardinality(replayed_as) > 0) as replayed,
        min(recorded_at) as first_at, max(recorded_at) as last_at,
        max(id::text collate "C")::uuid as example_id
-from {LETTERS} where {{where}}
-group by reason, provider, template_id, cause
+from chosen group by reason, provider, template_id, cause
 order by count desc, last_at desc limit ${{limit}}
 """
 _READ = f"""

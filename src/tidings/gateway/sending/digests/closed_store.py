@@ -18,7 +18,7 @@ from tidings.gateway.sending.digests.store import (
     MAX_KEYS,
     HeldNotification,
     covers_sql,
-    is_event_of_sql,
+    events_of_sql,
 )
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
@@ -142,7 +142,7 @@ _IS_REMOVED = f"""exists (
 _EVENTS = f"""
 select found.* from notifications digest cross join lateral (
     select {_IS_REMOVED} as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
-    from notifications e where {is_event_of_sql("digest")} order by id
+    from {events_of_sql("digest")} order by id
 ) as found
 where digest.id = $1
 """

@@ -16,11 +16,12 @@ from tidings.contracts.digests import BRAND
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, UNDECIDED, Dispatch
 from tidings.gateway.notifications.states import HELD, UNTOUCHED
-from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
+from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.store import DISPATCH_GRACE
 from tidings.gateway.sending.digests.holding import DigestPolicy, category_of
 from tidings.kit.ids import first_id_at, now, time_of
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.planner import IN_INDEX_ORDER, planned
 
 MAX_EVENTS: Final = 10_000
 """How many events one digest takes, and one transaction."""
@@ -76,23 +77,26 @@ def covers_sql(name: str, topic: str) -> str:
     return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
 
 
-def is_event_of_sql(digest: str) -> str:
-    """An SQL condition: the notification with the alias `e` is included in the digest row `digest`.
+def events_of_sql(digest: str) -> str:
+    """SQL that follows `from`, for the notifications `e` that are included in the digest row `digest`.
 
     If a digest is sent again, its notifications still point to the original, so the ids listed in its message
     count too. The user must also match, because that list can be edited in a dead letter.
     """
-    return f"""e.digest_id is not null and e.user_id = {digest}.user_id and e.id = any(array(
+    # Without `offset 0`, PostgreSQL may search the user's history or the events of all digests.
+    return f"""(
         select id from notifications where digest_id = {digest}.id
         union
         select (listed #>> '{{}}')::uuid from jsonb_path_query({digest}.message, '{_LISTED_IDS}') as listed
-    ))"""
+    ) as included (event_id)
+    cross join lateral (select * from notifications where id = event_id offset 0) as e
+    where e.digest_id is not null and e.user_id = {digest}.user_id"""
 
 
 async def due_keys(connection: Connection) -> dict[bytes, str]:
     """The keys of the next digests that are due, each with the id of its user."""
-    await connection.execute(ONLY_BY_INDEX)
-    return {row["digest_key"]: row["user_id"] for row in await connection.fetch(_DUE, now(), MAX_KEYS)}
+    async with planned(connection, IN_INDEX_ORDER):
+        return {row["digest_key"]: row["user_id"] for row in await connection.fetch(_DUE, now(), MAX_KEYS)}
 
 
 async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list[HeldNotification]]:
@@ -134,10 +138,8 @@ async def find_seen_events(connection: Connection, events: Sequence[HeldNotifica
     if not wanted:
         return set()
     seen = [Reason.DISPLAYED, Reason.CLICKED]
-    await connection.execute(ONLY_BY_INDEX)
-    rows = await connection.fetch(_READ, *zip(*wanted, strict=True), _WITHOUT_ADDRESS, seen)
-    # Later statements of the transaction have to sort.
-    await connection.execute("set local enable_sort to default; set local enable_incremental_sort to default")
+    async with planned(connection, IN_INDEX_ORDER):
+        rows = await connection.fetch(_READ, *zip(*wanted, strict=True), _WITHOUT_ADDRESS, seen)
     return {row["id"] for row in rows}
 
 
@@ -197,9 +199,9 @@ async def page_of(
 
     `after` is the last row of the previous page. The rows are not locked.
     """
-    await connection.execute(ONLY_BY_INDEX)
     cursor = (after["digest_key"], after["send_at"], after["id"]) if after else (prefix, now(), UUID(int=0))
-    return await connection.fetch(_PAGE, *cursor, prefix + b"\xff" * 16, limit)
+    async with planned(connection, IN_INDEX_ORDER):
+        return await connection.fetch(_PAGE, *cursor, prefix + b"\xff" * 16, limit)
 
 
 _DUE = f"""

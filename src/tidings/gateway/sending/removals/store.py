@@ -8,8 +8,9 @@ from uuid import UUID
 
 from tidings.contracts.codes import Channel
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
-from tidings.gateway.sending.digests.store import covers_sql, is_event_of_sql
+from tidings.gateway.sending.digests.store import covers_sql, events_of_sql
 from tidings.kit.ids import now
+from tidings.kit.postgres.planner import PLAN_EACH_TIME
 from tidings.kit.postgres.stores import SqlStore
 
 NEXT_REMOVAL: Final = "select min(look_again_at) from removals"
@@ -57,11 +58,11 @@ class RemovalStore(SqlStore):
 
         Digests that include the topic are returned too, and are marked to be rebuilt without it.
         """
-        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
-            # A user's history or the backlog can be long, and a cached plan does not know which.
-            await connection.execute("set local plan_cache_mode = force_custom_plan")
-            terms = (removal.user_ids, removal.topic, removal.removed_at)
-            rows = await connection.fetch(_WAITING, *terms, list(Channel), list(without), MAX_SELECTED)
+        terms = (removal.user_ids, removal.topic, removal.removed_at, list(Channel), list(without))
+        # A user's history or the backlog can be long, and a cached plan does not know which.
+        rows = await self._database.fetch_planned(
+            PLAN_EACH_TIME, _WAITING, *terms, MAX_SELECTED, limit=CANCEL_MANY_TIMEOUT
+        )
         return [row["id"] for row in rows]
 
 
@@ -90,9 +91,7 @@ with of_users as (
     where id <> all($5::uuid[]) and case
         when accepted_at <= $3 and {covers_sql("$2::text", "topic")} then true
         when starts_with(request_id, 'digest-') then exists (
-            select from notifications e
-            where {is_event_of_sql("n")} and e.accepted_at <= $3
-              and {covers_sql("$2::text", "e.topic")} offset 0
+            select from {events_of_sql("n")} and e.accepted_at <= $3 and {covers_sql("$2::text", "e.topic")}
         )
     end
     limit $6

@@ -9,7 +9,7 @@ from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND, WAITING_COPIES
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX, planned
 
 NEXT_REPLACING: Final = "select min(replacing_at) from broadcasts where replacing_at is not null"
 RECHECK_SECONDS: Final = 3.0
@@ -30,8 +30,8 @@ class RevisionReplacer:
         if claimed is None:
             return False
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await connection.execute(BY_KEY)
-            rows = await connection.fetch(_OUTDATED, claimed["id"], WAITING)
+            async with planned(connection, BY_INDEX):
+                rows = await connection.fetch(_OUTDATED, claimed["id"], WAITING)
             if not rows:
                 await connection.execute(_DONE, claimed["id"], claimed["revision"])
         await self._canceller.cancel_queued([row["id"] for row in rows if not row["in_doubt"]], REASON)

@@ -33,7 +33,7 @@ from tidings.kit.audit.store import record as record_audit
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX, planned
 
 NEXT_RETRY: Final = "select now() from broadcasts where retry_up_to is not null limit 1"
 BATCH_TIMEOUT: Final = 20.0
@@ -85,7 +85,6 @@ class BroadcastRetrier:
             Conflict: `broadcast_ended` or `redacted_broadcast`.
         """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            await connection.execute(BY_KEY)
             await read_sendable(connection, _READ, broadcast_id)
             counts = await counts_of(connection, broadcast_id)
             rows = await _read_failures(connection, broadcast_id, _FIRST, _LAST, limit=MAX_CHECKED)
@@ -113,10 +112,10 @@ class BroadcastRetrier:
         counted = await self.count(broadcast_id)
         if counted.recipients:
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-                await connection.execute(BY_KEY)
                 await read_sendable(connection, _LOCK, broadcast_id)
                 await self._states.apply(connection, REOPEN, broadcast_id)
-                (retry,) = await connection.fetch(_START, broadcast_id, FAILURES, new_id())
+                async with planned(connection, BY_INDEX):
+                    (retry,) = await connection.fetch(_START, broadcast_id, FAILURES, new_id())
                 await self._requeue_next_batch(connection, _RetryCursor(*retry))
                 detail = {"recipients": counted.recipients}
                 await record_audit(connection, actor, "broadcast.retried", str(broadcast_id), detail)
@@ -125,7 +124,6 @@ class BroadcastRetrier:
     async def continue_retry(self) -> bool:
         """Requeue the next failed recipients of a broadcast; returns whether any retry was running."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            await connection.execute(BY_KEY)
             if retry := await connection.fetchrow(_NEXT):
                 await self._requeue_next_batch(connection, _RetryCursor(*retry))
         return retry is not None
@@ -138,9 +136,10 @@ class BroadcastRetrier:
         )
         ids = [one.id for one in await self._without_old_bounces(found) if not one.obstacle]
         if ids:
-            with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
-            await connection.execute(LOCK_SPAN, *span_of(with_repeats))
-            await connection.execute(_LOCK_LETTERS, with_repeats)
+            async with planned(connection, BY_INDEX):
+                with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
+                await connection.execute(LOCK_SPAN, *span_of(with_repeats))
+                await connection.execute(_LOCK_LETTERS, with_repeats)
             # A replay or a late receipt may have come before the locks.
             again = await _read_failures(connection, broadcast_id, after, found[-1].id, limit=BATCH)
             still = {one.id for one in set(again).intersection(found)}
@@ -160,7 +159,8 @@ class BroadcastRetrier:
         return [one._replace(obstacle=None) if has_new_address(one) else one for one in failures]
 
     async def _requeue_recipients(self, connection: Connection, broadcast_id: UUID, ids: list[UUID]) -> None:
-        due = await connection.fetchval(_MAKE_DUE, broadcast_id, *span_of(ids)) if ids else 0
+        async with planned(connection, BY_INDEX):
+            due = await connection.fetchval(_MAKE_DUE, broadcast_id, *span_of(ids)) if ids else 0
         if due:
             await change_counts(connection, broadcast_id, {(CREATED, ""): -due, (PENDING, ""): due})
             await keep_quota_used(connection, broadcast_id, removed=due)
@@ -199,7 +199,10 @@ async def _read_failures(
     connection: Connection, broadcast_id: UUID, after: UUID, up_to: UUID, *, limit: int
 ) -> list[_Failure]:
     """Read a page of a broadcast's failed notifications by id, except those whose reason forbids a retry."""
-    rows = await connection.fetch(_FAILED, broadcast_id, FAILURES, list(FINAL_REASONS), after, up_to, limit)
+    async with planned(connection, BY_INDEX):
+        rows = await connection.fetch(
+            _FAILED, broadcast_id, FAILURES, list(FINAL_REASONS), after, up_to, limit
+        )
     return [_Failure(**row) for row in rows]
 
 
@@ -222,7 +225,8 @@ select id, status = 'stopped', retry_after, retry_up_to from broadcasts where re
 order by id limit 1 for no key update skip locked
 """
 _MOVE_ON = "update broadcasts set retry_after = $2, retry_up_to = $3 where id = $1"
-# Each state is read in the order of the index, as in recipients.py.
+# Each state is read in the order of the index, as in recipients.py. Without `offset 0`, each use of `other`
+# would repeat its look-ups.
 _FAILED = f"""
 select id, user_id, channel, reason, has_same_content,
     coalesce(other, case when is_hard then 'hard_bounce' end) as obstacle,

@@ -24,7 +24,7 @@ from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, MAY_
 from tidings.gateway.sending.broadcasts.states import IS_HALTED
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection, Database
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX, planned
 from tidings.kit.security.auth import Principal
 
 NEXT_COPY: Final = "select min(due_at) from receiver_copies"
@@ -142,20 +142,21 @@ class ReceiverCopier:
         self, connection: Connection, copy: _CopyProgress, *, only_if_changed: bool
     ) -> None:
         broadcast_id = copy.broadcast_id
-        await connection.execute(BY_KEY)
         counts = await counts_of(connection, broadcast_id)
         pause = PAUSE_SECONDS + sum(counts.values()) / 10_000
         if copy.after is None:
-            repeated = await connection.fetchval(_REPEATED, broadcast_id, _UNSENT, MAX_WATCHED)
+            async with planned(connection, BY_INDEX):
+                repeated = await connection.fetchval(_REPEATED, broadcast_id, _UNSENT, MAX_WATCHED)
             progress = repr((sorted(counts.items()), repeated))
             if only_if_changed and copy.copied_at and progress == copy.counts:
                 await connection.execute(_POSTPONE, broadcast_id, pause)
                 return
             await connection.execute(_BEGIN, broadcast_id, progress)
         unchanged_before = copy.copied_at and copy.copied_at - OVERLAP
-        rows = await connection.fetch(
-            _PART, broadcast_id, list(Status), copy.after or _FIRST, MAX_RECEIVERS, unchanged_before
-        )
+        async with planned(connection, BY_INDEX):
+            rows = await connection.fetch(
+                _PART, broadcast_id, list(Status), copy.after or _FIRST, MAX_RECEIVERS, unchanged_before
+            )
         changes = ReceiverChanges(
             add=[row["user_id"] for row in rows if row["got"]],
             remove=[row["user_id"] for row in rows if row["got"] is False],

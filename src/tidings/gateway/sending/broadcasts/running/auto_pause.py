@@ -11,7 +11,7 @@ from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.rules import count_unfinished
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX
 
 WATCHED: Final = 1_000
 """The number of the first notifications that are watched, and that of the latest."""
@@ -37,11 +37,12 @@ class AutoPauser:
 
     async def pause_failing_broadcasts(self) -> None:
         """Pause each broadcast whose share of failed notifications exceeds its `stop_if_refused_over`."""
-        if not await self._database.fetchval(_ANY_WATCHED, limit=BACKGROUND_TIMEOUT):
+        ids = await self._database.fetchval(_WATCHED_IDS, limit=BACKGROUND_TIMEOUT)
+        if not ids:
             return
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await connection.execute(BY_KEY)
-            rows = await connection.fetch(_REFUSED, REFUSALS, TRIED, WATCHED)
+        rows = await self._database.fetch_planned(
+            BY_INDEX, _REFUSED, REFUSALS, TRIED, WATCHED, ids, limit=BACKGROUND_TIMEOUT
+        )
         for row in rows:
             share = msgspec.convert(row["request"], NewBroadcast).stop_if_refused_over
             if _has_too_many_failures(row["refused"], row["tried"], share):
@@ -75,8 +76,8 @@ def _has_too_many_failures(refused: int, tried: int, share: float) -> bool:
 
 
 _UNWATCH = "update broadcasts set watched = false where id = $1"
-_ANY_WATCHED = """
-select exists (select from broadcasts where status = 'running' and watched and first_notification is not null)
+_WATCHED_IDS = """
+select array_agg(id) from broadcasts where status = 'running' and watched and first_notification is not null
 """
 _LOCK = "select listing_at is null from broadcasts where id = $1 for no key update"
 # The first notifications stay watched, because bounces and complaints come when the latest ones are others.
@@ -97,8 +98,8 @@ cross join lateral (
     from (
         select newest.* from unnest($2::text[]) as its (status) cross join lateral (
             select id, status, reason from notifications
-            where broadcast_id = b.id and (status, id) <= (its.status, part.last_id) and status >= its.status
-                and id between b.first_notification and part.last_id
+            where broadcast_id = b.id and (status, id) <= (its.status, part.last_id)
+                and (status, id) >= (its.status, b.first_notification) and status >= its.status
             order by status desc, id desc limit $3
         ) as newest
         order by id desc limit $3
@@ -109,6 +110,6 @@ cross join lateral (
         limit 1
     ) as report on true
 ) as found
-where b.status = 'running' and b.watched and b.first_notification is not null and found.refused > 0
+where b.id = any($4::uuid[]) and b.status = 'running' and b.watched and found.refused > 0
 order by part.name
 """

@@ -21,7 +21,7 @@ from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED
 from tidings.gateway.sending.broadcasts.rules import CREATED, SKIPPED, Counts, hash_address
 from tidings.gateway.sending.broadcasts.states import FINISH, BroadcastStates
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.session_plans import BY_KEY
+from tidings.kit.postgres.planner import BY_INDEX, planned
 
 USER_SPECIFIC_REASONS: Final = frozenset(
     {
@@ -73,10 +73,9 @@ class BroadcastFinisher:
             return
         shared: list[_SharedAddress] = []
         if counts.get((SKIPPED, SkipReason.SAME_ADDRESS)):
-            await connection.execute(BY_KEY)
-            shared = [
-                _SharedAddress(**row) for row in await connection.fetch(_SHARED, broadcast_id, MAX_SLICE)
-            ]
+            async with planned(connection, BY_INDEX):
+                rows = await connection.fetch(_SHARED, broadcast_id, MAX_SLICE)
+            shared = [_SharedAddress(**row) for row in rows]
         if not shared:
             await self._states.apply(connection, FINISH, broadcast_id)
             created = counts.get((CREATED, ""), 0)
@@ -90,7 +89,8 @@ class BroadcastFinisher:
             return
         await release_unused_addresses(connection, broadcast_id, _find_unused_addresses(shared, digests))
         checked = [one.address for one in shared], [one.id for one in shared]
-        await connection.execute(_CHECKED, broadcast_id, *checked)
+        async with planned(connection, BY_INDEX):
+            await connection.execute(_CHECKED, broadcast_id, *checked)
         await connection.execute(DUE_IN, broadcast_id, 0.0)
 
     async def _hash_addresses(self, addresses: set[str]) -> dict[str, UUID]:

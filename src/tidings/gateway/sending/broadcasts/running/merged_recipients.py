@@ -8,6 +8,7 @@ from tidings.gateway.sending.broadcasts.addresses import count_skipped, requeue_
 from tidings.gateway.sending.broadcasts.recipients import MAY_REACH, WAS_REPEATED
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.planner import BY_INDEX, planned
 
 
 async def skip_merged_duplicates(
@@ -21,12 +22,13 @@ async def skip_merged_duplicates(
     Call it after `deduplicate_addresses`, which could otherwise skip the one id that is left. The transaction
     of `connection` must have locked the broadcast.
     """
-    others = await map_other_ids(connection, [str(one.user_id) for one in due])
-    if not others:
-        return list(due)
-    rows = await connection.fetch(_HOLDERS, broadcast_id, [one for ids in others.values() for one in ids])
-    failed = {row["user_id"] for row in rows if row["has_failed"]}
-    retried = await connection.fetchval(_RETRIED, broadcast_id, list(others)) if failed else []
+    async with planned(connection, BY_INDEX):
+        others = await map_other_ids(connection, [str(one.user_id) for one in due])
+        if not others:
+            return list(due)
+        rows = await connection.fetch(_HOLDERS, broadcast_id, [one for ids in others.values() for one in ids])
+        failed = {row["user_id"] for row in rows if row["has_failed"]}
+        retried = await connection.fetchval(_RETRIED, broadcast_id, list(others)) if failed else []
     notifications: dict[str, UUID | None] = {row["user_id"]: row["id"] for row in rows}
     skipped: dict[UUID, UUID | None] = {}
     for recipient in due:
@@ -39,7 +41,8 @@ async def skip_merged_duplicates(
         else:
             notifications[user_id] = None  # this batch creates it
     if skipped:
-        released = await connection.fetch(_SKIP, broadcast_id, list(skipped), list(skipped.values()))
+        async with planned(connection, BY_INDEX):
+            released = await connection.fetch(_SKIP, broadcast_id, list(skipped), list(skipped.values()))
         await count_skipped(connection, broadcast_id, len(skipped))
         await requeue_skipped_duplicates(connection, broadcast_id, [row["address"] for row in released])
     return [one for one in due if one.user_id not in skipped]

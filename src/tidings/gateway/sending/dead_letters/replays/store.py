@@ -13,7 +13,6 @@ from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItem, ReplayPlan, ReplayState
 from tidings.contracts.dead_letters import ReplayJob as Job
 from tidings.gateway.notifications.storage.attachments import copy_files
-from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
     OTHER_NOTIFICATION,
@@ -29,6 +28,7 @@ from tidings.kit.audit.store import record as audit
 from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.postgres.planner import PLAN_ONCE, planned
 
 START_TIMEOUT = 25.0
 """Time limit for selecting a million dead letters."""
@@ -101,8 +101,8 @@ class ReplayStore:
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
         statement = _PLAN.format(letters=LETTERS, where=where)
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await connection.execute(_EACH_LIST_ONCE)
-            rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
+            async with planned(connection, PLAN_ONCE):
+                rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
             counts: Counter[str] = Counter()
             for verdict, broadcast_id, count in rows:
                 counts[verdict] += count
@@ -279,11 +279,10 @@ async def _commit_replays(
 _OTHER = OTHER_NOTIFICATION.format(
     user="chosen.user_id", broadcast="origin", original="chosen.notification_id"
 )
-# Without a nested loop, PostgreSQL reads each list only once.
-_EACH_LIST_ONCE = f"set local enable_nestloop = off; set local jit = off; {PLAN_ONCE}"
 # Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one by
 # one, and so are those with the priority of broadcasts. If the filter matches few dead letters, only a part
-# of that list is read.
+# of that list is read. A full join is never a nested loop, so it reads each list only once. Its extra rows
+# have no `otherwise`. Without `offset 0`, each use of `origin` would repeat its look-up.
 _PLAN = f"""
 with chosen as materialized (
     select notification_id, user_id, edits - 'expires_at' <> '{{{{}}}}' as is_edited,
@@ -299,8 +298,8 @@ with chosen as materialized (
     select id from notifications where status = 'dead_lettered' and not $1
     order by id desc limit (select 3 * count(*) from chosen)
 )
-select coalesce(verdict, its.obstacle, otherwise) as verdict, its.origin as broadcast_id, count(*)
-from chosen left join dead on dead.id = notification_id
+select coalesce(verdict, its.obstacle, otherwise) as verdict, its.origin as broadcast_id, count(otherwise)
+from chosen full join dead on dead.id = notification_id
 left join lateral (
     select origin, case
         when not $1 and status = any($3::text[]) then 'already_sent'
@@ -317,9 +316,9 @@ left join lateral (
             when message ->> 'priority' = 'bulk' then coalesce(broadcast_id, retried_in, broadcast_of(id))
         end as origin
         from notifications where id = notification_id and (may_be_bulk or dead.id is null and not $1) offset 0
-    ) as n offset 0
+    ) as n
 ) as its on true
-group by 1, 2
+group by 1, 2 having count(otherwise) > 0
 """
 _START = """
 insert into replay_jobs
