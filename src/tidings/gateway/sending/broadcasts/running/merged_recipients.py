@@ -63,6 +63,7 @@ select array(
 )
 """
 # The `select` does not see the change, so it returns the addresses that were reserved.
+# `is true` keeps PostgreSQL from reading the whole index of addresses.
 _SKIP = """
 with skipped as (
     insert into broadcast_recipients (broadcast_id, user_id, holder_notification)
@@ -72,5 +73,5 @@ with skipped as (
         round = null
 )
 select address from broadcast_recipients
-where user_id = any($2::uuid[]) and broadcast_id is not distinct from $1 and address is not null
+where user_id = any($2::uuid[]) and broadcast_id is not distinct from $1 and (address is not null) is true
 """
