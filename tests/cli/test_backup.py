@@ -38,6 +38,14 @@ create table inbox."Kopie für ""Zoë"" (alt)" (id bigint generated always as id
 insert into inbox."Kopie für ""Zoë"" (alt)" ("a, (b)") values ('\\restrict me'), ('\\.'), (null)
 """
 """A table that an operator has left behind."""
+EVENTS = r"""
+create table gateway.events_20200106 partition of gateway.events
+    for values from (minvalue) to ('80000000-0000-0000-0000-000000000000');
+insert into gateway.events (notification_id, attempt, status, at, detail, subject, transaction)
+select md5(n::text)::uuid, 1, 'sent', now(), e'250\tOK\r\n\\N\\', 'Zoë', 1e12 + n
+from generate_series(1, 1000) as n
+"""
+"""Events in two partitions, from a server that has run many transactions."""
 
 
 async def query(url: str, statement: str, *arguments: object) -> list[tuple]:
@@ -202,6 +210,24 @@ async def test_restore_beside_production(production: Site, backup: Path, new: Si
     ids = "select id from gateway.installation"
     assert await query(new.admin, ids) != await query(production.admin, ids)
     assert "is not empty" in await new.refuses("restore", backup)
+
+
+async def test_events_are_written_once(server: PostgresNode, new: Site, tmp_path: Path) -> None:
+    """Events lose only the transaction numbers of their old server, and need no more space than there."""
+    (tmp_path / "old").mkdir()
+    old = Site(tmp_path / "old", await create_database(server.admin_dsn))
+    await old.prepare()
+    await old.migrate()
+    async with connected(old.read("gateway_database_url")) as connection:
+        await connection.execute(EVENTS)
+    await old.do("backup", tmp_path / "old.backup")
+    await new.do("restore", tmp_path / "old.backup")
+    assert await query(new.admin, "select count(*), count(transaction) from gateway.events") == [(1000, 0)]
+    rest = "select to_jsonb(events) - 'transaction' from gateway.events order by number"
+    assert await query(new.admin, rest) == await query(old.admin, rest)
+    last_pages = "select max((ctid::text::point)[0]) from gateway.events group by tableoid order by 1"
+    before, after = [await query(one.admin, last_pages) for one in (old, new)]
+    assert all(restored <= original for restored, original in zip(after, before, strict=True))
 
 
 async def test_restore_is_exact(production: Site, backup: Path, new: Site) -> None:

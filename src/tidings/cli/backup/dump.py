@@ -27,6 +27,8 @@ _FORMAT_VERSION = slice(5, 7)
 _NAME = re.compile(rb'\w++|(?:"[^"]*+")++')
 _COPY = re.compile(rb"COPY (\w+)\.(%s) (.*) FROM stdin;\n" % _NAME.pattern)
 _END_OF_ROWS = b"\\.\n"
+_EVENTS = re.compile(r"gateway\.events_(\d+|default)")
+"""The partitions of the gateway's table of events."""
 _LEFT_OUT = (b"\\restrict ", b"\\unrestrict ", b"SET transaction_timeout = ")
 """Commands for `psql`, and a setting that servers before version 17 reject."""
 _ANALYZE = """
@@ -112,12 +114,15 @@ async def _run_up_to_last_rows(connection: asyncpg.Connection, script: asyncio.S
             # asyncpg fails on a text that has only comments.
             await connection.execute(b"".join(statements).decode() + "select")
             statements.clear()
-            await connection.copy_to_table(
-                _unquote(copy[2]),
-                schema_name=copy[1].decode(),
-                columns=[_unquote(column) for column in _NAME.findall(copy[3])],
-                source=_read_rows(script),
-            )
+            schema = copy[1].decode()
+            table = _unquote(copy[2])
+            columns = [_unquote(column) for column in _NAME.findall(copy[3])]
+            rows = _read_rows(script)
+            # Event streams must not see another server's transaction numbers. Clearing them after the load
+            # would write each event twice.
+            if _EVENTS.fullmatch(f"{schema}.{table}") and "transaction" in columns:
+                rows = _clear_column(rows, columns.index("transaction"))
+            await connection.copy_to_table(table, schema_name=schema, columns=columns, source=rows)
         elif not line.startswith(_LEFT_OUT):
             statements.append(line)
     return b"".join(statements).decode()
@@ -138,6 +143,17 @@ async def _read_rows(script: asyncio.StreamReader) -> AsyncIterator[bytes]:
             yield bytes(rows)
             rows.clear()
     if rows:
+        yield bytes(rows)
+
+
+async def _clear_column(pieces: AsyncIterator[bytes], position: int) -> AsyncIterator[bytes]:
+    """The same rows, with null in one column. Tabs and line breaks within values are escaped."""
+    async for piece in pieces:
+        rows = bytearray()
+        for row in piece.splitlines():
+            values = row.split(b"\t")
+            values[position] = rb"\N"
+            rows += b"\t".join(values) + b"\n"
         yield bytes(rows)
 
 
