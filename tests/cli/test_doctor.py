@@ -10,7 +10,8 @@ from msgspec.structs import replace
 from support.commands import run_command
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import SERVICE_SECRET
+from support.postgres import PostgresNode
+from support.servers import SERVICE_SECRET, provision
 from support.serving import service_process
 from support.stack import Stack
 from tidings.cli.doctor.tables import show_diagnosis
@@ -79,6 +80,30 @@ async def test_gateway_that_could_not_start(
     assert code == 3
     assert "TIDINGS_GATEWAY_DATABASE_URL" in shown
     assert 'database "nowhere" does not exist' in shown
+
+
+async def test_doctor_without_postgresql(
+    valkey_url: str, service_database: Callable[[str], Awaitable[str]], request: pytest.FixtureRequest
+) -> None:
+    """If PostgreSQL has ended, as it does without space for its WAL, the command says what to check."""
+    node = PostgresNode()
+    request.addfinalizer(node.remove)
+    node.start()
+    settings = GatewaySettings(
+        port=free_port(),
+        service_secret=SERVICE_SECRET,
+        database_url=await provision(node.admin_dsn, "gateway"),
+        broker_url=await service_database("broker"),
+        cache_url=valkey_url,
+        users_url="http://127.0.0.1:1",
+        templates_url="http://127.0.0.1:1",
+    )
+    async with service_process("gateway", settings):
+        node.kill()
+        url = f"http://127.0.0.1:{settings.port}"
+        code, shown = await run_command("doctor", "--url", url, "--api-key", "tdg_live_x")
+    assert code == 3
+    assert "Check whether PostgreSQL runs, its log and its free disk space" in shown
 
 
 async def test_doctor_without_a_gateway(stack: Stack) -> None:

@@ -7,10 +7,13 @@ from urllib.parse import urlsplit
 import asyncpg
 import pytest
 
+from support.commands import folder_for_homes
 from support.polling import eventually
 from support.postgres import PostgresNode
 from support.postgres_replica import PostgresReplica
 from support.servers import create_database, open_schema, provision
+from support.skips import needs_root
+from support.small_disk import small_disk
 from tidings.kit.broker.postgres.schema import ensure_schema
 from tidings.kit.diagnosis.postgresql import database_checks, dead_messages_check
 from tidings.kit.errors import Unavailable
@@ -43,6 +46,40 @@ async def test_missing_index_is_named(primary):
         tables, _ = database_checks(database, url, schema="users", production=True)
         (finding,) = await tables.examine()
     assert (finding.severity, finding.detail.endswith(": audit_log_by_correlation")) == ("warning", True)
+
+
+@pytest.fixture
+def cramped():
+    """A server, and its own small disk."""
+    with folder_for_homes() as folder, small_disk(folder, 128) as disk:
+        node = PostgresNode(disk=disk.folder)
+        node.start()
+        yield node, disk
+        node.remove()
+
+
+@pytest.mark.long
+@needs_root
+async def test_full_disk_is_named(cramped):
+    """If a full disk prevents new connections, the error names the disk, and ends when it is freed."""
+    node, disk = cramped
+    url = await provision(node.admin_dsn, "users")
+
+    async def errors():
+        return [one.detail for one in await server.examine() if one.severity == "error"]
+
+    async def names_the_disk():
+        return await errors() == ["It has no disk space left"]
+
+    async with open_schema(url, "users") as database, connected(node.admin_dsn) as admin:
+        _, server = database_checks(database, url, schema="users", production=False)
+        # As after autovacuum, the next connection has to write PostgreSQL's cache of its catalogue.
+        await admin.execute("analyze pg_class")
+        disk.fill()
+        await admin.execute("select pg_terminate_backend(pid) from pg_stat_activity where usename <> user")
+        await eventually(names_the_disk)
+        disk.clear()
+        assert await errors() == []
 
 
 async def test_old_transaction_slows_the_broker(primary):

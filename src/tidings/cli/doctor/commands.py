@@ -60,10 +60,13 @@ async def _read_diagnosis(target: Target) -> Diagnosis:
 async def _what_to_try(url: str, error: RemoteUnavailable) -> str:
     if error.problem is not None:
         problem = f"{error.problem.detail} ({error.problem.code})"
-        return (
-            f"The gateway at {url} responds, but cannot run the checks: {problem}.\n"
-            f"See {url}/health/ready for the reason."
-        )
+        advice = f"See {url}/health/ready for the reason."
+        if error.problem.code == "database_unavailable":
+            advice = (
+                "Check whether PostgreSQL runs, its log and its free disk space. "
+                "If a full disk has stopped it, free some space and start it again."
+            )
+        return f"The gateway at {url} responds, but cannot run the checks: {problem}.\n{advice}"
     if reason := await _why_it_could_not_start():
         return f"The gateway at {url} is not responding. Its last start failed:\n  {reason}"
     return (

@@ -53,6 +53,8 @@ def database_checks(
         except Unavailable as error:
             if isinstance(error.__cause__, asyncpg.TargetServerAttributeNotMatched):
                 return [server.error(*_STANDBY)]
+            if isinstance(error.__cause__, asyncpg.DiskFullError):
+                return [server.error("It has no disk space left", "Free space on its disk, or enlarge it")]
             message = "It is not responding, or has no connection left"
             return [server.error(message, "Check its log, its disk and `max_connections`")]
         found = [
