@@ -29,6 +29,9 @@ Such scans also mark the index entries of dead rows, so later scans skip them be
 BY_KEY: Final = BY_INDEX | {"enable_hashjoin": "off", "enable_mergejoin": "off"}
 """Also joins tables with one look-up for each row."""
 
+WITH_GIN: Final = {"enable_bitmapscan": "on"}
+"""An exception to `BY_KEY`, because only a bitmap scan can read a GIN index."""
+
 IN_INDEX_ORDER: Final = {"enable_sort": "off", "enable_incremental_sort": "off"}
 """Takes the first rows from the index that has their order, even if few rows seem to match."""
 

@@ -9,18 +9,15 @@ from contextlib import contextmanager
 from time import monotonic
 from typing import Final
 
+from tidings.kit.postgres.planner import BY_KEY, PLAN_ONCE, planner_sql
+
 FIRST_SECONDS: Final = 0.1
 LAST_SECONDS: Final = 1.0
 """Look-ups are planned again after they have run for so long. The time doubles from the first to the last."""
 
-_WHOLE_TABLES: Final = ("enable_seqscan", "enable_bitmapscan", "enable_hashjoin", "enable_mergejoin")
-BY_KEY: Final = "; ".join(f"set local {name} = off" for name in (*_WHOLE_TABLES, "jit"))
-"""Makes PostgreSQL find each row by its key, even if a table seems small. Ends with the transaction."""
-
-# Planning costs more than running.
-_SETTINGS: Final = {**dict.fromkeys(_WHOLE_TABLES, "off"), "plan_cache_mode": "force_generic_plan"}
-_KEYS_ONLY: Final = "; ".join(f"set {name} = {value}" for name, value in _SETTINGS.items())
-_ANY_PLAN: Final = "; ".join(f"reset {name}" for name in _SETTINGS)
+_SETTINGS: Final = BY_KEY | PLAN_ONCE
+_KEYS_ONLY: Final = planner_sql(_SETTINGS, local=False)
+_ANY_PLAN: Final = planner_sql(dict.fromkeys(_SETTINGS, "default"), local=False)
 
 
 class SessionPlans:

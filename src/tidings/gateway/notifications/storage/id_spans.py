@@ -17,14 +17,6 @@ GROUP_BITS = 0xFFFFF
 LOCK_SPAN = """
 select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
 """
-ONLY_BY_INDEX = "set local enable_sort = off; set local enable_incremental_sort = off"
-"""Makes PostgreSQL use the order of an index. Otherwise it might sort many rows."""
-
-PLAN_ONCE = "set local plan_cache_mode = force_generic_plan"
-"""Makes PostgreSQL keep the plan of a statement.
-
-Otherwise it would plan a search for one id each time, which takes ten times as long as to run it.
-"""
 
 
 class Span(NamedTuple):
