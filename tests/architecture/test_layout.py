@@ -72,3 +72,10 @@ def test_few_files_name_a_channel(channel: Channel) -> None:
     mention = re.compile("|".join(name for name in NAMES if NAMES[name] is channel), re.IGNORECASE)
     found = sorted(shown(path) for path in shared if mention.search(code_of(path)))
     assert len(found) <= MAX_FILES, "\n".join(found)
+
+
+def test_planner_settings_are_in_one_file() -> None:
+    """Other files use the names in `planner.py`, which states the rule for all of them."""
+    setting = re.compile(r"\benable_\w*(scan|join|sort|loop|agg)\b|plan_cache_mode")
+    found = [path for path in SOURCE if setting.search(path.read_text("utf-8"))]
+    assert found == [PACKAGE / "kit/postgres/planner.py"]

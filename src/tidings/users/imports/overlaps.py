@@ -14,7 +14,7 @@ from tidings.contracts.readings import EmptyCells, describe_unreadable
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.planner import BY_INDEX, planner_sql
+from tidings.kit.postgres.planner import BY_INDEX, WITH_GIN, planner_sql
 from tidings.users.erased_addresses import find_erased_addresses
 from tidings.users.imports.batches import note
 from tidings.users.imports.clearing import EmptyCellRule
@@ -270,7 +270,7 @@ async def at_former_addresses(
     ]
     if not given:
         return []
-    await connection.execute("set local enable_bitmapscan = on")  # the only way to read a GIN index
+    await connection.execute(planner_sql(WITH_GIN))
     found = await connection.fetch(_FORMER_OWNERS, *zip(*given, strict=True))
     await connection.execute(planner_sql(BY_INDEX))
     return [
