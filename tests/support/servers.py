@@ -85,8 +85,8 @@ class ValkeyNode:
     `hz="1"`, it needs less CPU time while it is idle, but up to a second to stop.
     """
 
-    def __init__(self, **config: str) -> None:
-        port = free_port()
+    def __init__(self, *, port: int | None = None, **config: str) -> None:
+        port = port or free_port()
         self._server = ValkeyServer(port=port, pidfile="valkey.pid", **config)
         self.start()
         limits = "&".join(f"{name}={ASKED_AGAIN}" for name in _CACHE_LIMITS)

@@ -7,7 +7,7 @@ from redis.asyncio import Redis
 
 from docs.markdown import ROOT, blocks
 from support.certificates import Certificates
-from support.ports import free_port
+from support.ports import free_cluster_ports, free_port
 from support.relay import relay_to
 from support.servers import ValkeyNode
 from support.timeouts import TIMEOUT
@@ -49,10 +49,17 @@ async def test_redis_that_evicts_keys_is_reported(node):
     assert "noeviction" in found["redis memory"].remedy
 
 
-async def test_nearly_full_redis_is_reported(node):
+async def test_nearly_full_redis_is_reported():
     """The warning comes before the server rejects writes."""
-    found = await found_with(node, maxmemory="1mb")
-    assert found["redis memory"].severity == "warning"
+    node = ValkeyNode(appendonly="no")
+    try:
+        async with open_redis(node.url) as redis:
+            await redis.setrange("filling", 30_000_000, "x")
+            used = (await redis.info("memory"))["used_memory"]
+        found = await found_with(node, production=False, appendonly="no", maxmemory=int(used / 0.95))
+    finally:
+        node.stop()
+    assert (found["redis memory"].severity, list(found)) == ("warning", ["redis memory"])
 
 
 @pytest.mark.parametrize(
@@ -79,10 +86,10 @@ async def test_redis_that_rejects_writes_is_reported(command, reason):
 
 async def test_sharded_redis_is_reported():
     """The check does not depend on what the server calls itself: its script has keys of two slots."""
-    node = ValkeyNode(**{"cluster-enabled": "yes", "cluster-port": str(free_port())})
+    node = ValkeyNode(port=next(free_cluster_ports()), **{"cluster-enabled": "yes"})
     try:
         async with Redis.from_url(node.hasty_url, socket_timeout=TIMEOUT) as redis:
-            await redis.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+            await redis.execute_command("CLUSTER", "ADDSLOTS", *range(16_384))
             (error,) = await errors_of(redis)
     finally:
         node.stop()

@@ -6,7 +6,7 @@ import pytest
 from redis.exceptions import RedisError
 
 from support.polling import eventually
-from support.ports import free_port
+from support.ports import free_cluster_ports, free_port
 from support.servers import PATIENCE, ValkeyNode
 from support.valkeys import PASSWORD, port_of, running_valkeys
 from tidings.kit.diagnosis.redis import redis_check
@@ -160,7 +160,7 @@ async def test_primary_stays_in_use_without_sentinels():
 
 async def test_cluster_without_slots():
     """A cluster that has not been set up yet causes an error that services survive."""
-    node = ValkeyNode(**{"cluster-enabled": "yes", "cluster-port": str(free_port())})
+    node = ValkeyNode(port=next(free_cluster_ports()), **{"cluster-enabled": "yes"})
     try:
         async with open_redis(node.url.replace("redis:", "redis+cluster:")) as redis:
             with pytest.raises(RedisError, match="has any slots"):

@@ -70,3 +70,6 @@ async def check_writes(redis: Redis) -> None:
     keys = list(await redis.primaries()) if type(redis) is Cluster else ["check:first", "check:second"]
     script = "for _, key in ipairs(KEYS) do redis.call('set', key, '1', 'ex', '1') end"
     await PerKeyScript(redis, script)(keys, ())
+    # If Redis 6.2 has too few replicas, it only rejects writes outside of scripts.
+    for key in keys if type(redis) is Cluster else keys[:1]:
+        await redis.set(key, "1", ex=1)

@@ -33,6 +33,8 @@ REDIS_CALLS = CallKind(
     "Give Redis free memory and disk space. TIDINGS_CACHE_URL must lead to a primary, or begin with "
     "redis+sentinel:// for Sentinel or redis+cluster:// for shards. Its user must be able to run scripts",
 )
+_SCRIPT_PREFIX = re.compile(r"^Error running script .*@user_script: ?\d+: -?")
+"""Redis 6.2 puts this before the error of a command in a script."""
 _OTHER_MODES = {
     b"cluster": "a node of a Redis Cluster. Write it as redis+cluster://host:6379,host:6379",
     b"sentinel": "a Sentinel, which stores no data. Write it as redis+sentinel://host:26379,host:26379/name, "
@@ -50,6 +52,7 @@ def redis_reason(error: Exception) -> str:
     command, _, reason = str(error).rpartition("of pipeline caused error: ")
     if command:
         reason = reason.strip("(),\"'")
+    reason = _SCRIPT_PREFIX.sub("", reason).strip()
     # Redis adds the values of unknown commands, and the line of a script.
     return reason.partition(", with args")[0].partition(" script: ")[0] or type(error).__name__
 
