@@ -98,12 +98,14 @@ async def test_a_user_without_rights(database, user):
 async def test_roles_of_another_user(database, user):
     """The shown commands also work for a database that another user has set up."""
     await set_up(database)
-    for _ in range(2):
-        with pytest.raises(CannotContinue, match="Let an administrator of the server run") as refusal:
-            await set_up(user)
-        await run(database, str(refusal.value).partition("\n")[2])
-        if "ADMIN OPTION" in str(refusal.value):
-            break
+    with pytest.raises(CannotContinue, match="Let an administrator of the server run") as refusal:
+        await set_up(user)
+    connection = await asyncpg.connect(database)
+    version = connection.get_server_version().major
+    await connection.close()
+    # In PostgreSQL 15, CREATEROLE is enough to grant any role.
+    assert ("ADMIN OPTION" in str(refusal.value)) == (version >= 16)
+    await run(database, str(refusal.value).partition("\n")[2])
     await set_up(user)
 
 

@@ -11,7 +11,8 @@ import pytest
 
 from client.remote import Remote, Reply, problem
 from clients.conftest import ACCEPTED, KEY, Both
-from tidings_client import AsyncTidings, Refused, TidingsError, Unavailable
+from support.timeouts import TIMEOUT
+from tidings_client import AsyncTidings, Refused, Tidings, TidingsError, Unavailable
 
 USER = UUID("01990c3e-2b1f-7c41-9a55-6f0d3c8e7b21")
 DOWN = problem(503, "starting")
@@ -202,18 +203,21 @@ async def test_values_without_a_json_form(ask: Both, remote: Remote) -> None:
         await ask("send", "ada@example.com", "welcome", {"name": object()})
 
 
-async def test_patience_is_shared_by_all_calls(ask_hastily: Both, remote: Remote) -> None:
+@pytest.mark.parametrize("kind", [Tidings, AsyncTidings])
+async def test_patience_is_shared_by_all_calls(kind: type, remote: Remote) -> None:
     """After the patience is used up, further calls fail immediately."""
-    remote.replies(DOWN)
+    ask = Both(kind(remote.url, KEY, patience=TIMEOUT))
+    beyond_patience = Reply(DOWN.body, 503, headers={"Retry-After": f"{2 * TIMEOUT:.0f}"})
+    remote.replies(DOWN, beyond_patience, DOWN, ACCEPTED)
     with pytest.raises(Unavailable, match="starting"):
-        await ask_hastily("send", "ada@example.com", "welcome")
-    assert len(remote.asked) > 1
+        await ask("send", "ada@example.com", "welcome")
+    assert len(remote.asked) == 2
     remote.asked.clear()
     with pytest.raises(Unavailable):
-        await ask_hastily("send", "ada@example.com", "welcome")
+        await ask("send", "ada@example.com", "welcome")
     assert len(remote.asked) == 1
-    remote.replies(ACCEPTED)
-    await ask_hastily("send", "ada@example.com", "welcome")
+    await ask("send", "ada@example.com", "welcome")
+    await ask("close")
 
 
 async def test_patience_of_the_environment(remote: Remote, monkeypatch: pytest.MonkeyPatch) -> None:

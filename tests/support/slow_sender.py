@@ -7,7 +7,7 @@ from contextlib import suppress
 import httpx
 import msgspec
 
-_HEARD_SECONDS = 30
+from support.timeouts import TIMEOUT
 
 
 async def heard(url: httpx.URL, *, at_once: bytes = b"", slowly: bytes = b"", pause: float = 0.05) -> bytes:
@@ -15,7 +15,7 @@ async def heard(url: httpx.URL, *, at_once: bytes = b"", slowly: bytes = b"", pa
 
     `pause` is in seconds per byte.
     """
-    async with asyncio.timeout(_HEARD_SECONDS):
+    async with asyncio.timeout(TIMEOUT):
         reader, writer = await asyncio.open_connection(url.host, url.port)
         writer.write(at_once)
         dripping = asyncio.create_task(_drip(writer, slowly, pause))

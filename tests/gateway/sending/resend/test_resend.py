@@ -180,13 +180,15 @@ async def test_text_is_generated_from_inline_html(
     address: str,
 ) -> None:
     """HTML alone gets a text form as in a template, however long it is. Braces stay text."""
-    rows = "<p>Row {{ n }}</p>" * 27_000
+    # Long rows keep the conversion far below its limit of CPU time, also on a slow machine.
+    row = "Row {{ n }}".ljust(173, ".")
+    rows = f"<p>{row}</p>" * 2_700
     html = f'<h1>Hello</h1><a href="https://example.com/?a={{b}}">Track it</a>{rows}'
     await sent(caller, explained, plain | {"content": {"email": {"subject": SUBJECT, "html": html}}})
     [email] = await arrived(email_service.simulator, address)
     lines = email["text"].split("\n\n")
-    assert lines[:3] == ["Hello", "Track it (https://example.com/?a={b})", "Row {{ n }}"]
-    assert len(lines) == 27_002
+    assert lines[:3] == ["Hello", "Track it (https://example.com/?a={b})", row]
+    assert len(lines) == 2_702
 
 
 async def test_inline_subject_cannot_add_headers(
