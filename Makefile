@@ -32,6 +32,14 @@ PYTEST_OPTIONS := --dist loadfile --no-loadscope-reorder
 WITH_SERVERS = $(if $(SERVERS),scripts/with-servers.sh $(SERVERS))
 PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS)
 QUICK := not process and not long
+# The tests that depend on a server's version: plans, migrations, the ledger, brokers, backups, the doctor and a proof.
+VERSION_TESTS = tests/test_server_versions.py \
+	$(sort $(shell find tests -name 'test_*plans*.py' -o -name test_growth.py)) \
+	tests/cli/test_migrate.py tests/cli/test_database_setup.py \
+	tests/kit/postgres/test_database.py tests/kit/postgres/test_indexes.py \
+	tests/delivery/ledger tests/kit/redis tests/broker tests/cli/test_backup.py \
+	tests/cli/test_doctor.py tests/kit/diagnosis \
+	'tests/cli/test_prove.py::test_proof_of_a_broadcast[RabbitMQ]'
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
 	curl git systemd gcc libc6-dev
 LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
@@ -46,8 +54,8 @@ SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layou
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help up test test-quick test-system test-long test-newest-python stories fuzz packages check format docs \
-	reference dist unfit
+.PHONY: help up test test-quick test-system test-long test-newest-python test-oldest-servers test-shipped-servers \
+	stories fuzz packages check format docs reference dist unfit
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
@@ -56,6 +64,7 @@ help:
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
 	@echo "make test-newest-python  run the quick tests and the first journey on the newest Python"
+	@echo "make test-oldest-servers, make test-shipped-servers  run the tests that depend on a server's version"
 	@echo "make stories     play random stories against the model (ARGS=\"<count> <first seed>\")"
 	@echo "make fuzz        give our parsers generated input (ARGS=\"<seconds for each> <parser>\")"
 	@echo "make check       check style, format, types, imports and shell scripts"
@@ -85,6 +94,10 @@ test-long: packages
 test-newest-python:
 	@scripts/setup.sh --newest-python
 	@exec $(WITH_SERVERS) .venv-newest/bin/pytest $(PYTEST_OPTIONS) -m "($(QUICK)) or (smoke and not system)" -n $(PROCESSES) $(ARGS)
+
+test-oldest-servers test-shipped-servers: override SERVERS = $(@:test-%-servers=%)
+test-oldest-servers test-shipped-servers: $(READY_TO_TEST)
+	@exec $(PYTEST) -m "not long" -n $(PROCESSES) $(VERSION_TESTS) $(ARGS)
 
 stories: $(READY_TO_TEST)
 	@scripts/install-packages.sh gcc libc6-dev

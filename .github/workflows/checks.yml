@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [check, test, test-system, test-newest-python, test-long]
+        target: [check, test, test-system, test-newest-python, test-oldest-servers, test-shipped-servers, test-long]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -27,6 +27,11 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # the tests of upgrades run earlier commits
+      - name: Take Valkey from the image that Compose runs, because Ubuntu cannot use Debian's backports
+        if: matrix.target == 'test-shipped-servers'
+        run: |
+          container=$(docker create "$(yq .services.valkey.image compose.yaml)")
+          sudo docker cp "$container:/usr/local/bin/valkey-server" /usr/local/bin
       # The Makefile installs what it needs.
       - run: make "$TARGET"
         env:

@@ -11,6 +11,7 @@ from support.programs import require_program
 
 ROOT = Path(__file__).parents[2]
 USUAL = ["packages", "check", "test", "test-system"]
+FURTHER = ["test-newest-python", "test-oldest-servers", "test-shipped-servers", "test-long"]
 PASSED = '<testcase file="tests/test_slow.py" time="7"/>'
 FAILED = '<testcase file="tests/test_wrong.py" time="1"><failure/></testcase>'
 SKIPPED = '<testcase file="tests/test_absent.py" time="0"><skipped/></testcase>'
@@ -48,7 +49,7 @@ def test_workflow_runs_all_stages(tmp_path):
     """GitHub runs the same targets as `--all`. Each of them installs its packages."""
     workflow = yaml.safe_load((ROOT / ".github/workflows/checks.yml").read_text())
     code, stages, _ = run_ci(tmp_path, "--all")
-    assert (code, stages) == (0, [*USUAL, "test-newest-python", "test-long"])
+    assert (code, stages) == (0, [*USUAL, *FURTHER])
     assert workflow["jobs"]["make"]["strategy"]["matrix"]["target"] == stages[1:]
 
 
