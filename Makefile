@@ -37,7 +37,8 @@ VERSION_TESTS = tests/test_server_versions.py \
 	$(sort $(shell find tests -name 'test_*plans*.py' -o -name test_growth.py)) \
 	tests/cli/test_migrate.py tests/cli/test_database_setup.py \
 	tests/kit/postgres/test_database.py tests/kit/postgres/test_indexes.py \
-	tests/delivery/ledger tests/kit/redis tests/broker tests/cli/test_backup.py \
+	tests/delivery/ledger tests/kit/redis tests/broker \
+	tests/cli/test_backup.py --deselect tests/cli/test_backup.py::test_old_programs_are_refused \
 	tests/cli/test_doctor.py tests/kit/diagnosis \
 	'tests/cli/test_prove.py::test_proof_of_a_broadcast[RabbitMQ]'
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
