@@ -178,14 +178,17 @@ async def test_frequency_cap_waits_for_its_slot(cluster):
     """A limit with several keys waits until their slot has moved, and keeps its count."""
     user, cap = uuid4(), [FrequencyCap(most=1, per="day")]
     async with open_redis(cluster.url.replace("socket_timeout=5.0", "socket_timeout=600")) as redis:
-        caps, source = FrequencyCaps(redis), await cluster.primary_of(str(user))
+        caps = FrequencyCaps(redis)
         assert await caps.check(user, Channel.EMAIL, uuid4(), cap) is Verdict.PASSED
-        await source.config_resetstat()
+        for node in cluster.nodes:
+            await node.config_resetstat()
         async with cluster.moving(str(user)):
             verdict = asyncio.create_task(caps.check(user, Channel.EMAIL, uuid4(), cap))
 
             async def has_tried():
-                return "errorstat_TRYAGAIN" in await source.info("errorstats")
+                # In Redis 6.2, the slot's new node gives this error. In newer versions, its old node does.
+                errors = [await node.info("errorstats") for node in cluster.nodes]
+                return any("errorstat_TRYAGAIN" in one for one in errors)
 
             await eventually(has_tried)
         assert await verdict is Verdict.STOPPED

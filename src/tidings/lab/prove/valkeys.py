@@ -74,7 +74,8 @@ def as_cluster(home: Home, password: str, free: Iterator[int], suspect_ms: int =
             myself = "myself," if number == own else ""
             slots = f"{shard * SLOTS // SHARDS}-{(shard + 1) * SLOTS // SHARDS - 1}"
             role = f"master - 0 0 {shard + 1} connected {slots}"
-            role = role if number == shard else f"slave {shard + 1:040} 0 0 {shard + 1} connected"
+            # In Redis 6.2, a replica that already has the highest epoch would take over without a new one.
+            role = role if number == shard else f"slave {shard + 1:040} 0 0 0 connected"
             lines.append(f"{number + 1:040} {LOOPBACK}:{its_port}@{its_bus} {myself}{role}\n")
         (home.root / name).mkdir(mode=0o700)
         (home.root / name / "nodes.conf").write_text("".join(lines))
