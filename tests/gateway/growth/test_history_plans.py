@@ -33,6 +33,8 @@ UNTIL_CACHED = 7
 """From its sixth run on, PostgreSQL may keep one plan of a statement for all values."""
 USER = "01990000-0000-7000-8000-000000000003"
 """The recipient of one of the oldest notifications, which has a dead letter and a callback."""
+ERASED_USER = "01990000-0000-7000-8000-000000000017"
+"""Another such recipient."""
 
 SET_ASIDE = """
 create table all_{0} as select * from {0};
@@ -234,11 +236,14 @@ async def test_last_page_of_the_audit_log(installation):
 async def test_erasure(installation):
     """An erasure reads only the notifications, dead letters and callbacks of its user."""
     await installation.database.execute(
-        "insert into erasures (user_id, erased_at, look_again_at) values ($1, now(), now())", USER
+        "insert into erasures (user_id, erased_at, look_again_at) values ($1, now(), now())", ERASED_USER
     )
     async with installation.reads_fewer_than(FEW_ROWS):
         await installation.gateway.run("apply_erasures")
-    assert await installation.database.fetchval("select redacted from erasures where user_id = $1", USER) == 1
+    assert (
+        await installation.database.fetchval("select redacted from erasures where user_id = $1", ERASED_USER)
+        == 1
+    )
 
 
 @with_current_statistics

@@ -47,7 +47,10 @@ def planner_sql(settings: PlannerSettings, *, local: bool = True) -> str:
 
 @asynccontextmanager
 async def planned(connection: PoolConnectionProxy, settings: PlannerSettings) -> AsyncIterator[None]:
-    """Apply settings only to the block, which must be in a transaction. Blocks cannot be nested."""
+    """Apply settings only to the block, which must be in a transaction.
+
+    They then return to their defaults. So do not use it in another such block, or on a `by_key` connection.
+    """
     await connection.execute(planner_sql(settings))
     yield
     # After an error, the rollback ends the settings.

@@ -3,7 +3,7 @@
 Two filters can each match many notifications, but none together. PostgreSQL only knows how common each filter
 is. It would expect to fill the page from the newest notifications, and read all of them. So such a search
 uses the order of the index for both filters, which forces PostgreSQL to use that index: one short lookup for
-each combination of values.
+each combination of values. If no index begins with both filters, PostgreSQL chooses one for each search.
 """
 
 from collections.abc import Sequence

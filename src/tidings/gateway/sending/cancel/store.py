@@ -70,12 +70,32 @@ async def _select_by_filter(
     return Selection(ids[:MAX_CANCELS], len(ids[MAX_CANCELS:]), [])
 
 
+async def _select_by_name(connection: Connection, wanted: NewCancels, caller: Principal) -> Selection:
+    """Select the notifications of a group, a schedule or some request ids, for a bulk cancel."""
+    condition, terms = _selection_sql(wanted, caller)
+    rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
+    remaining = MAX_CANCELS - len(rows)
+    max_count = MAX_CANCELS + MAX_LEFT
+    left = 0 if remaining else await _count_waiting(connection, condition, terms, max_count) - MAX_CANCELS
+    if remaining and wanted.request_ids is not None:
+        rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, remaining)
+    elif remaining and wanted.group_id is not None:
+        # The last request for a large group must not count those of the earlier requests again.
+        settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, remaining + 1)
+        rows += settled if len(settled) <= remaining else []
+    unknown = []
+    if wanted.request_ids is not None:
+        met = {row["request_id"] for row in rows}
+        missing = await connection.fetch(_UNKNOWN, *terms)
+        unknown = [row["name"] for row in missing if row["name"] not in met]
+    return Selection([row["id"] for row in rows], left, unknown)
+
+
 async def _count_waiting(
     connection: Connection, condition: str, terms: Sequence[object], max_count: int
 ) -> int:
     statement = _COUNT.format(condition=condition)
-    async with planned(connection, PLAN_EACH_TIME):
-        counted: int = await connection.fetchval(statement, *terms, WAITING, max_count)
+    counted: int = await connection.fetchval(statement, *terms, WAITING, max_count)
     return counted
 
 
@@ -188,31 +208,9 @@ class CancelStore:
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             if wanted.filter is not None:
                 return await _select_by_filter(connection, wanted.filter, wanted.before, caller)
-            condition, terms = _selection_sql(wanted, caller)
             # Rare and common names need different indexes, and a cached plan does not know which it has.
             async with planned(connection, PLAN_EACH_TIME):
-                rows = await connection.fetch(
-                    _WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS
-                )
-            remaining = MAX_CANCELS - len(rows)
-            max_count = MAX_CANCELS + MAX_LEFT
-            left = (
-                0
-                if remaining
-                else await _count_waiting(connection, condition, terms, max_count) - MAX_CANCELS
-            )
-            if remaining and wanted.request_ids is not None:
-                rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, remaining)
-            elif remaining and wanted.group_id is not None:
-                # The last request for a large group must not count those of the earlier requests again.
-                settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, remaining + 1)
-                rows += settled if len(settled) <= remaining else []
-            unknown = []
-            if wanted.request_ids is not None:
-                met = {row["request_id"] for row in rows}
-                missing = await connection.fetch(_UNKNOWN, *terms)
-                unknown = [row["name"] for row in missing if row["name"] not in met]
-            return Selection([row["id"] for row in rows], left, unknown)
+                return await _select_by_name(connection, wanted, caller)
 
     async def count(self, wanted: NewCancels, caller: Principal) -> int:
         """Count the selected notifications that are waiting, up to 10,000."""
@@ -221,7 +219,8 @@ class CancelStore:
                 found = await _select_by_filter(connection, wanted.filter, wanted.before, caller)
                 return min(len(found.ids) + found.left, MAX_LEFT)
             condition, terms = _selection_sql(wanted, caller)
-            return await _count_waiting(connection, condition, terms, MAX_LEFT)
+            async with planned(connection, PLAN_EACH_TIME):
+                return await _count_waiting(connection, condition, terms, MAX_LEFT)
 
     async def cancel(self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms) -> Locked:
         """Cancel those of `ids` that no worker can be sending, in one transaction; returns all their states.

@@ -200,7 +200,8 @@ async def _copy_kept_rows(connection: Connection, table: str, part: str, ids: Se
     chosen = f"select * from {part} where {_KEYS[table]} = any($1::uuid[]) for update"  # noqa: S608 - our own names
     for start in range(0, len(ids), COPY_BATCH):
         rows = BytesIO()
-        await connection.copy_from_query(chosen, ids[start : start + COPY_BATCH], output=rows)
+        async with planned(connection, BY_INDEX):
+            await connection.copy_from_query(chosen, ids[start : start + COPY_BATCH], output=rows)
         # Without `freeze`, a reader with an older snapshot would find the new table empty.
         await connection.copy_to_table(f"kept_{part}", source=BytesIO(rows.getvalue()), freeze=True)
 

@@ -109,6 +109,6 @@ from newest left join lateral (
     select not $1 and status in ('sent', 'delivered', 'cancelled') as is_skipped, coalesce(
         message ->> 'address', case when message -> 'secrets' <> '[]' then {recipient} ->> 'address' end
     ) as address
-    from notifications n where n.id = newest.notification_id
+    from notifications n where n.id = newest.notification_id limit 1
 ) as its on true
 """
