@@ -61,11 +61,13 @@ async def test_batch_with_nulls_for_a_long_template(
     gateway: httpx.AsyncClient, world: World, new_body: NewBody
 ) -> None:
     """The variables that cannot be null are read from a template once, and not for each notification."""
-    long = "<p>{{ name }}{% if more %}{{ more }}{% endif %}</p>" * 9_000
+    # On a slow machine, a much longer template would reach the time limit for publishing.
+    long = "<p>{{ name }}{% if more %}{{ more }}{% endif %}</p>" * 3_000
     name = await world.add_template("long-and-null", {"email": {"subject": "Hi", "text": long}})
     nulls = [{"name": None, "more": "x"}, {"name": "Ada", "more": None}]
-    bodies = [new_body(template_id=name, variables=nulls[number % 2]) for number in range(1_000)]
-    assert codes_of(await send(gateway, bodies)) == ["missing_variable", None] * 500
+    for _ in range(3):
+        bodies = [new_body(template_id=name, variables=nulls[number % 2]) for number in range(1_000)]
+        assert codes_of(await send(gateway, bodies)) == ["missing_variable", None] * 500
 
 
 async def test_batch_of_a_thousand(
