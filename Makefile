@@ -98,6 +98,7 @@ test-newest-python:
 
 test-oldest-servers test-shipped-servers: override SERVERS = $(@:test-%-servers=%)
 test-oldest-servers test-shipped-servers: $(READY_TO_TEST)
+	@scripts/install-packages.sh rabbitmq-server
 	@exec $(PYTEST) -m "not long" -n $(PROCESSES) $(VERSION_TESTS) $(ARGS)
 
 stories: $(READY_TO_TEST)

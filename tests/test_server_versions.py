@@ -23,13 +23,17 @@ SETS = {
     name: set(servers.split())
     for name, servers in re.findall(r"(?m)^(\w+): (.+)", (ROOT / "scripts/server-sets.txt").read_text())
 }
-USUAL = {"postgres=18", "valkey=9", "rabbitmq=3", "rabbitmq=4"}
-"""The servers of the wheels, and the RabbitMQ of any distribution."""
+USUAL = {"postgres=18", "valkey=9"}
+"""The servers of the wheels."""
+DISTRIBUTED = {"rabbitmq=3", "rabbitmq=4"}
 CHOSEN = SETS.get(os.environ.get("TEST_SERVERS"), USUAL)
 
 
 def assert_chosen(server, version):
-    assert f"{server}={version}.".startswith(tuple(f"{one}." for one in CHOSEN))
+    wanted = [one for one in CHOSEN if one.startswith(server)]
+    if server == "rabbitmq" and not wanted:
+        wanted = DISTRIBUTED
+    assert f"{server}={version}.".startswith(tuple(f"{one}." for one in wanted))
 
 
 async def read_rabbitmq_version(url):

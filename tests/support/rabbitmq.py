@@ -12,9 +12,7 @@ from pathlib import Path
 
 from support.ports import free_port
 from support.programs import require_program
-from tidings.cli.engines.rabbitmq import find_rabbitmq
-
-SERVER = find_rabbitmq()
+from tidings.cli.engines.rabbitmq import SERVER
 
 _PLUGINS = re.compile("(?!rabbitmq_)|rabbitmq_(prelaunch|management|web_dispatch)")
 """The libraries of a node. It reads every installed plugin at each start, which takes two seconds of CPU

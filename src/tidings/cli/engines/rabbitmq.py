@@ -12,8 +12,9 @@ from tidings.cli.engines.server import reply_to, spawn
 from tidings.cli.home import write_private
 from tidings.cli.ports import LOOPBACK
 
-# The wrapper in /usr/sbin only runs as the user of the system's service.
-_SYSTEM_SERVER = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
+# The wrapper in /usr/sbin only runs as the user of the system's service. The variable names another
+# version, for scripts/with-servers.sh.
+SERVER = Path(os.environ.get("RABBITMQ_SERVER_PROGRAM", "/usr/lib/rabbitmq/bin/rabbitmq-server"))
 USER = "tidings"
 
 _AMQP = b"AMQP\x00\x00\x09\x01"
@@ -25,17 +26,8 @@ _ARGUMENTS = (
 )
 
 
-def find_rabbitmq() -> Path:
-    """The server that was installed together with the Erlang on the PATH, as by conda, or the system's."""
-    if epmd := shutil.which("epmd"):
-        server = Path(epmd).parent.parent / "lib/rabbitmq/sbin/rabbitmq-server"
-        if server.exists():
-            return server
-    return _SYSTEM_SERVER
-
-
 def rabbitmq_is_installed() -> bool:
-    return find_rabbitmq().exists() and shutil.which("epmd") is not None
+    return SERVER.exists() and shutil.which("epmd") is not None
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +66,7 @@ class RabbitMQ:
             self._directory = await self._spawn("epmd", "-port", port, "-address", LOOPBACK)
         # With this variable, the script is replaced by the Erlang process, so that the pid belongs to the
         # node.
-        return await self._spawn(str(find_rabbitmq()), RUNNING_UNDER_SYSTEMD="1")
+        return await self._spawn(str(SERVER), RUNNING_UNDER_SYSTEMD="1")
 
     async def is_ready(self) -> bool:
         return bool(await reply_to(_AMQP, self._ports.clients, size=1))
