@@ -31,3 +31,27 @@ async def test_later_rows_are_not_read(postgres_admin_url):
         await database.fetch("select pg_stat_force_next_flush()")
         [(rows,)] = await database.read_catalogue(ROWS_READ)
     assert DUE <= rows < LATER
+
+
+class Explaining:
+    """Runs statements in the application's database, and keeps the plan of the last one."""
+
+    def __init__(self, database):
+        self._database = database
+        self.plan = ""
+
+    async def fetch(self, statement, *values):
+        steps = await self._database.fetch(f"explain verbose {statement}", *values)
+        self.plan = "\n".join(step for (step,) in steps)
+        return await self._database.fetch(statement, *values)
+
+
+async def test_request_is_written_once(postgres_admin_url):
+    """A request can be large, so the same text is measured and returned."""
+    url = await create_database(postgres_admin_url)
+    async with open_application_database(url) as database:
+        async with database.transaction() as connection:
+            await connection.execute(table_sql("outbox", None))
+        explaining = Explaining(database)
+        await OutboxStore(explaining, "outbox").read([])
+    assert "->  Result" in explaining.plan, "the text needs its own step"

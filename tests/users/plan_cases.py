@@ -30,6 +30,10 @@ FILL = """
     select id, '+' || n, 'twilio', now(), array[guest_id] from new;
 """
 """Stores an account for each even number, with a row in each table that grows, and a guest after it."""
+ANALYSE = """
+    analyze users, push_tokens, followers, mutes, audiences, audience_members, opt_outs, suppressions,
+        erased_addresses, left_guests, moves, replies
+"""
 
 AUDIENCES = {
     "all": {},

@@ -9,18 +9,14 @@ import pytest
 from support.migrated import create_migrated_database
 from support.servers import client_of, provision
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.planner import BY_KEY, planner_sql
+from tidings.kit.postgres.planner import BY_KEY, PLAN_ONCE, planner_sql
 from tidings.users.app import open_app
-from users.plan_cases import AUDIENCES, FILL, Call, calls_about
+from users.plan_cases import ANALYSE, AUDIENCES, FILL, Call, calls_about
 
 ACCOUNTS = 2_000
 NAMED = range(10, 110, 2)
 ROWS_READ = """
     select relname, pg_stat_get_tuples_returned(oid) from pg_class where relnamespace = 'users'::regnamespace
-"""
-ANALYSE = """
-    analyze users, push_tokens, followers, mutes, audiences, audience_members, opt_outs, suppressions,
-        erased_addresses, left_guests, moves, replies
 """
 UNTIL_ANALYSED = {
     "mute": {"mutes_pkey"},
@@ -112,3 +108,33 @@ async def test_triggers_keep_no_plan_that_reads_a_whole_table(connection, change
     before = await connection.fetchval(scanned, table)
     await connection.execute(f"update users set {change} where current of account")  # noqa: S608 - our text
     assert await connection.fetchval(scanned, table) == before
+
+
+async def test_new_opt_out_reads_no_other(connection):
+    """The trigger for opt-outs that several users share also uses an index while the table is tiny."""
+    scanned = "select seq_tup_read from pg_stat_xact_user_tables where relname = 'opt_outs'"
+    await connection.execute(f"begin; {FILL.format(first=2, last=4)}; analyze opt_outs")
+    before = await connection.fetchval(scanned)
+    await connection.execute("insert into opt_outs (subject, channel, category) values ('a', 'email', '')")
+    assert await connection.fetchval(scanned) == before
+
+
+async def test_lists_of_users_are_planned_each_time(users_settings, service_token, postgres_admin_url):
+    """These statements keep no plan, which could be from before an import."""
+    url = await provision(await create_migrated_database(postgres_admin_url), "users")
+    new_plans = "select coalesce(sum(custom_plans), 0) from pg_prepared_statements"
+    async with (
+        open_app(msgspec.structs.replace(users_settings, database_url=url), background=False) as app,
+        client_of(app, partial(service_token, "users")) as users,
+    ):
+        database = app.state["collaborators"][Database]
+        await send(users, Call("PUT", "/audiences/few", {"name": "few"}))
+        await database.execute(FILL.format(first=NAMED.start, last=NAMED.stop))
+        await database.execute(planner_sql(PLAN_ONCE, local=False))
+        kept = []
+        for name, statements in {"followers": 1, "mutes": 2, "members": 1, "receivers": 1}.items():
+            before = await database.fetchval(new_plans)
+            await send(users, calls_about(NAMED)[name])
+            if await database.fetchval(new_plans) - before < statements:
+                kept.append(name)
+    assert kept == []

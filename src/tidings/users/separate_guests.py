@@ -27,10 +27,9 @@ _GUESTS_OF = " union ".join(
     for kind in SINGLE_KINDS
 )
 _GUESTS = _GUESTS_OF.format("$1")
-# The `offset` makes PostgreSQL read each user by id.
 _GUESTS_OF_EACH = f"""
     select asked.id, array_agg(guests.id) as guest_ids from users as asked,
-        lateral ({_GUESTS_OF.format("coalesce(asked.merged_into, asked.id)")} offset 0) as guests
+        lateral ({_GUESTS_OF.format("coalesce(asked.merged_into, asked.id)")}) as guests
     where asked.id = any($1::uuid[]) group by asked.id
 """  # noqa: S608 - the same
 _AT_FORMER_ADDRESS = {

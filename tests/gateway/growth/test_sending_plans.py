@@ -127,8 +127,9 @@ async def test_waiting_notifications_of_a_key(database):
     await database.execute(ANALYSE)
     await statements_of(database)
     await KeyWorkStore(database).list_notifications(OWNER, without=[])
-    [plan] = await database.plans(await statements_of(database))
-    assert "_pkey" not in plan
+    await KeyWorkStore(database).read(OWNER)
+    plans = await database.plans(await statements_of(database))
+    assert ["_pkey" in plan for plan in plans if " on notifications" in plan] == [False, False]
 
 
 PLANS = "select sum(custom_plans) from pg_prepared_statements"
@@ -136,6 +137,6 @@ BACKLOG = """
 insert into notifications
     (id, owner, request_id, channel, user_id, template_id, status, message, headers, accepted_at, updated_at)
 select lpad(n::text, 32, '0')::uuid, $1, '', 'email', 'erased', '',
-    case when n <= 3000 then 'queued' else 'sent' end, '{}', '{}', now(), now()
-from generate_series(1, 6000) as n
+    case when n <= 20000 then 'queued' else 'sent' end, '{}', '{}', now(), now()
+from generate_series(1, 30000) as n
 """

@@ -78,13 +78,15 @@ async def test_current_schema_is_not_changed(database: Database, url: str) -> No
     assert await ids(database) == [1, 2]
 
 
-async def test_statements_are_not_compiled(database: Database, url: str) -> None:
+async def test_statements_are_not_compiled(url: str) -> None:
     """Compiling a search would take seconds, so services turn this off, whatever the default is."""
     role = await asyncpg.connect(url)
     name = await role.fetchval("select current_database()")
     await role.execute(f'alter role tidings_bookshop in database "{name}" set jit = on')
-    async with database.connection() as connection:
-        assert await connection.fetchval("show jit") == "off"
+    async with open_database(
+        url, schema="bookshop", package="kit.bookshop", min_timeout=PATIENCE
+    ) as database:
+        assert await database.fetchval("show jit") == "off"
     await role.execute(f'alter role tidings_bookshop in database "{name}" reset jit')
     await role.close()
 

@@ -84,7 +84,6 @@ def _obstacle_sql(kind: AddressKind) -> str:
             where {is_address(kind, "given.address")} and reason in ('hard_bounce', 'invalid')
                 and (expires_at is null or expires_at > users.created_at)
                 and ({are_both_imported}) is not true
-            offset 0
         ) then 'bounced'
         when {IS_UNUSED} then 'unused'
     end"""

@@ -4,6 +4,8 @@ from datetime import timedelta
 from functools import partial
 from uuid import UUID
 
+import pytest
+
 from gateway.growth.plans import watching, work_of
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.notifications.dispatch.store import next_dispatch
@@ -78,10 +80,12 @@ async def test_closed_digest_reads_only_its_own_events(comments, open_quiet):
                     assert (await work_of(connection, sent)).rows < 100, sent.text
 
 
-async def test_seen_event_is_found_by_group_and_user(comments, open_quiet):
+@pytest.mark.parametrize("statistics", ["outdated", "current"])
+async def test_seen_event_is_found_by_group_and_user(statistics, comments, open_quiet):
     """Closing finds the user's inbox message without reading their history or the other followers."""
     site, user_id = comments.site, comments.user_id
     group, event = map(UUID, await comments.send_all(channel="inbox", also=["email"], topic="issue:1"))
+    await site.admin.execute("analyze notifications")
     followers = [UUID(int=event.int + number) for number in range(1, OTHERS)]
     seen = followers[OTHERS // 2]
     users = [user_id if one == seen else str(one) for one in followers]
@@ -89,7 +93,8 @@ async def test_seen_event_is_found_by_group_and_user(comments, open_quiet):
     await comments.report(str(seen), Status.DELIVERED, Reason.DISPLAYED)
     history = [first_id_at(time_of(group) + timedelta(seconds=ago)) for ago in range(-500, 500) if ago]
     await site.admin.execute(COPY_AS, group, history, [user_id] * len(history), None)
-    await site.admin.execute("analyze notifications")
+    if statistics == "current":
+        await site.admin.execute("analyze notifications")
     async with watching(open_quiet.keywords["database_url"]) as watched:
         async with watched.transaction(limit=60) as connection:
             events = await store.lock(connection, [{"id": event, "fallback_id": None}])
