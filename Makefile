@@ -35,6 +35,8 @@ QUICK := not process and not long
 # The tests that depend on a server's version: plans, migrations, the ledger, brokers, backups, the doctor and a proof.
 VERSION_TESTS = tests/test_server_versions.py \
 	$(sort $(shell find tests -name 'test_*plans*.py' -o -name test_growth.py)) \
+	tests/gateway/upkeep/retention/test_large_weeks.py::test_week_is_not_read \
+	tests/gateway/notifications/callbacks/test_leases.py \
 	tests/cli/test_migrate.py tests/cli/test_database_setup.py \
 	tests/kit/postgres/test_database.py tests/kit/postgres/test_indexes.py \
 	tests/delivery/ledger tests/kit/redis tests/broker \

@@ -135,6 +135,9 @@ def main() -> None:
     parser.add_argument("--growth", action="store_true", help="compare with a tenth; needs 50,000 rows")
     asked = parser.parse_args()
     asked.users = asked.users or asked.rows // ROWS_FOR_EACH_USER
+    min_rows = 50_000 if asked.growth else 10_000
+    if asked.rows < min_rows or asked.users < asked.rows // ROWS_FOR_EACH_USER:
+        parser.error(f"This needs at least {min_rows:,} rows, and a tenth as many users")
     configure_logging("benchmark", level="WARNING")
     measure = _measure_growth if asked.growth else _measure_times
     with running_engines() as engines, folder_for_homes() as folder:

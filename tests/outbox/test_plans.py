@@ -1,5 +1,6 @@
 """The relay finds its rows by an index, even while the statistics are from before a backlog."""
 
+import re
 from datetime import timedelta
 
 from outbox.conftest import connect
@@ -46,7 +47,7 @@ class Explaining:
         return await self._database.fetch(statement, *values)
 
 
-async def test_request_is_written_once(postgres_admin_url):
+async def test_request_is_converted_to_text_once(postgres_admin_url):
     """A request can be large, so the same text is measured and returned."""
     url = await create_database(postgres_admin_url)
     async with open_application_database(url) as database:
@@ -54,4 +55,4 @@ async def test_request_is_written_once(postgres_admin_url):
             await connection.execute(table_sql("outbox", None))
         explaining = Explaining(database)
         await OutboxStore(explaining, "outbox").read([])
-    assert "->  Result" in explaining.plan, "the text needs its own step"
+    assert re.search(r"->  Result .*\n +Output: CASE WHEN .*pg_column_size", explaining.plan)

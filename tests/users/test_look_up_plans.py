@@ -1,4 +1,4 @@
-"""The look-ups behind imports and sends read little, even with plans from the time of tiny tables."""
+"""The look-ups behind imports and sends read little, even with statistics from the time of tiny tables."""
 
 from contextlib import asynccontextmanager
 from uuid import UUID
@@ -43,7 +43,7 @@ async def grown_database(postgres_admin_url):
     await drop_database(postgres_admin_url, url)
 
 
-@pytest.fixture(params=[PLAN_ONCE, PLAN_EACH_TIME], ids=["kept plan", "new plan"])
+@pytest.fixture(params=[PLAN_ONCE, PLAN_EACH_TIME], ids=["generic plan", "custom plan"])
 async def transaction(request, grown_database):
     async with grown_database.dry_run() as connection:
         await connection.execute(f"discard plans; {planner_sql(request.param)}")
