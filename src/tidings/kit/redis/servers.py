@@ -30,7 +30,8 @@ REDIS_CALLS = CallKind(
     "cache",
     "redis calls",
     "Redis rejects calls, so notifications may be sent twice, and limits may not count",
-    "Give Redis free memory and disk space. TIDINGS_CACHE_URL must lead to a primary, or begin with "
+    "Give Redis free memory, disk space, and the replicas that min-replicas-to-write requires. "
+    "TIDINGS_CACHE_URL must lead to a primary, or begin with "
     "redis+sentinel:// for Sentinel or redis+cluster:// for shards. Its user must be able to run scripts",
 )
 _SCRIPT_PREFIX = re.compile(r"^Error running script .*@user_script: ?\d+: -?")
