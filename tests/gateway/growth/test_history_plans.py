@@ -96,7 +96,7 @@ async def filled_database(postgres_admin_url):
 
 @pytest.fixture(scope="module")
 async def installation(request, settings, postgres_admin_url, filled_database):
-    """Its statistics are `current`, or `outdated`: they and the plans of look-ups are from tiny tables."""
+    """Its statistics are `current`, `missing`, or `outdated`: they and kept plans are from tiny tables."""
     url = await create_database(postgres_admin_url, template=filled_database)
     admin = await asyncpg.connect(url, server_settings={"search_path": "gateway"})
     await admin.execute("set session_replication_role = replica")
@@ -105,7 +105,8 @@ async def installation(request, settings, postgres_admin_url, filled_database):
     for table, key in growing.items():
         await admin.execute(SET_ASIDE.format(table, key))
         await admin.execute(f"vacuum full {table}")
-    await admin.execute("vacuum analyze")
+    if request.param != "missing":
+        await admin.execute("vacuum analyze")
     own = msgspec.structs.replace(settings, database_url=await provision(url, "gateway"), pool_size=1)
     async with open_app(own, background=False) as app, Gateway(app) as gateway:
         database = app.state.collaborators[SearchStore]._database
@@ -149,6 +150,14 @@ async def test_search(installation, wanted):
             await installation.get("/v1/notifications", limit=10, **wanted)
 
 
+@pytest.mark.parametrize("wanted", [{}, {"channel": "email"}, {"template_id": "template-0"}], ids="-".join)
+@pytest.mark.parametrize("installation", ["missing"], indirect=True)
+async def test_broad_search_without_statistics(installation, wanted):
+    """In a new week, few rows seem to match. A page still does not sort all of them."""
+    async with installation.reads_fewer_than(FEW_ROWS):
+        await installation.get("/v1/notifications", limit=10, **wanted)
+
+
 @with_current_statistics
 @pytest.mark.parametrize("user_id", [USER, BUSY_PERSON], ids=["rare", "busy"])
 @pytest.mark.parametrize("more", [{}, {"reason": "attempts_exhausted"}, {"digested": True}], ids="-".join)
@@ -172,6 +181,7 @@ async def test_look_ups_are_planned_once(installation):
     """Reading a notification needs no new plan, which would take longer than the reading itself."""
     before = await installation.database.fetchval(PLANS)
     await installation.get(f"/v1/notifications/{installation.ids[0]}/explain")
+    await installation.get("/v1/notifications", until="2020-01-01T00:00:00Z")
     await installation.get("/v1/notifications", status="sent", channel="push")
     await installation.post("/v1/notifications/lookup", {"request_ids": ["grown-3"]})
     assert await installation.database.fetchval(PLANS) == before

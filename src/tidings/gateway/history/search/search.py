@@ -17,7 +17,7 @@ from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.topics import is_prefix
 from tidings.kit.ids import CLOCK_SLACK_MS, first_id_at, stored_forms
 from tidings.kit.postgres.database import Connection
-from tidings.kit.postgres.planner import IN_INDEX_ORDER, PLAN_EACH_TIME, PLAN_ONCE, planned
+from tidings.kit.postgres.planner import IN_INDEX_ORDER, PLAN_EACH_TIME, PLAN_ONCE, PlannerSettings, planned
 
 _NIL = UUID(int=0)
 _MAX = UUID(int=2**128 - 1)
@@ -44,6 +44,8 @@ _CONDITIONS: Final = {
 # `0` is the character after `/`, and topics are sorted by their bytes.
 _BELOW: Final = "topic >= {0} and topic < left({0}, -1) || '0'"
 _TIMES: Final = {"since", "until"}
+_MAY_SORT: Final = {"user_id", "request_id", "topic", "group_id", "replace_key"}
+"""Filters that match few notifications, or have no index in the order of ids."""
 _KINDS: Final = {"broadcast_id": "uuid"}
 """The types of columns that are not texts."""
 # These must match the conditions of the indexes, or PostgreSQL would not use them.
@@ -110,13 +112,20 @@ class NotificationSearch:
             settings = PLAN_ONCE | IN_INDEX_ORDER
             statement = self._all_scans_sql(index)
         else:
-            settings = PLAN_EACH_TIME
+            settings = self._choose_settings()
             where = " and ".join([self._id_range_sql, *self._conditions()])
             statement = f"select id from notifications where {where} order by id desc limit {self._limit:d}"  # noqa: S608 - names of ours
         async with planned(connection, settings):
             rows = await connection.fetch(statement, *self._values)
         # The statement cannot merge its scans, because it must not sort.
         return sorted((row["id"] for row in rows), reverse=True)[: self._limit]
+
+    def _choose_settings(self) -> PlannerSettings:
+        """The planner's settings for a search whose index PostgreSQL chooses."""
+        given = {name for name in _CONDITIONS if getattr(self._wanted, name) is not None} - _TIMES
+        if given & _MAY_SORT:
+            return PLAN_EACH_TIME
+        return (PLAN_EACH_TIME if given or self._tests else PLAN_ONCE) | IN_INDEX_ORDER
 
     def _all_scans_sql(self, index: _Index) -> str:
         """SQL that scans `index`, and another one for the states that it leaves out."""
