@@ -30,7 +30,10 @@ PROCESSES_OFTEN_WAITING := $(shell echo $$(($(PROCESSES) + 2)))
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
 PYTEST_OPTIONS := --dist loadfile --no-loadscope-reorder
 WITH_SERVERS = $(if $(SERVERS),scripts/with-servers.sh $(SERVERS))
-PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS)
+# A set has no older pg_dump, and a running Redis 6.2 does not change the port that it announces.
+NOT_ON_shipped := tests/cli/test_backup.py::test_old_programs_are_refused
+NOT_ON_oldest := $(NOT_ON_shipped) tests/kit/test_resets.py::test_reset_connections_to_a_cluster
+PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS) $(addprefix --deselect=,$(NOT_ON_$(SERVERS)))
 QUICK := not process and not long
 # The tests that depend on a server's version: plans, migrations, the ledger, brokers, backups, the doctor and a proof.
 VERSION_TESTS = tests/test_server_versions.py \
@@ -40,8 +43,7 @@ VERSION_TESTS = tests/test_server_versions.py \
 	tests/cli/test_migrate.py tests/cli/test_database_setup.py \
 	tests/kit/postgres/test_database.py tests/kit/postgres/test_indexes.py \
 	tests/delivery/ledger tests/kit/redis tests/broker \
-	tests/cli/test_backup.py --deselect tests/cli/test_backup.py::test_old_programs_are_refused \
-	tests/cli/test_doctor.py tests/kit/diagnosis \
+	tests/cli/test_backup.py tests/cli/test_doctor.py tests/kit/diagnosis \
 	'tests/cli/test_prove.py::test_proof_of_a_broadcast[RabbitMQ]'
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
 	curl git systemd gcc libc6-dev
