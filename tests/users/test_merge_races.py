@@ -7,6 +7,7 @@ from uuid import uuid4
 import pytest
 
 from support.locks import until_waiting
+from support.polling import eventually
 from tidings.kit.postgres.urls import connected
 from users.test_merges import (
     add_audience,
@@ -144,3 +145,23 @@ async def test_deleting_a_user_who_is_being_merged_erases_no_one(users, overlap,
     _, response = await overlap(merge(users, *pair), users.delete(f"/users/{pair[1]}"))
     assert response.status_code == 409
     assert (await contact_of(users, pair[1]))["user_id"] == pair[0]
+
+
+async def test_waiting_merge_holds_no_merged_row(users, add_user, users_settings):
+    """The next merge of the remaining user has to change that row, so holding it could deadlock."""
+    remaining, merged, busy = sorted([await add_user() for _ in range(3)])
+    url, lock = users_settings.database_url, "select from users.users where id = $1 for update nowait"
+    blocks = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
+    async with connected(url) as holder, connected(url) as other, holder.transaction():
+        await holder.execute(lock, busy)
+        async with other.transaction():
+            await other.execute("lock table users.merges in share mode")
+            first = asyncio.create_task(merge(users, remaining, merged))
+            await until_waiting(other, "", sessions=1)
+            second = asyncio.create_task(merge(users, busy, merged))
+            await until_waiting(other, "", sessions=2)
+        await first
+        await eventually(lambda: holder.fetchval(blocks))
+        await other.execute(lock, merged)
+    await second
+    assert (await contact_of(users, merged))["user_id"] == busy

@@ -21,12 +21,21 @@ from tidings.users.merged_ids import remaining_id
 IN_ORDER: Final = "select pg_advisory_xact_lock(hashtext(current_schema || '.erasures'))"
 """Merges and erasures get their numbers under this lock, so no smaller number can appear later."""
 
+# PostgreSQL only locks the rows of `locked` that are read, so this stops at the first merged row. Waiting for
+# further users while holding that row could deadlock with a merge that has to change it.
 _LOCK = f"""
-    select users.*, asked_id
-    from (
-        select asked_id, {remaining_id("asked_id")} as id from unnest($1::uuid[]) as asked_id order by 2
-    ) as asked,
-    lateral (select * from users where id = asked.id for no key update) as users
+    with locked as materialized (
+        select users.*, asked_id
+        from (
+            select asked_id, {remaining_id("asked_id")} as id from unnest($1::uuid[]) as asked_id order by 2
+        ) as asked,
+        lateral (select * from users where id = asked.id for no key update) as users
+    ), first_merged as (
+        select * from locked where merged_into is not null limit 1
+    )
+    select * from first_merged
+    union all
+    select * from locked where not exists (select from first_merged)
 """  # noqa: S608 - constants of ours
 
 
