@@ -45,7 +45,7 @@ _CONDITIONS: Final = {
 _BELOW: Final = "topic >= {0} and topic < left({0}, -1) || '0'"
 _TIMES: Final = {"since", "until"}
 _MAY_SORT: Final = {"user_id", "request_id", "topic", "group_id", "replace_key"}
-"""Filters that match few notifications, or have no index in the order of ids."""
+"""Filters that usually match few notifications, or may lack an index in the order of ids."""
 _KINDS: Final = {"broadcast_id": "uuid"}
 """The types of columns that are not texts."""
 # These must match the conditions of the indexes, or PostgreSQL would not use them.
