@@ -12,6 +12,7 @@ from playwright.async_api import Browser, BrowserContext, Locator, Page, Route, 
 from docs.markdown import ROOT
 from inbox.conftest import Installation
 from support.browsers import open_browser
+from support.polling import eventually
 from support.timeouts import TIMEOUT
 
 PACKAGE = ROOT / "clients" / "inbox"
@@ -52,10 +53,17 @@ class Site:
         return page
 
     async def ring(self, title: str = "Order 7", **content: object) -> str:
-        """Send a message to the person's inbox. Returns its id."""
-        return await self.installation.notify(
+        """Send a message to the inbox, and wait for it, so that the next one is newer. Returns its id."""
+        notification_id = await self.installation.notify(
             self.person, title, content={"inbox": {"title": title, **content}}
         )
+
+        async def has_arrived() -> bool:
+            response = await self.installation.api.get(f"/v1/notifications/{notification_id}")
+            return response.json()["status"] in {"sent", "delivered"}
+
+        await eventually(has_arrived)
+        return notification_id
 
     async def answer(self, route: Route) -> None:
         """Answer a request of the browser."""

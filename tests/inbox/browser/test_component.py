@@ -18,6 +18,7 @@ TITLES = {
     "ja": "Notifications",
 }
 LIST = re.compile(r"/v1/inbox\?status=")
+ITEM = re.compile(r"/v1/inbox/[0-9a-f-]{36}")
 CONNECTED = "document.querySelector('tidings-inbox').inbox.getState().counts.revision >= 0"
 LONG = "All work and no play makes Jack a dull boy. " * 227
 
@@ -73,6 +74,19 @@ async def test_keyboard_is_enough(site: Site) -> None:
     await expect(page.get_by_role("dialog")).to_be_hidden()
     await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 2")
     assert await focus_in(page) == "Notifications. Unread: 2"
+
+
+async def test_focus_stays_if_newer_message_leaves(site: Site) -> None:
+    """A message is archived on another device, while the one below it has the focus."""
+    await site.ring("First")
+    newer = await site.ring("Second")
+    page = await site.open()
+    await opened(page)
+    await page.get_by_role("button", name="First").focus()
+    async with site.installation.browser(await site.installation.token_for(site.person)) as other_device:
+        await other_device.patch(f"/v1/inbox/{newer}", json={"archived": True})
+    await expect(page.get_by_role("listitem")).to_have_count(1)
+    assert await focus_in(page) == "Unread: First"
 
 
 async def test_texts_stay_text(site: Site) -> None:
@@ -169,3 +183,22 @@ async def test_older_list_does_not_overtake(site: Site) -> None:
     await site.ring("Order 8")
     for name in ("Unread: Order 8", "Order 7"):
         await expect(page.get_by_role("button", name=name, exact=True)).to_be_visible()
+
+
+async def test_list_waits_for_all_changes(site: Site) -> None:
+    """A list that is loaded between two changes would bring back the message that the second one archives."""
+    await site.ring()
+    page = await site.open()
+    async with page.expect_response("**/v1/inbox/mark"):
+        await opened(page)
+    held: list[Route] = []
+    await site.context.route(ITEM, lambda route: held.append(route), times=1)  # noqa: PLW0108 - needs a function
+    await page.get_by_role("button", name="Mark as read").click()
+    await eventually(lambda: len(held) == 1)
+    await site.ring("Order 8")
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 2")
+    await page.get_by_role("button", name="Move to archive").click()
+    async with page.expect_request(lambda one: ITEM.search(one.url) or LIST.search(one.url)) as following:
+        await site.answer(held[0])
+    assert (await following.value).post_data_json == {"archived": True}
+    await expect(page.get_by_role("listitem")).to_have_text([re.compile("Order 8")])

@@ -279,8 +279,11 @@ export class Inbox {
     this.#loading = connection;
     try {
       for (;;) {
-        await this.#writing;
+        const writing = this.#writing;
+        await writing;
         if (connection !== this.#connection || !this.#view) return;
+        // The list would not include a change that the person has made while we waited.
+        if (writing !== this.#writing) continue;
         if (this.#listed >= 0 && this.#listed >= this.#state.counts.revision) return;
         if (!(await this.#loadOnce())) await pause(TICK_MS / 10);
       }

@@ -34,20 +34,18 @@ export class Rows {
   }
 
   show(items) {
-    const [list, gone] = [this.#list, new Map(this.#rows)];
+    const list = this.#list;
+    const ids = new Set(items.map((item) => item.id));
     this.#unseen = new Set(items.filter((item) => item.seen_at === null).map((item) => item.id));
+    // An element that is moved loses the focus. So rows are removed first, and the others keep their places.
+    for (const id of this.#rows.keys()) {
+      if (!ids.has(id)) this.#remove(id);
+    }
     items.forEach((item, index) => {
       const row = this.#rows.get(item.id) ?? this.#add(item);
-      gone.delete(item.id);
       row.show(item);
-      // An element that is moved loses the focus.
       if (list.children[index] !== row.element) list.insertBefore(row.element, list.children[index] ?? null);
     });
-    for (const [id, { element }] of gone) {
-      this.#watcher.unobserve(element);
-      this.#rows.delete(id);
-      element.remove();
-    }
   }
 
   /** The position of the row that contains an element, or -1. */
@@ -66,6 +64,13 @@ export class Rows {
     this.#rows.set(item.id, row);
     this.#watcher.observe(row.element);
     return row;
+  }
+
+  #remove(id) {
+    const { element } = this.#rows.get(id);
+    this.#watcher.unobserve(element);
+    this.#rows.delete(id);
+    element.remove();
   }
 
   /** The arrow keys lead from item to item, past the buttons in between. */
