@@ -50,6 +50,8 @@ class OutboundMessage(Generic[Content, Target]):
     apart: tuple[str, ...] = ()
     is_large: bool = False
     """Whether memory is reserved for its files. Small files need none, and count as part of the content."""
+    is_required: bool = False
+    """Whether recipients cannot turn off its category."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,6 +3,7 @@
 import hmac
 import json
 from base64 import b64encode
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -17,6 +18,7 @@ from support.serving import serving
 from support.smtp_provider import email
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import AddressReceipt, ReceiptKind
+from tidings.contracts.tracing import ON_PROVIDERS_LIST
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.providers_file import read_providers
 from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
@@ -118,6 +120,18 @@ async def list_suppressions(world, address):
     return [entry["reason"] for entry in response.json()["suppressions"]]
 
 
+async def has_suppression(world, address):
+    return bool(await list_suppressions(world, address))
+
+
+async def header_of(simulator, address, name):
+    """The only header with this name in the only email to the address."""
+    (arrived,) = (await simulator.http.get("/api/inbox", params={"to": address})).json()["messages"]
+    headers = (await simulator.http.get(f"/api/inbox/{arrived['id']}")).json()["headers"]
+    (value,) = [one["value"] for one in headers if one["name"].lower() == name]
+    return value
+
+
 def brevo(event, **fields):
     return "brevo", {"event": event, "email": ADA, "X-Mailin-custom": ID, **fields}
 
@@ -156,8 +170,46 @@ async def test_relay_report_is_applied(*, relay, prefix, step, suppressions, sen
     sent = await send(relay, email(prefix + address))
     await eventually(lambda: step in [(one.status, one.reason) for one in consumer.of(sent)])
     if suppressions:
-        await eventually(lambda: list_suppressions(world, prefix + address))
+        await eventually(lambda: has_suppression(world, prefix + address))
     assert await list_suppressions(world, prefix + address) == suppressions
+
+
+async def test_address_that_mailjet_blocks_is_suppressed(send, consumer, world, address):
+    """Mailjet sends nothing to an address that has bounced before, and the timeline says what to do."""
+    blocked = f"dropped-bounce{address}"
+    sent = await send("mailjet", email(blocked))
+    await eventually(lambda: bool(consumer.of(sent)))
+    (step,) = consumer.of(sent)
+    assert (step.reason, ON_PROVIDERS_LIST in step.detail) == (Reason.HARD_BOUNCE, True)
+    await eventually(lambda: has_suppression(world, blocked))
+
+
+@pytest.mark.parametrize(("is_required", "status"), [(True, Status.DELIVERED), (False, Status.BOUNCED)])
+async def test_required_email_passes_a_complaint_at_sparkpost(is_required, status, send, consumer, address):
+    """After a complaint about a newsletter, a password reset still arrives, and a newsletter does not."""
+    sent = await send("sparkpost", replace(email(f"dropped-complaint{address}"), is_required=is_required))
+    await eventually(lambda: status in [one.status for one in consumer.of(sent)])
+
+
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        (None, {"options": {"transactional": True}}),
+        ('{"options": {"ip_pool": "a"}}', {"options": {"ip_pool": "a", "transactional": True}}),
+        ('{"options": {"transactional": false}}', {"options": {"transactional": False}}),
+        ('{"options": 7}', {"options": 7}),
+    ],
+)
+async def test_own_options_for_sparkpost_stay(*, given, expected, simulator, resources, address, tmp_path):
+    """A required email is transactional also without reports, unless the providers file says otherwise."""
+    lines = ["[providers.own]", "kind = 'smtp'", "preset = 'sparkpost'"]
+    lines += ["host = '127.0.0.1'", f"port = {simulator.smtp_port}"]
+    if given:
+        lines.append(f"reports = {{secret = '{SECRET}', id = [], headers.x-msys-api = '{given}'}}")
+    provider = SmtpProvider("own", read_configs(tmp_path, "\n".join(lines))["own"], resources)
+    await send_one(provider, replace(email(address), is_required=True))
+    await provider.close()
+    assert json.loads(await header_of(simulator, address, "x-msys-api")) == expected
 
 
 @pytest.mark.parametrize("relay", RELAYS)
@@ -185,9 +237,7 @@ async def test_own_tags_follow_the_reference(*, tags, kept, send, consumer, simu
     """A notification keeps the tags that fit, but cannot direct its reports to another notification."""
     sent = await send("mailersend", email(address, headers={"x-mailersend-tags": tags}))
     await eventually(lambda: (Status.DELIVERED, 0) in consumer.steps(sent))
-    (arrived,) = (await simulator.http.get("/api/inbox", params={"to": address})).json()["messages"]
-    headers = (await simulator.http.get(f"/api/inbox/{arrived['id']}")).json()["headers"]
-    (value,) = [one["value"] for one in headers if one["name"].lower() == "x-mailersend-tags"]
+    value = await header_of(simulator, address, "x-mailersend-tags")
     assert value.split(", ") == [str(sent), *kept]
 
 
@@ -204,7 +254,8 @@ async def test_own_tags_follow_the_reference(*, tags, kept, send, consumer, simu
         (*mailjet("bounce", hard_bounce=True, comment=BLOCK_LIST), BLAMELESS),
         (*mailjet("bounce", hard_bounce=True, error_related_to="spam"), BLAMELESS),
         (*mailjet("bounce", hard_bounce=False, error="greylisted"), (ReceiptKind.DEFERRED, None)),
-        (*mailjet("blocked", error="preblocked"), BLAMELESS),
+        (*mailjet("blocked", error="preblocked"), DEAD),
+        (*mailjet("blocked", error="duplicate in campaign"), BLAMELESS),
         (*mailjet("blocked", error="user unknown"), DEAD),
         (*smtp2go("bounce", bounce="hard", message=BLOCK_LIST), BLAMELESS),
         (*smtp2go("processed", rcpt=None), (ReceiptKind.ACCEPTED, None)),

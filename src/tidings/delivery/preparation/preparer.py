@@ -256,7 +256,9 @@ class MessagePreparer(Generic[Content, Target]):
         is_large = self.channel.has_large_files(content)
         outbound_messages = {
             key: self.channel.with_copies(
-                OutboundMessage(message, contact, target, content, link, is_large=is_large)
+                OutboundMessage(
+                    message, contact, target, content, link, is_large=is_large, is_required=category.required
+                )
             )
             for key, target in self.channel.targets(contact)
         }

@@ -1,8 +1,8 @@
 """Sends through SMTP, with any relay or mailbox provider (RFC 5321)."""
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 from time import monotonic
 from typing import Final
 
@@ -10,8 +10,9 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import ProbeResult, Provider, RecordAndClaim
 from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.delivery.providers.http import REJECTED_LOGIN_SECONDS
-from tidings.email.composed_email import ComposedEmail, have_large_files
+from tidings.email.composed_email import ComposedEmail, OutboundEmail, have_large_files
 from tidings.email.mime.builder import write_emails
+from tidings.email.mime.entities import Headers
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.errors import SmtpError
@@ -22,6 +23,7 @@ from tidings.email.providers.smtp.reports.headers import build_relay_headers
 from tidings.email.providers.smtp.responses import refusal_from_error, to_detail
 from tidings.email.providers.smtp.send_loop import EmailSend, QueuedEmail, SendLoop
 from tidings.email.providers.smtp.server import server_of
+from tidings.email.providers.smtp.sparkpost import mark_transactional
 
 WRITTEN_TOGETHER: Final = 16
 """How many emails of a list are written at a time, unless they have large files."""
@@ -42,7 +44,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         self.name = name
         self._config = config
         self._paths = resources.return_path
-        self._rejected_login: SmtpError | None = None
+        self._check: asyncio.Task[SmtpError | None] | None = None
         self._rejected_until = 0.0
         self._send_loops: set[SendLoop] = set()
         self._pool = SmtpPool(
@@ -63,17 +65,13 @@ class SmtpProvider(Provider[ComposedEmail, str]):
     async def ping(self) -> None:
         """Raise SmtpError unless the server accepts our login.
 
-        After a rejected login, this raises the same error for a minute, without a connection.
+        After a rejected login, this raises the same error for a minute, without a connection. If the caller
+        gives up, the check continues, so that a slow server is not cut off during each login.
         """
-        if self._rejected_login and monotonic() < self._rejected_until:
-            raise self._rejected_login.with_traceback(None)
-        try:
-            await self._pool.check()
-        except SmtpError as error:
-            if refusal_from_error(self.name, error).owner is ErrorOwner.CREDENTIAL:
-                self._rejected_login = error
-                self._rejected_until = monotonic() + REJECTED_LOGIN_SECONDS
-            raise
+        if self._check is None or (self._check.done() and monotonic() >= self._rejected_until):
+            self._check = asyncio.create_task(self._check_connection())
+        if error := await asyncio.shield(self._check):
+            raise error.with_traceback(None)
 
     async def probe(self) -> ProbeResult | Refused:
         """Connect and log in again: an open connection does not show that the password has changed."""
@@ -87,7 +85,19 @@ class SmtpProvider(Provider[ComposedEmail, str]):
 
     async def close(self) -> None:
         """Close the connections to the server."""
+        if self._check is not None:
+            self._check.cancel()
+            await asyncio.wait([self._check])
         await self._pool.close()
+
+    async def _check_connection(self) -> SmtpError | None:
+        try:
+            await self._pool.check()
+        except SmtpError as error:
+            if refusal_from_error(self.name, error).owner is ErrorOwner.CREDENTIAL:
+                self._rejected_until = monotonic() + REJECTED_LOGIN_SECONDS
+            return error
+        return None
 
     async def _send_list(self, sends: Sequence[EmailSend], record_and_claim: RecordAndClaim) -> None:
         """Write the emails a little ahead of the network, and queue them behind those of other lists."""
@@ -116,7 +126,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         contents = await write_emails(
             outbounds,
             feedback_id=self._config.adds_feedback_id,
-            relay_headers=partial(build_relay_headers, self._config.reports, self._paths),
+            relay_headers=self._build_relay_headers,
         )
         for send, content in zip(sends, contents, strict=True):
             try:
@@ -131,6 +141,12 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         if responses:
             await record_and_claim(responses, [])
         return emails
+
+    def _build_relay_headers(self, outbound: OutboundEmail) -> Headers:
+        headers = build_relay_headers(self._config.reports, self._paths, outbound)
+        if self._config.preset == "sparkpost" and outbound.is_required:
+            return mark_transactional(headers)
+        return headers
 
     def _build_mail(self, send: EmailSend, content: bytes | Exception) -> Mail | Refused:
         try:

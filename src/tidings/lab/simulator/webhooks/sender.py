@@ -154,7 +154,10 @@ class WebhookSender:
         for name, relay in relays.items():
             if value := headers.get(relay.header.lower()):
                 relayed = msgspec.structs.replace(
-                    stored, reference=str(queue_id), custom={relay.header: value}
+                    stored,
+                    reference=str(queue_id),
+                    custom={relay.header: value},
+                    bypassed=relay.list_bypassed(value),
                 )
                 self._enqueue_events(cast("WebhookProvider", name), relayed)
 

@@ -35,7 +35,7 @@ MAILJET: Final = {
     "hard_bounce": {"status": "bounce", "field": "hard_bounce", "is": True},
     "soft_bounce": "bounce",
     "delayed": {"status": "bounce", "field": "error", "is": "greylisted"},
-    "dropped_after_bounce": {"status": "blocked", "field": "error", "is": "user unknown"},
+    "dropped_after_bounce": {"status": "blocked", "field": "error", "is": ["user unknown", "preblocked"]},
     "dropped_after_complaint": {"status": "blocked", "field": "error", "is": "spam reporter"},
     "dropped": "blocked",
     "complained": "spam",

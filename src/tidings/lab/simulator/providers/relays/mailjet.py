@@ -27,6 +27,7 @@ class MailjetTarget(RelayTarget, frozen=True, kw_only=True, tag="mailjet"):
         "soft_bounced": "bounce",
         "complained": "spam",
         "unsubscribed": "unsub",
+        "dropped_bounce": "blocked",
     }
 
     def build_posting(self, event: Event) -> EventPosting:
@@ -40,6 +41,8 @@ class MailjetTarget(RelayTarget, frozen=True, kw_only=True, tag="mailjet"):
         }
         if event.kind == "delivered":
             body["smtp_reply"] = SERVER_REPLIES[event.kind]
+        if event.kind == "dropped_bounce":
+            body |= {"error_related_to": "mailjet", "error": "preblocked"}
         if event.kind in _ERRORS:
             body |= _ERRORS[event.kind]
             body["hard_bounce"] = event.kind == "bounced"

@@ -4,6 +4,7 @@ from base64 import b64encode
 from collections.abc import Mapping
 from typing import ClassVar, Final
 
+from tidings.lab.simulator.emails import SuppressionList
 from tidings.lab.simulator.providers.events import Event, EventKind, EventPosting, EventTarget
 
 SERVER_REPLIES: Final[Mapping[EventKind, str]] = {
@@ -11,6 +12,7 @@ SERVER_REPLIES: Final[Mapping[EventKind, str]] = {
     "deferred": "451 4.7.1 try again later",
     "bounced": "550 5.1.1 user unknown",
     "soft_bounced": "552 5.2.2 mailbox full",
+    "dropped_complaint": "554 5.7.1 the address is on the relay's suppression list",
 }
 
 
@@ -27,6 +29,10 @@ class RelayTarget(EventTarget, frozen=True, kw_only=True):
     def build_posting(self, event: Event) -> EventPosting:
         """The request for one of the events in `event_names`."""
         raise NotImplementedError
+
+    def list_bypassed(self, _header: str, /) -> tuple[SuppressionList, ...]:
+        """The relay's own suppression lists that do not apply to an email with this value of `header`."""
+        return ()
 
     def build_basic_login(self) -> dict[str, str]:
         """The header with the secret as the password."""
