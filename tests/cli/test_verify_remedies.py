@@ -48,3 +48,9 @@ def test_remedy_fits_the_provider(channel, kind, reason, response, advice):
 def test_only_email_has_a_domain_to_verify(channel):
     """The advice for a wrong key names the sender's domain only for email."""
     assert ("domain" in remedy_for(Reason.CREDENTIAL_REFUSED, "401", channel)) == (channel is Channel.EMAIL)
+
+
+def test_remedy_for_a_return_path_that_the_login_does_not_own():
+    """A server that ties senders to logins rejects the bounce domain, although the From address is right."""
+    response = "553 5.7.1 <b-17@bounces.example.com>: Sender address rejected: not owned by user shop"
+    assert "bounce domain" in remedy_for(Reason.CREDENTIAL_REFUSED, response, Channel.EMAIL)

@@ -204,6 +204,7 @@ async def test_rejected_user_ends_email(simulator: Simulator, times: int) -> Non
     ("fault", "owner", "dead", "provider_wide", "retry_after"),
     [
         ({"smtp_code": 550}, ErrorOwner.RECIPIENT, True, False, None),
+        ({"smtp_code": 550, "text": "Unrouteable address"}, ErrorOwner.RECIPIENT, True, False, None),
         ({"smtp_code": 550, "text": "5.1.1 Over quota"}, ErrorOwner.RECIPIENT, False, False, None),
         ({"smtp_code": 550, "text": "5.1.1 Looks like spam"}, ErrorOwner.RECIPIENT, False, False, None),
         (  # the server does not know our own address

@@ -24,6 +24,7 @@ THROTTLE, OUTAGE = ErrorOwner.THROTTLE, ErrorOwner.OUTAGE
         (550, "5.7.17 Mailbox owner has changed", RECIPIENT),
         (550, "5.7.18 Domain owner has changed", RECIPIENT),
         (550, "No such user here", RECIPIENT),
+        (550, "5.4.1 Recipient address rejected: Access denied", RECIPIENT),
         (550, "5.0.0 User unknown", RECIPIENT),
         (550, "5.1.0 Address rejected", RECIPIENT),
         (550, "5.1.1 Address rejected: undeliverable: mx said: Relay access denied", RECIPIENT),
@@ -60,6 +61,7 @@ THROTTLE, OUTAGE = ErrorOwner.THROTTLE, ErrorOwner.OUTAGE
         # Our relay, sender, address or login.
         (550, "relay not permitted", CREDENTIAL),
         (550, "5.7.1 <ada@example.com>... Relaying denied", CREDENTIAL),
+        (554, "5.7.1 <ada@example.com>: Recipient address rejected: Access denied", CREDENTIAL),
         (550, "5.7.54 SMTP; Unable to relay recipient in non-accepted domain", CREDENTIAL),
         (550, "5.7.60 SMTP; Client does not have permissions to send as this sender", CREDENTIAL),
         (554, "5.7.1 Service unavailable; Client host [10.0.0.2] blocked using a list", CREDENTIAL),

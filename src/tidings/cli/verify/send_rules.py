@@ -10,7 +10,7 @@ from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.contracts.provider_tests import ProviderSetup
 from tidings.kit.diagnosis.findings import Finding, Severity
-from tidings.kit.mail.microsoft_365 import find_setup_steps
+from tidings.kit.mail.setup_steps import find_setup_steps
 
 _ACCEPTED: Final = {Status.SENT, Status.DELIVERED, Status.BOUNCED}
 _SANDBOX: Final = re.compile(

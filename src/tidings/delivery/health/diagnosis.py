@@ -16,7 +16,7 @@ from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.ids import now
-from tidings.kit.mail.microsoft_365 import find_setup_steps
+from tidings.kit.mail.setup_steps import find_setup_steps
 from tidings.kit.telemetry.logs import mask_address
 
 SUCCESS_SECONDS = 300.0

@@ -42,7 +42,7 @@ _NO_DNS_RECORD = "invalid dns mx"
 _NO_DOMAIN = (
     r"host unknown|unknown host|no such (?:domain|host)|any host (?:named|by)|nxdomain",
     r"(?:host|domain)(?: or domain)?(?: name)? not found|domain (?:\w+ )?does not exist",
-    r"unrouteable (?:mail domain|address)|(?:invalid|illegal host) domain|no (?:valid )?mx",
+    r"unrouteable mail domain|(?:invalid|illegal host) domain|no (?:valid )?mx",
     r"does(?: not|n t) accept (?:any )?mail|no smtp service|couldn t find a mail exchanger",
 )
 _UNMISTAKABLE = re.compile(
@@ -180,7 +180,7 @@ _PHRASES: Final = (
             rf"\b{_WHO} (?:\w+ ){{0,3}}not (?:found|known|exist|recognized|listed|registered)\b",
             r"\b(?:user|account|address|mailbox|recipient) (?:\w+ ){0,8}(?:does not|doesn t|not) exist",
             r"doesn t have an? (?:\w+ )?account|no (?:mail ?box|account) (?:here|by|found|available)",
-            r"not our (?:customer|user)",
+            r"not our (?:customer|user)|unrouteable address",
             r"no longer (?:on|at|exist|valid|here|in use|available)|has moved",
             r"address (?:\w+ )?couldn t be found|wasn t found at|recip(?:ient)?notfound",
             r"(?:benutzer|empfänger|empfaenger|adressat) (?:\w+ )?(?:unbekannt|existiert)",

@@ -8,7 +8,7 @@ from tidings.contracts.providers import BreakerState, BudgetLeft, ProviderState,
 from tidings.delivery.health.provider_states.reports import ProviderReport, WorkerReport
 from tidings.delivery.routing.calls import RECENT_SECONDS, CallCounts, latency_percentile, sum_counts
 from tidings.delivery.routing.scope import DEFERS_MANY, REJECTS_MANY
-from tidings.kit.mail.microsoft_365 import find_setup_steps
+from tidings.kit.mail.setup_steps import find_setup_steps
 
 _WORST_FIRST: Final = (
     Reason.CREDENTIAL_REFUSED,

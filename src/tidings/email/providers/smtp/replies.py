@@ -29,6 +29,10 @@ _TEMPORARY = 400
 _TOO_FAST = frozenset({450, 452})
 _STORAGE_EXCEEDED = 552  # after RCPT, it means too many recipients (RFC 5321, section 4.5.3.1.10)
 _TOO_LARGE_FOR_MAILBOX = "5.2.3"
+_CLIENT_DENIED = re.compile(r"5\.7\.1 <[^>]*>: Recipient address rejected: Access denied")
+"""Postfix's reply to every recipient if its port for submission gets no login."""
+_EXIM_UNKNOWN_ADDRESS = "Unrouteable address"
+"""Exim's whole reply for an address that does not exist. It uses no enhanced codes."""
 _WAIT = re.compile(r"\b(?:in|after|wait)\s+(\d{1,6})\s*(s|sec|m|min|h|hour)(?:ond|ute)?s?\b", re.IGNORECASE)
 _UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600}
 _LONGEST_WAIT_SECONDS = 86_400.0
@@ -55,6 +59,8 @@ def blame_for(code: int, text: str, stage: Stage) -> Blame:
     cause = cause_of(text, after_body=stage is Stage.BODY)
     if stage is Stage.RECIPIENT and misses_dns_record(text):
         cause = Cause.UNAVAILABLE
+    if stage is Stage.RECIPIENT and _CLIENT_DENIED.match(text):
+        cause = Cause.ACCOUNT
     if code in LOGIN_CODES:
         # Postal uses 530 for senders, too: https://github.com/postalserver/postal/issues/1346
         return (Cause.SENDER if cause is Cause.SENDER and stage is Stage.BODY else Cause.ACCOUNT).blame
@@ -64,8 +70,9 @@ def blame_for(code: int, text: str, stage: Stage) -> Blame:
 def names_dead_mailbox(
     code: int, text: str, address: str | None = None, stage: Stage = Stage.RECIPIENT
 ) -> bool:
-    """Whether the mailbox certainly does not exist: an enhanced code says so, and text and stage agree."""
-    sure = code >= PERMANENT and cause_of_code(code_in(text)) is Cause.GONE
+    """Whether the mailbox certainly does not exist: the reply says so exactly, and text and stage agree."""
+    is_exact = cause_of_code(code_in(text)) is Cause.GONE or text == _EXIM_UNKNOWN_ADDRESS
+    sure = code >= PERMANENT and is_exact
     refusal = RemoteRefusal(f"{code} {text}", address=address, after_body=stage is Stage.BODY)
     return sure and refusal.cause is Cause.GONE and not refusal.is_about_us
 

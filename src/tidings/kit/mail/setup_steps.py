@@ -1,5 +1,6 @@
-"""The administrator's steps for errors of Microsoft 365, whose responses do not say what is missing.
+"""The administrator's steps for errors of mail servers whose responses do not say what is missing.
 
+Microsoft 365:
 https://learn.microsoft.com/exchange/client-developer/legacy-protocols/how-to-authenticate-an-imap-pop-smtp-application-by-using-oauth
 """
 
@@ -7,6 +8,10 @@ import re
 from typing import Final
 
 _STEPS: Final = {
+    r"Sender address rejected: not owned by user": (
+        "At the mail server, allow your login to send from this address. With a bounce domain, allow every "
+        "address of that domain, because each email has its own return path there"
+    ),
     r"\b535 5\.7\.3\b|\b430 4\.2\.0 STOREDRV": (
         "Check `username` and the other credentials. With client credentials for Microsoft 365, an "
         "administrator must: (1) grant the application permission `SMTP.SendAsApp`; (2) run "
@@ -37,5 +42,5 @@ _STEPS: Final = {
 
 
 def find_setup_steps(response: str) -> str | None:
-    """The steps that fix this response; None unless it is about the set-up of Microsoft 365."""
+    """The steps that fix this response; None unless it is a known error of the set-up."""
     return next((steps for pattern, steps in _STEPS.items() if re.search(pattern, response)), None)
