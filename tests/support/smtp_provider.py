@@ -12,7 +12,7 @@ from simulator.running import Simulator
 from support.outbound_messages import new_message, parcel_of
 from support.senders import composed
 from support.sends import send_one
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.email.composed_email import AttachedFile, OutboundEmail
@@ -30,13 +30,13 @@ def email(
     *,
     files: tuple[AttachedFile, ...] = (),
     sender: EmailSender | None = None,
+    priority: Priority = Priority.NORMAL,
     **parts: Any,
 ) -> OutboundEmail:
     """An email to one user, with these parts."""
     content = RenderedEmail(subject="Grüße 你好", text="Grüße", html="<p>Grüße</p>")
-    return parcel_of(
-        new_message(Channel.EMAIL, email=EmailParts(**parts)), composed(content, files, sender), to
-    )
+    message = new_message(Channel.EMAIL, email=EmailParts(**parts), priority=priority)
+    return parcel_of(message, composed(content, files, sender), to)
 
 
 class Sending:

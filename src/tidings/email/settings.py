@@ -47,8 +47,8 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
     smtp_tls: Annotated[
         Literal["none", "starttls", "implicit"] | None,
         about(
-            "encryption; by default `implicit` for port 465, otherwise `starttls`; `none` only for a server "
-            "on this machine",
+            "encryption; by default `implicit` for port 465, otherwise `starttls`; `none` for a server "
+            "without a login, or on this machine",
             "starttls",
         ),
     ] = None

@@ -34,6 +34,8 @@ class Server:
     port: int = 0
     connections: int = 0
     round_trips: int = 0
+    named: list[str] = field(default_factory=list)
+    """The recipients of all envelopes."""
     arrived: list[str] = field(default_factory=list)
 
     async def talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -53,6 +55,7 @@ class Server:
                         await self.released.wait()
                 elif command.startswith(b"RCPT"):
                     recipient = command[9:-1].decode()
+                    self.named.append(recipient)
                 in_body = command == b"DATA"
                 replies.append(b"354 Go\r\n" if in_body else b"250 Ok\r\n")
             self.round_trips += 1
@@ -79,11 +82,7 @@ async def serving(server: Server) -> AsyncIterator[Server]:
 
 
 def sends_to(names: Iterable[object], priority: Priority = Priority.NORMAL) -> list[WatchedSend]:
-    emails = [email(f"{name}@example.com") for name in names]
-    return [
-        WatchedSend(replace(one, message=msgspec.structs.replace(one.message, priority=priority)))
-        for one in emails
-    ]
+    return [WatchedSend(email(f"{name}@example.com", priority=priority)) for name in names]
 
 
 def each_once(sends: Iterable[WatchedSend]) -> Counter[str]:
@@ -95,8 +94,8 @@ def are_accepted(sends: Iterable[WatchedSend]) -> bool:
 
 
 async def test_one_round_trip_for_each_email_of_any_list() -> None:
-    """On a connection to a distant server, an email takes one round trip, also after the end of a list."""
-    sends = sends_to(range(4))
+    """On a connection to a distant server, a bulk email takes one round trip, also across lists."""
+    sends = sends_to(range(4), Priority.BULK)
     async with serving(Server(0.3)) as server, provider_of(config_at(server.port, connections=1)) as provider:
         await send_one(provider, email())  # it shows how long the server takes
         before = server.round_trips
@@ -106,10 +105,11 @@ async def test_one_round_trip_for_each_email_of_any_list() -> None:
     assert are_accepted(sends)
 
 
+@pytest.mark.parametrize("priority", [Priority.NORMAL, Priority.BULK])
 @pytest.mark.parametrize("seconds", [0.005, 0.3])
-async def test_all_emails_of_a_list_arrive_once(seconds: float) -> None:
+async def test_all_emails_of_a_list_arrive_once(seconds: float, priority: Priority) -> None:
     """Whether the server is near or far, each email of a list is claimed once, and arrives once."""
-    sends = sends_to(range(40))
+    sends = sends_to(range(40), priority)
     async with serving(Server(seconds)) as server, provider_of(config_at(server.port)) as provider:
         await send_list(provider, sends)
     assert are_accepted(sends)
@@ -117,21 +117,22 @@ async def test_all_emails_of_a_list_arrive_once(seconds: float) -> None:
     assert Counter(server.arrived) == each_once(sends)
 
 
-async def test_late_reply_holds_only_its_own_email() -> None:
-    """The email that was announced behind a late one goes over another connection, and arrives once."""
-    sends = sends_to(range(30))
-    held = sends[5]
+@pytest.mark.parametrize(("priority", "waiting"), [(Priority.NORMAL, 1), (Priority.BULK, 2)])
+async def test_late_reply_holds_few_emails(priority: Priority, waiting: int) -> None:
+    """Only a bulk email that was announced behind a late one waits for it. No envelope is wasted."""
+    sends = sends_to(range(30), priority)
+    held = sends[0]
     async with (
         serving(Server(held=held.outbound.target)) as server,
-        provider_of(config_at(server.port, connections=2)) as provider,
+        provider_of(config_at(server.port, connections=2 * waiting)) as provider,
     ):
         sending = asyncio.create_task(send_list(provider, sends))
-        await eventually(lambda: are_accepted(send for send in sends if send is not held))
+        await eventually(lambda: sum(send.answer is None for send in sends) <= waiting)
         assert held.answer is None
         server.released.set()
         await sending
     assert are_accepted(sends)
-    assert Counter(server.arrived) == each_once(sends)
+    assert Counter(server.arrived) == Counter(server.named) == each_once(sends)
 
 
 async def test_critical_email_passes_bulk_emails() -> None:
@@ -152,7 +153,7 @@ async def test_critical_email_passes_bulk_emails() -> None:
 
 async def test_announced_email_that_is_not_allowed_never_arrives() -> None:
     """An email whose claim fails after DATA is not delivered, and its neighbours are."""
-    sends = sends_to(range(12))
+    sends = sends_to(range(12), Priority.BULK)
     for send in sends[2::4]:
         send.claim = forbid
     async with serving(Server()) as server, provider_of(config_at(server.port, connections=1)) as provider:
@@ -160,6 +161,18 @@ async def test_announced_email_that_is_not_allowed_never_arrives() -> None:
     allowed = [send for send in sends if send.claim is not forbid]
     assert are_accepted(allowed)
     assert Counter(server.arrived) == each_once(allowed)
+
+
+@pytest.mark.parametrize("priority", list(Priority))
+async def test_cancelled_emails_get_no_envelopes(priority: Priority) -> None:
+    """After one cancelled email, the server hears nothing of the others. A later email is still sent."""
+    first, *cancelled, last = sends = sends_to(range(40), priority)
+    for send in cancelled:
+        send.claim = forbid
+    async with serving(Server()) as server, provider_of(config_at(server.port, connections=1)) as provider:
+        await send_list(provider, sends)
+    assert server.named == [send.outbound.target for send in (first, cancelled[0], last)]
+    assert Counter(server.arrived) == each_once([first, last])
 
 
 async def test_stopped_emails_need_no_connection() -> None:
@@ -174,7 +187,7 @@ async def test_stopped_emails_need_no_connection() -> None:
 
 async def test_server_that_loses_early_commands() -> None:
     """If a server loses the envelope that follows a body, all emails still arrive once."""
-    sends = sends_to(range(6))
+    sends = sends_to(range(6), Priority.BULK)
     async with (
         serving(Server(is_deaf=True)) as server,
         provider_of(config_at(server.port, connections=1, seconds=3.0)) as provider,
@@ -186,7 +199,7 @@ async def test_server_that_loses_early_commands() -> None:
 
 async def test_cancelled_list_leaves_other_lists_alone() -> None:
     """If a list is cancelled during a body, its other emails are not sent, and those of another list are."""
-    cancelled, others = sends_to(["held", "never"]), sends_to(range(3))
+    cancelled, others = sends_to(["held", "never"], Priority.BULK), sends_to(range(3), Priority.BULK)
     async with (
         serving(Server(held="held@example.com")) as server,
         provider_of(config_at(server.port, connections=1)) as provider,
@@ -237,7 +250,7 @@ async def test_list_uses_fewer_connections_at_any_command(simulator: Simulator, 
 
 async def test_known_answer_is_recorded_after_a_cancellation() -> None:
     """If a list is cancelled between the reply to a body and its record, the email still counts as sent."""
-    first, second = sends = sends_to(range(2))
+    first, second = sends = sends_to(range(2), Priority.BULK)
     async with (
         serving(Server(is_deaf=True)) as server,
         provider_of(config_at(server.port, connections=1)) as provider,

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from support.smtp_provider import config_at, email, smtp_sending
-from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.outcome import ProviderAccepted, Refused
 
 
@@ -59,6 +59,7 @@ NO = b"550 5.1.1 No such user\r\n"
 TAKEN = b"250 2.0.0 Queued\r\n"
 END = b"\r\n.\r\n"
 COPY = email(cc=["bob@example.com"])
+BULK = email(priority=Priority.BULK)
 
 
 async def test_envelope_is_sent_in_one_write() -> None:
@@ -90,7 +91,7 @@ async def test_data_is_announced_early_for_single_recipient() -> None:
 
 
 async def test_next_email_is_announced_with_the_body() -> None:
-    """The body of an email and the envelope of the next one are one write. Each has its own outcome."""
+    """The body of a bulk email and the envelope of the next one are one write. Each has its own outcome."""
     pieces: list[bytes] = []
 
     async def talk(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -112,10 +113,10 @@ async def test_next_email_is_announced_with_the_body() -> None:
 
     server = await asyncio.start_server(talk, "127.0.0.1", 0)
     async with server, smtp_sending(config_at(server.sockets[0].getsockname()[1], connections=1)) as sending:
-        # A slow machine needs several emails to see that the server replies quickly.
-        while not any(END + b"MAIL" in piece for piece in pieces):
-            answers = await asyncio.gather(sending.send(email("eve@example.com")), sending.send())
-            assert [type(answer) for answer in answers] == [Refused, ProviderAccepted]
+        rejected = email("eve@example.com", priority=Priority.BULK)
+        answers = await asyncio.gather(sending.send(rejected), sending.send(BULK))
+    assert [type(answer) for answer in answers] == [Refused, ProviderAccepted]
+    assert any(END + b"MAIL" in piece for piece in pieces)
 
 
 async def test_connection_lost_between_two_emails() -> None:
@@ -130,7 +131,7 @@ async def test_connection_lost_between_two_emails() -> None:
 
     server = await asyncio.start_server(talk, "127.0.0.1", 0)
     async with server, smtp_sending(config_at(server.sockets[0].getsockname()[1], connections=1)) as sending:
-        sent = [await sending.send(), *await asyncio.gather(*(sending.send() for _ in range(5)))]
+        sent = [await sending.send(), *await asyncio.gather(*(sending.send(BULK) for _ in range(5)))]
     assert {type(answer) for answer in sent} == {ProviderAccepted}
     assert sending.claims == len(sent)
 

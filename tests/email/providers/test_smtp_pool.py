@@ -25,10 +25,11 @@ from support.smtp_provider import (
     provider_of,
 )
 from support.wire import Wire, wire_to
-from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
 from tidings.email.providers.smtp import wire as smtp_wire
+from tidings.email.providers.smtp.errors import SmtpError
 from tidings.email.providers.smtp.provider import SmtpProvider
 
 
@@ -70,6 +71,51 @@ async def test_pool_never_exceeds_its_limit(wired: tuple[SmtpProvider, Wire], si
     answers = await asyncio.gather(*(send(provider) for _ in range(60)))
     assert all(isinstance(answer, ProviderAccepted) for answer in answers)
     assert (wire.opened, wire.most_open, await total(simulator)) == (3, 3, 60)
+
+
+async def test_health_checks_send_no_commands(wired: tuple[SmtpProvider, Wire], simulator: Simulator) -> None:
+    """Servers count commands without an email as errors. A check only connects if no connection is open."""
+    provider, wire = wired
+    await misbehave(simulator, {"smtp_code": 554, "stage": "rset"})
+    for _ in range(100):
+        await provider.ping()
+    assert (wire.opened, await fired(simulator)) == (1, 0)
+
+
+async def test_health_check_does_not_cut_off_a_slow_login() -> None:
+    """If a check gives up before the greeting, the next one uses the same connection."""
+    server, greets = LimitedServer(most=1), asyncio.Event()
+    connections = []
+
+    async def greet_late(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        connections.append(writer)
+        await greets.wait()
+        await server.talk(reader, writer)
+
+    async with (
+        await asyncio.start_server(greet_late, "127.0.0.1", 0) as listening,
+        provider_of(config_at(listening.sockets[0].getsockname()[1])) as provider,
+    ):
+        first = asyncio.create_task(provider.ping())
+        await eventually(lambda: bool(connections))
+        first.cancel()
+        greets.set()
+        await provider.ping()
+    await eventually(lambda: server.open == 0)
+    assert len(connections) == 1
+
+
+async def test_health_check_notices_a_closed_connection(
+    wired: tuple[SmtpProvider, Wire], simulator: Simulator
+) -> None:
+    """If the server has closed the idle connection and accepts no other, the check fails."""
+    provider, wire = wired
+    await provider.ping()
+    await misbehave(simulator, {"smtp_code": 421, "stage": "connect"})
+    wire.cut()
+    await eventually(lambda: wire.open == 0)
+    with pytest.raises(SmtpError, match="421"):
+        await provider.ping()
 
 
 async def test_checks_of_the_login_do_not_exceed_the_limit(wired: tuple[SmtpProvider, Wire]) -> None:
@@ -127,6 +173,7 @@ class LimitedServer:
     most: int
     command: bytes = b"MAIL"
     refusal: bytes | None = b"421 Enough"
+    greeting: bytes = b"220 hi"
     open: int = 0
     counts: list[int] = field(default_factory=list)
     """The accepted emails of each connection."""
@@ -145,36 +192,59 @@ class LimitedServer:
             return reply
 
         with closing(writer), suppress(ConnectionError, asyncio.IncompleteReadError):
-            writer.write(b"220 hi\r\n")
+            writer.write(self.greeting + b"\r\n")
             while line := await reader.readline():
                 if reply_to(line[:4]) == b"354 Go":
                     await reader.readuntil(b"\r\n.\r\n")
                     self.counts[own] += reply_to(b".") == b"250 Ok"
         self.open -= 1
 
-    async def get(self, count: int) -> list[ErrorOwner]:
+    async def get(self, count: int, priority: Priority) -> list[ErrorOwner]:
         """Send a list over one connection at a time. Returns the owners of the errors."""
         async with (
             await asyncio.start_server(self.talk, "127.0.0.1", 0) as server,
             provider_of(config_at(server.sockets[0].getsockname()[1], connections=1)) as provider,
         ):
-            answers = await send_list(provider, [WatchedSend(email()) for _ in range(count)])
+            answers = await send_list(provider, [WatchedSend(email(priority=priority)) for _ in range(count)])
             await eventually(lambda: self.open <= 1)
         return [answer.owner for answer in answers if not isinstance(answer, ProviderAccepted)]
 
 
-async def test_connection_is_replaced_after_1000_emails() -> None:
+WITH_AND_WITHOUT_ANNOUNCING = pytest.mark.parametrize("priority", [Priority.BULK, Priority.NORMAL])
+
+
+@WITH_AND_WITHOUT_ANNOUNCING
+async def test_connection_is_replaced_after_1000_emails(priority: Priority) -> None:
     """After a thousand emails, the next one gets a new connection."""
     server = LimitedServer(most=2000)
-    assert await server.get(1001) == []
+    assert await server.get(1001, priority) == []
     assert server.counts == [1000, 1]
 
 
+@WITH_AND_WITHOUT_ANNOUNCING
+@pytest.mark.parametrize(
+    ("greeting", "counts"),
+    [
+        (b"220 mail.example.com ESMTP Exim 4.96", [10, 10, 3]),
+        (b"220-mail.example.com ESMTP Exim 4.98 #2\r\n220 No spam, please", [10, 10, 3]),
+        (b"220 exim.example.com ESMTP Postfix", [23]),
+    ],
+)
+async def test_exim_gets_ten_emails_on_a_connection(
+    greeting: bytes, counts: list[int], priority: Priority
+) -> None:
+    """Exim would keep the eleventh email until its next queue run."""
+    server = LimitedServer(most=2000, greeting=greeting)
+    assert await server.get(23, priority) == []
+    assert server.counts == counts
+
+
+@WITH_AND_WITHOUT_ANNOUNCING
 @pytest.mark.parametrize("command", [b"MAIL", b"RCPT", b"DATA", b"."])
-async def test_limit_of_emails_for_a_connection_fails_no_email(command: bytes) -> None:
+async def test_limit_of_emails_for_a_connection_fails_no_email(command: bytes, priority: Priority) -> None:
     """If a server accepts only a hundred emails on a connection, the others are sent once on a new one."""
     server = LimitedServer(100, command, b"451 No more" if command == b"." else b"550 No more")
-    assert await server.get(103) == []
+    assert await server.get(103, priority) == []
     assert server.counts == [100, 3]
 
 
@@ -184,7 +254,7 @@ async def test_limit_of_emails_for_a_connection_fails_no_email(command: bytes) -
 async def test_body_is_not_repeated_on_a_new_connection(refusal: bytes | None, owner: ErrorOwner) -> None:
     """Even after a hundred emails, a body without a reply or with a permanent rejection is sent only once."""
     server = LimitedServer(100, b".", refusal)
-    assert await server.get(101) == [owner]
+    assert await server.get(101, Priority.BULK) == [owner]
     assert server.counts == [100]
 
 

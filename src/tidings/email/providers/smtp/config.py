@@ -10,9 +10,10 @@ from tidings.email.providers.smtp.reports.config import RelayReports
 class SmtpConfig(ProviderConfig, frozen=True, kw_only=True, tag="smtp"):
     """Any relay or mailbox provider. A `preset` sets defaults, which the other fields override.
 
-    `tls`: `starttls` makes encryption required, `implicit` is for port 465, `none` is only for a server on
-    this machine. XOAUTH2 needs `username` and the `oauth_*` fields, but no `password`. `data_seconds` limits
-    the wait for the reply to a message: a short one causes duplicates (RFC 5321, 4.5.3.2.6).
+    `tls`: `starttls` makes encryption required, `implicit` is for port 465, `none` is for a server without a
+    login, or on this machine. XOAUTH2 needs `username` and the `oauth_*` fields, but no `password`.
+    `data_seconds` limits the wait for the reply to a message: a short one causes duplicates (RFC 5321,
+    4.5.3.2.6).
     """
 
     preset: PresetName | None = None

@@ -41,7 +41,7 @@ class SmtpPool:
         self._idle: list[SmtpSession] = []
         self._closed = False
         self._sends_ahead_from = 0.0
-        self._joins_from = 0.0
+        self._claims_first_until = 0.0
         self._open = 0
         self._opening = 0
         # Reading these numbers on request costs less than counting each change.
@@ -56,13 +56,13 @@ class SmtpPool:
         return monotonic() >= self._sends_ahead_from
 
     @property
-    def joins_emails(self) -> bool:
-        """Whether the next email may be announced together with a body."""
-        return monotonic() >= max(self._sends_ahead_from, self._joins_from)
+    def claims_first(self) -> bool:
+        """Whether an email is claimed before its envelope, instead of just before its body."""
+        return monotonic() < self._claims_first_until
 
-    def pause_joining(self, seconds: float) -> None:
-        """For this time, do not send the next envelope together with a body."""
-        self._joins_from = monotonic() + seconds
+    def claim_first(self, seconds: float) -> None:
+        """For this time, send an envelope only after the email has been claimed."""
+        self._claims_first_until = monotonic() + seconds
 
     def pause_sending_ahead(self, seconds: float) -> None:
         """For this time, send DATA only after the replies to the envelope."""
@@ -109,17 +109,19 @@ class SmtpPool:
         return is_limit and self.scheduler.reduce_limit(reductions)
 
     async def check(self, *, fresh: bool = False) -> None:
-        """Wait for a slot, and raise SmtpError unless a connection works."""
+        """Raise SmtpError unless a connection works; with `fresh`, a new one.
+
+        An idle connection that has worked recently is enough. It gets no command, because servers count
+        commands without an email as errors.
+        """
+        if not fresh and any(session.can_be_reused for session in self._idle):
+            return
         request = SlotRequest(Priority.NORMAL)
         reductions = self.scheduler.reductions
         self.scheduler.add(request)
         try:
             await request.until_taken()
-            session = await self.take(fresh=fresh)
-            try:
-                await session.reset()
-            finally:
-                self.release(session)
+            self.release(await self.take(fresh=fresh))
         except SmtpError as error:
             self.shrinks_for(error, reductions)
             raise

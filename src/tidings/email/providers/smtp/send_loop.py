@@ -1,7 +1,7 @@
 """Sends waiting emails one after the other, in one slot of the scheduler.
 
-The body of an email and the envelope of the next one go out in one write (RFC 2920), so an email takes one
-round trip. One call of `record_and_claim` then records the response and claims the next email.
+The body of a bulk email and the envelope of the next one go out in one write (RFC 2920), so an email takes
+one round trip. One call of `record_and_claim` then records the response and claims the next email.
 """
 
 import asyncio
@@ -11,7 +11,7 @@ from contextvars import Context
 from time import monotonic
 from typing import Final
 
-from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.channel import RecordAndClaim, Send
 from tidings.delivery.outcome import ProviderResponse, Refused
 from tidings.email.composed_email import ComposedEmail
@@ -29,8 +29,9 @@ UNSENT_BODY_SECONDS: Final = 10.0
 for this time. Each such case costs a connection."""
 MISSING_REPLY_SECONDS: Final = 3600.0
 """The same after a missing reply, because a server may lose commands that come early."""
-LATE_REPLY_SECONDS: Final = 2.0
-"""How long emails are announced separately after a late reply, which also costs a connection."""
+DENIED_CLAIM_SECONDS: Final = 10.0
+"""How long emails are claimed before their envelopes after a denied claim. A paused broadcast cancels
+hundreds of waiting emails, and servers count each envelope against their limits."""
 GRACE_SECONDS: Final = 0.01
 """How long a send loop waits for replies that should be there already."""
 
@@ -196,17 +197,26 @@ class SendLoop:
             self._session = session
             if obstacle := session.obstacle(mail):
                 return Refused(self._pool.name, ErrorOwner.CONTENT, obstacle, elsewhere=True)
+            if self._pool.claims_first and not await self._claim(email):
+                return None
             since = monotonic()
         replies = await session.send_envelope(mail, ahead=self._pool.sends_ahead)
-        if not await self._record_and_claim(email):
+        if not await self._claim(email):
             return None
         since = since or monotonic()
-        self._start_timer()
-        following = None if mail.is_large else self._take_next(session)
+        following = self._take_next(session) if self._may_announce_behind(mail) else None
         self._following = following
         reply = await session.send_body(mail, self._data_seconds, following.mail if following else None)
         self._scheduler.record_duration(self._lane, monotonic() - since)
         return accepted_response(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
+
+    async def _claim(self, email: QueuedEmail) -> bool:
+        """Claim an email that has a connection. Returns whether it may be sent."""
+        if not await self._record_and_claim(email):
+            self._pool.claim_first(DENIED_CLAIM_SECONDS)
+            return False
+        self._start_timer()
+        return True
 
     async def _record_and_claim(self, email: QueuedEmail | None = None) -> bool:
         """Record the last response, if there is one, and claim `email`. Returns whether it may be sent."""
@@ -227,14 +237,20 @@ class SendLoop:
             self._unrecorded = None
         return is_allowed
 
+    def _may_announce_behind(self, mail: Mail) -> bool:
+        """Whether the next envelope may go out with this body.
+
+        The next email then waits for the reply to this one, however late it is. Only bulk emails can wait.
+        """
+        is_paused = self._pool.claims_first or not self._pool.sends_ahead
+        return self._lane is Priority.BULK and not mail.is_large and not is_paused
+
     def _take_next(self, session: SmtpSession | None = None) -> QueuedEmail | None:
         """The next email for this slot. With a `session`, only one that can be announced with its body."""
         email = self._scheduler.successor(self._lane)
         if not isinstance(email, QueuedEmail):
             return None
-        if session and not (self._pool.joins_emails and session.can_follow(email.mail)):
-            return None
-        if session and email.send.is_stopped:
+        if session and (email.send.is_stopped or not session.can_follow(email.mail)):
             return None
         self._scheduler.take(self._lane)
         return email
@@ -256,10 +272,7 @@ class SendLoop:
             self._timer.set(GRACE_SECONDS)
 
     def _mark_late(self) -> None:
-        """Let other emails use another connection, also the announced one, whose body is never sent here."""
-        if self._following is not None:
-            self._pool.pause_joining(LATE_REPLY_SECONDS)
-        self._put_back_following()
+        """Let the waiting emails use another connection."""
         self._is_late = True
         self._scheduler.count_late(self._lane, 1)
 

@@ -13,9 +13,12 @@ from tidings.email.providers.smtp.replies import CLOSING, Stage
 from tidings.email.providers.smtp.server import SmtpServer
 from tidings.email.providers.smtp.wire import SmtpReply, Wire
 
-IDLE_SECONDS: Final = 30.0
+IDLE_SECONDS: Final = 120.0
+"""Servers wait five minutes for a command (RFC 5321, 4.5.3.2.7), and some firewalls only four."""
 UNPROBED_SECONDS: Final = 1.0
 EMAILS_PER_CONNECTION: Final = 1000
+EMAILS_PER_EXIM_CONNECTION: Final = 10
+"""Exim accepts more, but keeps them until its next queue run (`smtp_accept_queue_per_connection`)."""
 USUAL_EMAILS: Final = 100
 """Some servers accept no more over one connection, and they say so in many different ways."""
 
@@ -43,6 +46,7 @@ class SmtpSession:
         """Whether the last email was finished."""
         self._used_at = monotonic()
         self._emails = 0
+        self._max_emails = EMAILS_PER_CONNECTION
         self.is_reused = False
         """Whether the connection had another use before the current email."""
 
@@ -56,7 +60,7 @@ class SmtpSession:
         wire = await _connect(server, seconds)
         session = cls(wire, seconds)
         try:
-            await session._read_positive_reply(Stage.CONNECT)
+            await session._read_greeting()
             await session._send_ehlo(server)
             if server.tls == "starttls":
                 await session._start_tls(server)
@@ -72,6 +76,12 @@ class SmtpSession:
     def usable(self) -> bool:
         """Whether another command can follow: the connection is open, and no reply or body is pending."""
         return self._wire.in_step and not self._closing and not self.awaits_body
+
+    @property
+    def can_be_reused(self) -> bool:
+        """Whether the connection is `usable`, has not been idle for long, and may carry another email."""
+        is_recent = monotonic() - self._used_at <= IDLE_SECONDS
+        return self.usable and is_recent and self._emails < self._max_emails
 
     @property
     def is_announced(self) -> bool:
@@ -100,7 +110,7 @@ class SmtpSession:
         Copies would need another round trip, and their replies are not safe to match if one is missing.
         """
         is_simple = len(mail.envelope.recipients) == 1 and self.obstacle(mail) is None
-        return is_simple and self._pipelines and self._emails < EMAILS_PER_CONNECTION
+        return is_simple and self._pipelines and self._emails < self._max_emails
 
     def obstacle(self, mail: Mail) -> str | None:
         """The reason why this server cannot accept the email, if that is known before sending it."""
@@ -114,16 +124,16 @@ class SmtpSession:
 
     async def ready(self) -> bool:
         """Whether an idle connection can send the next email."""
-        idle = monotonic() - self._used_at
         self.is_reused = True
-        if not self.usable or self._emails >= EMAILS_PER_CONNECTION or idle > IDLE_SECONDS:
+        if not self.can_be_reused:
             return False
-        if not self._is_clean or idle >= UNPROBED_SECONDS:
+        if not self._is_clean or monotonic() - self._used_at >= UNPROBED_SECONDS:
             # If RSET fails, it is safe to use another connection, because MAIL has not been sent.
             try:
-                await self.reset()
+                await self._send_checked_command(Stage.MAIL, b"RSET\r\n")
             except SmtpError:
                 return False
+            self._is_clean = True
         return True
 
     @property
@@ -197,15 +207,6 @@ class SmtpSession:
         self._is_clean = True
         return reply
 
-    async def reset(self) -> None:
-        """Cancel an unfinished email, and check whether the server responds.
-
-        Raises:
-            SmtpError: the server is not responding.
-        """
-        await self._send_checked_command(Stage.MAIL, b"RSET\r\n")
-        self._is_clean = True
-
     async def quit(self) -> None:
         """Send QUIT and close the connection, whatever the server replies."""
         if self.usable:
@@ -229,6 +230,11 @@ class SmtpSession:
         if ahead:
             commands.append(b"DATA\r\n")
         return commands
+
+    async def _read_greeting(self) -> None:
+        greeting = await self._read_positive_reply(Stage.CONNECT)
+        if "Exim" in greeting.text.split():
+            self._max_emails = EMAILS_PER_EXIM_CONNECTION
 
     async def _send_ehlo(self, server: SmtpServer) -> None:
         # Our own IP address is a valid name that needs no DNS (RFC 5321, section 4.1.3).
@@ -314,8 +320,8 @@ async def _connect(server: SmtpServer, seconds: float) -> Wire:
 def _connect_failure(server: SmtpServer, error: Exception) -> OperatorNeeded | ConversationLost:
     if isinstance(error, ssl.SSLCertVerificationError):
         return OperatorNeeded(
-            f"The certificate of {server} cannot be trusted: {error.verify_message}. Renew it on that "
-            "server, or set `ca_file` in the providers file to the certificate of its authority"
+            f"The certificate of {server} cannot be trusted: {error.verify_message}. Renew it, or name it as "
+            "`ca_file` in the providers file. Without a login, `tls` or TIDINGS_EMAIL_SMTP_TLS can be `none`"
         )
     hint = f" (is `tls` = {server.tls} right for this port?)" if isinstance(error, ssl.SSLError) else ""
     message = f"{type(error).__name__} {error}".rstrip()
