@@ -49,7 +49,7 @@ SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus p
 	curl git systemd gcc libc6-dev
 LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
 	msmtp php-cli libphp-phpmailer node-nodemailer \
-	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel npm
+	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel spamassassin npm
 SHELL_SCRIPTS := .ci/run $(filter-out %.env %.conf,$(wildcard deploy/compose/*)) deploy/server/deploy \
 	$(wildcard deploy/systemd/*/*.sh scripts/*.sh tests/*/*/*.sh)
 # These scripts define names for other scripts, which the linter takes for unused.

@@ -33,10 +33,8 @@ LocaleAndChannel = tuple[str, Channel]
 _MARKUP = ("html", "mjml")
 
 # How the preheader is hidden: the line that mail clients show beside the subject.
-_PREHEADER_STYLE = (
-    "display:none;font-size:1px;line-height:1px;max-height:0;max-width:0;opacity:0;overflow:hidden;"
-    "mso-hide:all"
-)
+# A tiny font, which is usual here, would count as a sign of spam.
+_PREHEADER_STYLE = "display:none;max-height:0;max-width:0;opacity:0;overflow:hidden;mso-hide:all"
 # Clients fill the line up with the text that follows; these print nothing and keep it from following.
 _PREHEADER_PADDING = "&#847;&zwnj;&nbsp;" * 90
 _MARK = re.compile("\0([^\0:]*):(\\d+)\0")
