@@ -56,6 +56,7 @@ LONGEST_FILES = (
     "tests/cli/test_prove.py",
     "tests/upgrades/test_rolling_upgrade.py",
     "tests/deploy/test_server.py",
+    "tests/journeys/test_mail_servers.py",
     "tests/deploy/test_dist.py",
     "tests/journeys/test_merge_kills.py",
 )
