@@ -145,6 +145,22 @@ async def test_critical_email_during_a_broadcast(broadcasts: Broadcasts) -> None
     assert (await broadcasts.wait_for("finished"))["progress"]["sent"] == FEW
 
 
+async def test_paused_broadcast_names_few_further_recipients(broadcasts: Broadcasts) -> None:
+    """The cancelled emails in the worker get no envelope, because mail servers count these."""
+    stack = broadcasts.stack
+    await stack.faults(
+        {"provider": "smtp", "stage": "rcpt", "latency_s": 0.001, "match": broadcasts.group},
+        {"provider": "smtp", "stage": "data", "latency_s": 0.5, "match": broadcasts.group},
+    )
+    await broadcasts.send(SEVERAL_ROUNDS)
+    await broadcasts.wait_for("running", sent=1)
+    await broadcasts.change("pause")
+    await stack.wait_settled(await stack.accept(priority="bulk"))  # it waits behind the others
+    envelopes, bodies = (await stack.http.get(f"{stack.simulator}/api/faults")).json()["faults"]
+    assert (await stack.http.delete(f"{stack.gateway}/v1/broadcasts/{broadcasts.id}")).is_success
+    assert envelopes["fired"] - bodies["fired"] < SEVERAL_ROUNDS / 5
+
+
 async def test_outage_of_an_hour(broadcasts: Broadcasts) -> None:
     """After an hour without a mail server, a broadcast continues, and each recipient gets one email."""
     stack = broadcasts.stack

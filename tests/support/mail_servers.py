@@ -47,6 +47,7 @@ class MailServer(ABC):
     host: ClassVar[str]
     domain: ClassVar[str]
     command: ClassVar[tuple[str, ...]]
+    queue_command: ClassVar[str]
     log_file: ClassVar[str]
     complaint: ClassVar[re.Pattern[str]]
     """The words with which the log blames a client."""
@@ -97,6 +98,10 @@ class MailServer(ABC):
         file = self.root / self.log_file
         return file.read_text() if file.exists() else ""
 
+    def queue(self) -> str:
+        """The list of waiting emails."""
+        return self._shell(self.queue_command)
+
     def arrivals(self, subject: str) -> list[Arrival]:
         """The emails with this subject in the mailbox."""
         for file in (self.root / "home/ada/Maildir/new").glob("*"):
@@ -120,8 +125,8 @@ class MailServer(ABC):
     def _write(self, name: str, text: str) -> None:
         (self.root / name).write_text(f"{text}\n")
 
-    def _shell(self, script: str) -> None:
-        _run(require_program("chroot"), self.root, "sh", "-ec", script, env=_ENVIRONMENT)
+    def _shell(self, script: str) -> str:
+        return _run(require_program("chroot"), self.root, "sh", "-ec", script, env=_ENVIRONMENT)
 
 
 class Postfix(MailServer):
@@ -131,6 +136,7 @@ class Postfix(MailServer):
     host = "127.0.0.10"
     domain = "postfix.shop.example"
     command = ("postfix", "start-fg")
+    queue_command = "postqueue -j"
     log_file = "var/log/mail.log"
     complaint = re.compile(r".*(?:warning|too many|lost connection|timeout|improper).*")
 
@@ -140,7 +146,8 @@ class Postfix(MailServer):
 
     def configure(self, other: MailServer) -> None:
         relay, submission = f"{self.host}:{self.relay_port}", f"{self.host}:{self.port}"
-        self._write("etc/postfix/transport", f"{other.domain} smtp:[{other.host}]:{other.port}")
+        routes = f"{other.domain}=smtp:[{other.host}]:{other.port},"
+        routes += f"{BOUNCE_DOMAIN}=smtp:[127.0.0.1]:{self.bounce_port}"
         self._write("etc/postfix/sasl/smtpd.conf", "pwcheck_method: auxprop\nmech_list: PLAIN LOGIN")
         self._shell(
             f"""postconf myhostname={self.domain} mydestination={self.domain} home_mailbox=Maildir/ \\
@@ -148,7 +155,7 @@ class Postfix(MailServer):
                 maillog_file=/{self.log_file} smtp_dns_support_level=disabled \\
                 smtpd_tls_cert_file=/etc/mail.crt smtpd_tls_key_file=/etc/mail.key \\
                 smtpd_sasl_local_domain={self.domain} cyrus_sasl_config_path=/etc/postfix/sasl \\
-                transport_maps=texthash:/etc/postfix/transport 'relayhost=[127.0.0.1]:{self.bounce_port}'
+                'transport_maps=inline:{{{routes}}}'
             postconf -MX smtp/inet
             postconf -M '{relay}/inet={relay} inet n - n - - smtpd'
             postconf -M '{submission}/inet={submission} inet n - n - - smtpd'
@@ -169,6 +176,7 @@ class Exim(MailServer):
     host = "127.0.0.30"
     domain = "exim.shop.example"
     command = ("exim4", "-bdf", "-q30m")
+    queue_command = "exim4 -bp"
     log_file = "var/log/exim4/mainlog"
     complaint = re.compile(r".*(?:error|too many|dropped|unexpected|timeout|no immediate delivery).*")
 
@@ -216,6 +224,7 @@ def _read_arrival(raw: bytes) -> Arrival:
     return Arrival(recipient, headers["subject"], headers.get_all("received")[-1], raw)
 
 
-def _run(*command: str | Path, env: dict[str, str] | None = None) -> None:
+def _run(*command: str | Path, env: dict[str, str] | None = None) -> str:
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=env)
     assert done.returncode == 0, f"{command}:\n{done.stdout}\n{done.stderr}"
+    return done.stdout

@@ -41,6 +41,9 @@ class WatchedSend(Send[Any, Any]):
     def is_stopped(self) -> bool:
         return self.stopped
 
+    async def is_cancelled(self) -> bool:
+        return self.claim is forbid
+
 
 async def record_and_claim(
     answers: Sequence[tuple[WatchedSend, ProviderResponse]], following: Sequence[WatchedSend]

@@ -100,6 +100,10 @@ class Send(Generic[Content, Target]):
         """Whether permission to send is certain to be denied, so that the provider need not even connect."""
         return False
 
+    async def is_cancelled(self) -> bool:
+        """Ask the ledger whether the notification was cancelled. Unlike a claim, this changes nothing."""
+        return False
+
     @property
     def retry_window(self) -> float:
         """For how many seconds from now its provider may repeat a request whose outcome is unknown."""

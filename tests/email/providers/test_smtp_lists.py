@@ -173,6 +173,7 @@ async def test_cancelled_emails_get_no_envelopes(priority: Priority) -> None:
         await send_list(provider, sends)
     assert server.named == [send.outbound.target for send in (first, cancelled[0], last)]
     assert Counter(server.arrived) == each_once([first, last])
+    assert last.claims == 1
 
 
 async def test_stopped_emails_need_no_connection() -> None:

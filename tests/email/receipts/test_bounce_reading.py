@@ -38,6 +38,7 @@ def receipts_in(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
         ("5.0.0", "smtp; 550 go away", (SOFT, None)),
         ("5.0.0", "smtp; 550 Unrouteable address", (HARD, ADDRESS)),
         ("5.0.0", "smtp; 550-Unrouteable address 550 Sender verify failed", (SOFT, None)),
+        ("5.0.0", "smtp; 550-Verification failed for <b@shop.example> 550-Unrouteable address", (SOFT, None)),
         ("5.2.2", "smtp; 552 5.2.2 over quota", (SOFT, ADDRESS)),
         ("4.2.2", "smtp; 452 4.2.2 over quota", (SOFT, ADDRESS)),
         ("4.4.7", "smtp; delivery time expired", (SOFT, None)),
@@ -137,22 +138,19 @@ def test_text_explains_report_without_diagnostic_code() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "reason"),
+    ("text", "shown"),
     [
-        (f"{ADDRESS}: 550 5.1.1 No such user", "550 5.1.1 No such user"),
-        (f"  {ADDRESS}\r\n    Unrouteable address", "Unrouteable address"),
-        (f"  {ADDRESS}\r\n    Mailing to remote domains not supported", "remote domains not supported"),
+        (f"{ADDRESS}: 550 5.1.1 No such user", f"{ADDRESS}: 550 5.1.1 No such user"),
+        (f"  {ADDRESS}\r\n    Unrouteable address", f"{ADDRESS} Unrouteable address"),
+        (f"  {ADDRESS}\r\n    Only local emails", f"{ADDRESS} Only local emails"),
+        (f"To: {ADDRESS}\r\nSubject: Your code is 481516", ""),
     ],
 )
-def test_timeline_gets_the_reason_from_the_text(text: str, reason: str) -> None:
-    """Without a diagnostic code, the detail has the words about the address, also unknown ones."""
+def test_timeline_gets_the_reason_from_the_text(text: str, shown: str) -> None:
+    """Without a diagnostic code, the detail has the words about the address, but none from the email."""
     mail = delivery_report(failure(ADDRESS, status="5.0.0", diagnostic=""))
-    other = "bob@example.com\r\n  Mailbox full"
-    (receipt,) = read_bounce(
-        mail.replace(b"I'm sorry", f"{text}\r\n\r\n{other}\r\n\r\nI'm sorry".encode()), path_of()
-    )
-    assert receipt.detail.startswith("5.0.0 ")
-    assert receipt.detail.endswith(reason)
+    (receipt,) = read_bounce(mail.replace(b"I'm sorry", f"{text}\r\n\r\nI'm sorry".encode()), path_of())
+    assert receipt.detail == f"5.0.0 {shown}".strip()
 
 
 @pytest.mark.parametrize(

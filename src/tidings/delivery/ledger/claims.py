@@ -146,6 +146,13 @@ class SendClaim:
         # With `fail_over`, the previous provider may have accepted the message.
         return self._provider is None or self.policy is not WhenAmbiguous.FAIL_OVER
 
+    async def is_cancelled(self) -> bool:
+        """Whether Redis already knows that a claim would be denied because of a cancel."""
+        try:
+            return isinstance(await self._arbiter.ledger.history(self._id), Cancelled)
+        except LedgerUnavailable:
+            return False
+
     def plan_ledger_step(
         self, provider: Provider[Any, Any], *, in_batch: bool
     ) -> SendClaimRequest | EntryChange | Outcome | None:

@@ -65,6 +65,9 @@ class InFlightSend(Send[Any, Any]):
     def is_stopped(self) -> bool:
         return self.is_given_up or (self.claim is not None and self.claim.has_expired_for(self.provider))
 
+    async def is_cancelled(self) -> bool:
+        return self.claim is not None and await self.claim.is_cancelled()
+
     @property
     def is_given_up(self) -> bool:
         """Whether this send must no longer be made.

@@ -117,11 +117,12 @@ def _deliveries(blocks: list[Fields], mail: BounceMail, bounced: Bounced) -> Ite
             chosen.append((fields, address))
     if not chosen:
         return
-    named, explanation, _ = bounce_words.passage_about(mail.text, bounced)
+    passage = bounce_words.passage_about(mail.text, bounced)
+    explanation = passage.about
     reasons = bounce_words.reply_in(explanation), bounce_words.reason_in(explanation)
     quoted = next(filter(cause_of, reasons), "")
     # OpenSMTPD, and Exim for its own errors, give the reason only in the text.
-    words = " ".join((quoted or (explanation if named else "")).split())
+    words = bounce_words.paragraph_for_address(passage)
     for fields, address in sorted(chosen, key=lambda one: one[1] is None)[:_MAX_RECIPIENTS]:
         if verdict := _verdict(fields, address, explanation, quoted):
             yield verdict, address, f"{fields['status'][0]} {fields['diagnostic-code'][0] or words}"

@@ -114,11 +114,22 @@ def passage_about(text: str, bounced: Bounced) -> Passage:
     return Passage(address, "\n".join(lines) or text, "" if names_others else text)
 
 
+def paragraph_for_address(passage: Passage) -> str:
+    """The first paragraph of a passage, if it begins with the address. Other texts may quote the email."""
+    paragraph = _PARAGRAPH.split(passage.about, maxsplit=1)[0]
+    return " ".join(paragraph.split()) if passage.address and _begins_with(paragraph, passage.address) else ""
+
+
 def _is_about_another(line: str, found: list[str]) -> bool:
-    """Whether a line begins with a host or an address, possibly after a bullet or a code."""
+    """Whether a line begins with a host or an address."""
     if _TRANSCRIBED.match(line):
         return True
-    return bool(found) and not any(map(str.isalpha, line.partition(found[0])[0]))
+    return bool(found) and _begins_with(line, found[0])
+
+
+def _begins_with(text: str, address: str) -> bool:
+    """Whether a text begins with the address, possibly after a bullet or a code."""
+    return not any(map(str.isalpha, text.partition(address)[0]))
 
 
 def copies_of(mail: BounceMail) -> frozenset[str]:

@@ -41,7 +41,7 @@ class SmtpPool:
         self._idle: list[SmtpSession] = []
         self._closed = False
         self._sends_ahead_from = 0.0
-        self._claims_first_until = 0.0
+        self._expects_cancels_until = 0.0
         self._open = 0
         self._opening = 0
         # Reading these numbers on request costs less than counting each change.
@@ -56,13 +56,13 @@ class SmtpPool:
         return monotonic() >= self._sends_ahead_from
 
     @property
-    def claims_first(self) -> bool:
-        """Whether an email is claimed before its envelope, instead of just before its body."""
-        return monotonic() < self._claims_first_until
+    def expects_cancels(self) -> bool:
+        """Whether an email only gets an envelope after the ledger has said that it is not cancelled."""
+        return monotonic() < self._expects_cancels_until
 
-    def claim_first(self, seconds: float) -> None:
-        """For this time, send an envelope only after the email has been claimed."""
-        self._claims_first_until = monotonic() + seconds
+    def expect_cancels(self, seconds: float) -> None:
+        """For this time, ask the ledger about each email before its envelope."""
+        self._expects_cancels_until = monotonic() + seconds
 
     def pause_sending_ahead(self, seconds: float) -> None:
         """For this time, send DATA only after the replies to the envelope."""

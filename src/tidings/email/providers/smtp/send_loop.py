@@ -30,7 +30,7 @@ for this time. Each such case costs a connection."""
 MISSING_REPLY_SECONDS: Final = 3600.0
 """The same after a missing reply, because a server may lose commands that come early."""
 DENIED_CLAIM_SECONDS: Final = 10.0
-"""How long emails are claimed before their envelopes after a denied claim. A paused broadcast cancels
+"""How long the ledger is asked before each envelope after a denied claim. A paused broadcast cancels
 hundreds of waiting emails, and servers count each envelope against their limits."""
 GRACE_SECONDS: Final = 0.01
 """How long a send loop waits for replies that should be there already."""
@@ -190,33 +190,34 @@ class SendLoop:
         else:
             self._release_session()
             await self._record_and_claim()  # connecting may take long
-            if email.has_ended or (email.send.is_stopped and not await self._record_and_claim(email)):
+            if email.has_ended or (await self._will_be_denied(email) and not await self._claim(email)):
                 return None
             self._start_timer()
             session = await self._pool.take(fresh=fresh)
             self._session = session
             if obstacle := session.obstacle(mail):
                 return Refused(self._pool.name, ErrorOwner.CONTENT, obstacle, elsewhere=True)
-            if self._pool.claims_first and not await self._claim(email):
-                return None
             since = monotonic()
         replies = await session.send_envelope(mail, ahead=self._pool.sends_ahead)
         if not await self._claim(email):
             return None
         since = since or monotonic()
+        self._start_timer()
         following = self._take_next(session) if self._may_announce_behind(mail) else None
         self._following = following
         reply = await session.send_body(mail, self._data_seconds, following.mail if following else None)
         self._scheduler.record_duration(self._lane, monotonic() - since)
         return accepted_response(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
 
+    async def _will_be_denied(self, email: QueuedEmail) -> bool:
+        return email.send.is_stopped or (self._pool.expects_cancels and await email.send.is_cancelled())
+
     async def _claim(self, email: QueuedEmail) -> bool:
-        """Claim an email that has a connection. Returns whether it may be sent."""
-        if not await self._record_and_claim(email):
-            self._pool.claim_first(DENIED_CLAIM_SECONDS)
-            return False
-        self._start_timer()
-        return True
+        """Returns whether the email may be sent."""
+        is_allowed = await self._record_and_claim(email)
+        if not is_allowed:
+            self._pool.expect_cancels(DENIED_CLAIM_SECONDS)
+        return is_allowed
 
     async def _record_and_claim(self, email: QueuedEmail | None = None) -> bool:
         """Record the last response, if there is one, and claim `email`. Returns whether it may be sent."""
@@ -242,7 +243,7 @@ class SendLoop:
 
         The next email then waits for the reply to this one, however late it is. Only bulk emails can wait.
         """
-        is_paused = self._pool.claims_first or not self._pool.sends_ahead
+        is_paused = self._pool.expects_cancels or not self._pool.sends_ahead
         return self._lane is Priority.BULK and not mail.is_large and not is_paused
 
     def _take_next(self, session: SmtpSession | None = None) -> QueuedEmail | None:
