@@ -13,6 +13,8 @@ from hyperframe.frame import GoAwayFrame
 
 MAX_BODY_BYTES = 64 * 1024
 LINGER_SECONDS = 0.5
+GRACE_SECONDS = 60.0
+"""How long a graceful shutdown waits for the client to read its responses and close the connection."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,18 +118,18 @@ class ApnsConnection(asyncio.Protocol):
                 # After its own GOAWAY, the library would send nothing more.
                 self._last = self._h2.highest_inbound_stream_id
                 self._transport.write(GoAwayFrame(0, last_stream_id=self._last).serialize())
-                self._linger()
+                self._linger(GRACE_SECONDS)
             self._send_response(stream, answer)
         else:
             last = stream if answer is ConnectionEnd.GOAWAY_PROCESSED else self._last_responded_stream
             self._h2.close_connection(last_stream_id=last)
             self._flush()
-            self._linger()
+            self._linger(LINGER_SECONDS)
 
-    def _linger(self) -> None:
+    def _linger(self, seconds: float) -> None:
         # If unread requests are left when the connection closes, the system discards data that the client has
         # not read yet.
-        asyncio.get_running_loop().call_later(LINGER_SECONDS, self._transport.close)
+        asyncio.get_running_loop().call_later(seconds, self._transport.close)
 
     def _send_response(self, stream: int, answer: ApnsResponse) -> None:
         headers = [(":status", str(answer.status)), *answer.headers.items()]
