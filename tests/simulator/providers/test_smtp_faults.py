@@ -85,16 +85,6 @@ async def test_smtp_server_disconnects_after_reply(simulator: Simulator, stage: 
     assert (await simulator.http.get("/api/inbox")).json()["total"] == (stage == "data")
 
 
-async def test_smtp_connection_ends_after_too_many_resets(simulator: Simulator) -> None:
-    """Like real servers, the simulator does not let a client keep a connection open without emails."""
-    reader, writer = await asyncio.open_connection("127.0.0.1", simulator.smtp_port)
-    writer.write(b"HELO me\r\n" + b"RSET\r\n" * 11)
-    replies = (await reader.read()).splitlines()
-    assert replies[2:] == [*[b"250 2.0.0 Ok"] * 10, b"554 Too many nonmail commands"]
-    writer.close()
-    await writer.wait_closed()
-
-
 async def test_smtp_pipelining(simulator: Simulator) -> None:
     """PIPELINING is offered, and commands in one packet get their replies in order."""
     reader, writer = await asyncio.open_connection("127.0.0.1", simulator.smtp_port)

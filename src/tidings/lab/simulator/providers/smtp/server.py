@@ -25,8 +25,6 @@ HOSTNAME = "simulator.tidings.test"
 IDENT = "Tidings simulator"
 MAX_MESSAGE_BYTES = 25 * 1024 * 1024
 IDLE_SECONDS = 900.0
-MAX_RESETS = 10
-"""How often a connection may send RSET without an email. This is Exim's default, and Postfix allows more."""
 
 AnnounceEmail = Callable[[ArrivedEmail, int], None]
 """Reports the events of an accepted email, which has this queue id."""
@@ -151,7 +149,6 @@ class SmtpConnection(SMTP):
             loop=asyncio.get_running_loop(),
         )
         self._handler = handler
-        self._resets = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Store the connection, to close it with the server. After STARTTLS, this is called again."""
@@ -167,16 +164,8 @@ class SmtpConnection(SMTP):
         refusal = await self._handler.refusal(self, "starttls", "220 Ready to start TLS")
         await (self.push(refusal) if refusal else super().smtp_STARTTLS(arg))
 
-    async def smtp_RSET(self, arg: str) -> None:
-        """Reset the envelope, unless the client only keeps the connection open."""
-        self._resets += 1
-        if self._resets > MAX_RESETS:
-            await say_and_hang_up(self, "554 Too many nonmail commands")
-        await super().smtp_RSET(arg)
-
     async def smtp_DATA(self, arg: str) -> None:
         """Read an email, unless a fault prevents it."""
-        self._resets = 0
         recipients = self.envelope.rcpt_tos if self.envelope else []
         go_on = "354 End data with <CR><LF>.<CR><LF>"
         refusal = await self._handler.refusal(self, "data_start", go_on, *recipients) if recipients else None
