@@ -84,9 +84,12 @@ class Mailing:
         found = await self.list_all(f"/broadcasts/{broadcast}/recipients", "recipients", addresses=True)
         return {one["address"]: one for one in found}
 
+    async def progress(self, broadcast):
+        return (await self.call("GET", f"/broadcasts/{broadcast}")).json()["progress"]
+
     async def wait_for_progress(self, broadcast, condition):
         async def holds():
-            return condition((await self.call("GET", f"/broadcasts/{broadcast}")).json()["progress"])
+            return condition(await self.progress(broadcast))
 
         await eventually(holds, within=LONG_TIMEOUT)
 
@@ -224,6 +227,7 @@ async def test_restart_during_sends(mailing):
     broadcast = await mailing.broadcast(readers)
     await eventually(lambda: bool(mailing.server.arrivals(mailing.subject)))
     mailing.server.kill()
+    assert (await mailing.progress(broadcast))["sent"] < len(readers)
     await mailing.server.start()
     await mailing.wait_for_progress(broadcast, lambda now: now["sent"] == len(readers))
     recipients = await mailing.recipients(broadcast)

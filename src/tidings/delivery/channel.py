@@ -101,7 +101,7 @@ class Send(Generic[Content, Target]):
         return False
 
     async def is_cancelled(self) -> bool:
-        """Ask the ledger whether the notification was cancelled. Unlike a claim, this changes nothing."""
+        """Whether the ledger contains a cancel for the notification. Unlike a claim, this changes nothing."""
         return False
 
     @property

@@ -39,6 +39,7 @@ def receipts_in(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
         ("5.0.0", "smtp; 550 Unrouteable address", (HARD, ADDRESS)),
         ("5.0.0", "smtp; 550-Unrouteable address 550 Sender verify failed", (SOFT, None)),
         ("5.0.0", "smtp; 550-Verification failed for <b@shop.example> 550-Unrouteable address", (SOFT, None)),
+        ("5.0.0", f"smtp; 550 Recipient verification failed for {ADDRESS}: user unknown", (HARD, ADDRESS)),
         ("5.2.2", "smtp; 552 5.2.2 over quota", (SOFT, ADDRESS)),
         ("4.2.2", "smtp; 452 4.2.2 over quota", (SOFT, ADDRESS)),
         ("4.4.7", "smtp; delivery time expired", (SOFT, None)),
@@ -149,7 +150,8 @@ def test_text_explains_report_without_diagnostic_code() -> None:
 def test_timeline_gets_the_reason_from_the_text(text: str, shown: str) -> None:
     """Without a diagnostic code, the detail has the words about the address, but none from the email."""
     mail = delivery_report(failure(ADDRESS, status="5.0.0", diagnostic=""))
-    (receipt,) = read_bounce(mail.replace(b"I'm sorry", f"{text}\r\n\r\nI'm sorry".encode()), path_of())
+    paragraphs = f"{text}\r\n\r\nbob@example.com\r\n  Mailbox full\r\n\r\nI'm sorry"
+    (receipt,) = read_bounce(mail.replace(b"I'm sorry", paragraphs.encode()), path_of())
     assert receipt.detail == f"5.0.0 {shown}".strip()
 
 

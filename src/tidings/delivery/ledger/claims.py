@@ -147,7 +147,7 @@ class SendClaim:
         return self._provider is None or self.policy is not WhenAmbiguous.FAIL_OVER
 
     async def is_cancelled(self) -> bool:
-        """Whether Redis already knows that a claim would be denied because of a cancel."""
+        """Whether Redis contains a cancel for the notification, so that a claim would be denied."""
         try:
             return isinstance(await self._arbiter.ledger.history(self._id), Cancelled)
         except LedgerUnavailable:

@@ -107,7 +107,7 @@ _PHRASES: Final = (
         Cause.SENDER,
         _wording(
             r"sender (?:address|domain|verif|rejected|denied)|of sender address|sending domain",
-            r"verification failed for",  # Exim, before the reason why it rejects the sender
+            r"(?<!recipient )verification failed for",  # Exim, before the reason why it rejects the sender
             r"sender s (?:e ?mail |mailbox |system )?(?:address|domain)",
             r"(?:invalid|unroutable|unrouteable|unknown|unverified|unauthori[sz]ed|verified) sender",
             rf"domain of (?:the )?sender|{_NO_DNS_RECORD}|is not verified|unregistered domains",

@@ -57,11 +57,11 @@ class SmtpPool:
 
     @property
     def expects_cancels(self) -> bool:
-        """Whether an email only gets an envelope after the ledger has said that it is not cancelled."""
+        """Whether the ledger is checked for a cancel before each envelope."""
         return monotonic() < self._expects_cancels_until
 
     def expect_cancels(self, seconds: float) -> None:
-        """For this time, ask the ledger about each email before its envelope."""
+        """For this time, check the ledger for a cancel before each envelope."""
         self._expects_cancels_until = monotonic() + seconds
 
     def pause_sending_ahead(self, seconds: float) -> None:

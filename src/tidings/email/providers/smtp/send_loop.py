@@ -30,7 +30,7 @@ for this time. Each such case costs a connection."""
 MISSING_REPLY_SECONDS: Final = 3600.0
 """The same after a missing reply, because a server may lose commands that come early."""
 DENIED_CLAIM_SECONDS: Final = 10.0
-"""How long the ledger is asked before each envelope after a denied claim. A paused broadcast cancels
+"""How long the ledger is checked before each envelope after a denied claim. A paused broadcast cancels
 hundreds of waiting emails, and servers count each envelope against their limits."""
 GRACE_SECONDS: Final = 0.01
 """How long a send loop waits for replies that should be there already."""
@@ -213,7 +213,7 @@ class SendLoop:
         return email.send.is_stopped or (self._pool.expects_cancels and await email.send.is_cancelled())
 
     async def _claim(self, email: QueuedEmail) -> bool:
-        """Returns whether the email may be sent."""
+        """Claim an email, and return whether it may be sent."""
         is_allowed = await self._record_and_claim(email)
         if not is_allowed:
             self._pool.expect_cancels(DENIED_CLAIM_SECONDS)
