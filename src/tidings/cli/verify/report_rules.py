@@ -109,8 +109,9 @@ def explain_empty_mailbox(seconds: float) -> StepResult:
     return failed(
         "no_bounce_email",
         f"The bounce mailbox got no report within {seconds:g} s",
-        "Check the bounce domain's MX record, and that port 25 leads to TIDINGS_EMAIL_BOUNCE_PORT. If the "
-        "relay replaces the return path, add `reports` to the providers file",
+        "Check that emails to the bounce domain reach TIDINGS_EMAIL_BOUNCE_PORT, through its MX record and "
+        "port 25, or a route in your own mail server. If the relay replaces the return path, add `reports` "
+        "to the providers file",
     )
 
 
