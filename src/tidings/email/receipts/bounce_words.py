@@ -115,7 +115,7 @@ def passage_about(text: str, bounced: Bounced) -> Passage:
 
 
 def paragraph_for_address(passage: Passage) -> str:
-    """The first paragraph of a passage, if it begins with the address. Others may quote the subject."""
+    """The first paragraph of a passage, if it begins with the address. The rest may quote the subject."""
     paragraph = _PARAGRAPH.split(passage.about, maxsplit=1)[0]
     return " ".join(paragraph.split()) if passage.address and _begins_with(paragraph, passage.address) else ""
 
