@@ -12,8 +12,8 @@ async def test_wrong_digest_templates_are_named(caller, world):  # noqa: F811 - 
     """An unfit template is refused. The doctor names it, and missing and archived ones, which are allowed."""
     ids = {kind: f"{kind}-{uuid4().hex}" for kind in ("fit", "unfit", "missing", "archived")}
 
-    async def put(name: str):
-        category = {"name": "Comments", "digest": {"template_id": name, "every": "week"}}
+    async def put(name: str, **fields):
+        category = {"name": "Comments", "digest": {"template_id": name, "every": "week"}, **fields}
         return await caller.put(f"/v1/categories/{name}", json=category)
 
     assert [(await put(name)).status_code for name in ids.values()] == [201] * 4
@@ -26,6 +26,8 @@ async def test_wrong_digest_templates_are_named(caller, world):  # noqa: F811 - 
     [fault] = answers["unfit"].json()["errors"]
     assert fault["field"] == "$.digest.template_id"
     assert "does not have: items." in fault["message"]
+    for spelling in (0, "false"):
+        assert (await put(ids["unfit"], required=spelling)).json()["errors"] == [fault]
 
     findings = {one["subject"]: one for one in (await caller.get("/v1/diagnosis")).json()["findings"]}
     found = {kind: findings.get(f"category {name}", {}) for kind, name in ids.items()}

@@ -43,6 +43,16 @@ async def test_erasure_waits_for_all_channels_of_the_request(gateway, second_gat
     assert (await gateway.post("/v1/users/erase", json=request)).json() == {"erased": []}
 
 
+async def test_erasure_with_a_number_as_external_id_waits(gateway):
+    """The gateway accepts a number for an id, as the user service does."""
+    number = uuid4().int % 10**15
+    goodbye = await send_goodbye(gateway, {"external_id": number, "email": fresh_address()})
+    response = await gateway.post("/v1/users/erase", json={"external_id": number, "after": goodbye})
+    result = response.raise_for_status().json()
+    assert len(result["erased"]) == 1
+    assert "erase_by" in result
+
+
 async def test_erasure_after_an_unknown_notification_changes_nothing(gateway, trying):
     """A test key does not see live notifications."""
     email = fresh_address()

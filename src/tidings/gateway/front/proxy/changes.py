@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from typing import Final
 from uuid import UUID
 
-import msgspec
 from litestar import Request
 from litestar.datastructures import State
 
@@ -19,11 +18,11 @@ from tidings.contracts.senders import NewSender, SendingDomains
 from tidings.contracts.users import Categories, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.outages import requiring_service
+from tidings.gateway.front.proxy.forwarding import decode_body
 from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
-from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import ascii_domain, normal_email
@@ -66,16 +65,14 @@ class ForwardedChangeValidator:
         if not request.user.may(Scope.USERS_READ if is_preview else Scope.USERS_WRITE):
             return
         if is_preview or (request.method, name) == ("PUT", "audiences"):
-            await self._receivers.start_copying(
-                _broadcasts_in(replace_lone_surrogates(await request.body())), request.user
-            )
+            await self._receivers.start_copying(_broadcasts_in(await request.body()), request.user)
         match request.method, name:
             case "PUT", "senders":
-                domain = _domain_in(replace_lone_surrogates(await request.body()))
+                domain = _domain_in(await request.body())
                 if domain is not None:
                     await self._check_domain(domain)
             case "PUT", "categories":
-                await self._check_digest(replace_lone_surrogates(await request.body()))
+                await self._check_digest(await request.body())
             # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
             case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
                 await self._refuse_used_sender(changed_id)
@@ -108,10 +105,12 @@ class ForwardedChangeValidator:
         A missing template passes, because it may be created later. So does one that cannot be read now. The
         command `tidings doctor` checks those.
         """
+        category = decode_body(NewCategory, body)
+        if category is None or not category.digest:
+            return
         try:
-            digest = msgspec.json.decode(body, type=NewCategory).digest
-            template = await self._templates.newest(digest.template_id, fresh=True) if digest else None
-        except (ValueError, RecursionError, RemoteUnavailable, RemoteProblem):
+            template = await self._templates.newest(category.digest.template_id, fresh=True)
+        except (RemoteUnavailable, RemoteProblem):
             return
         if template and (fault := unfit_for_digests(template)):
             raise invalid_field("$.digest.template_id", f"{fault}. {REMEDY}")
@@ -155,10 +154,7 @@ class ForwardedChangeValidator:
 
 def _broadcasts_in(body: bytes) -> list[UUID]:
     """The broadcasts that the filter in a request names. The user service rejects invalid filters."""
-    try:
-        parts = [msgspec.json.decode(body)]
-    except (ValueError, RecursionError):
-        return []
+    parts = [decode_body(object, body)]
     named: set[UUID | None] = set()
     while parts:
         match parts.pop():
@@ -175,8 +171,10 @@ def _broadcasts_in(body: bytes) -> list[UUID]:
 
 def _domain_in(body: bytes) -> str | None:
     """The domain of the address in a request, in lower case and in ASCII; None if the request is invalid."""
+    sender = decode_body(NewSender, body)
+    if sender is None:
+        return None
     try:
-        address = msgspec.json.decode(body, type=NewSender).address
-        return ascii_domain(normal_email(address).rpartition("@")[2])
-    except (ValueError, RecursionError):  # errors of msgspec and of addresses are ValueErrors
+        return ascii_domain(normal_email(sender.address).rpartition("@")[2])
+    except ValueError:
         return None

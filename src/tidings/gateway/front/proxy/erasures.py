@@ -15,9 +15,8 @@ from tidings.contracts.codes import Status
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER, ErasureResult, NewErasure
 from tidings.contracts.warnings import WARNING_HEADER, RequestWarning, warning_headers
-from tidings.gateway.front.proxy.forwarding import ForwardingPolicy, buffer_body
+from tidings.gateway.front.proxy.forwarding import ForwardingPolicy, buffer_body, decode_body
 from tidings.kit.errors import Unavailable, invalid_field
-from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
 
@@ -66,8 +65,9 @@ class LastNotifications(SqlStore):
             return policy
         policy = await buffer_body(request, policy)
         headers = dict(policy.headers)
-        if after := _read_after(policy.body or b""):
-            awaited = await self._find_awaited(after, request.user)
+        erasure = decode_body(NewErasure, policy.body or b"")
+        if erasure and erasure.after:
+            awaited = await self._find_awaited(erasure.after, request.user)
             headers[LAST_NOTIFICATIONS_HEADER] = msgspec.json.encode(awaited).decode()
         return replace(policy, headers=headers)
 
@@ -100,10 +100,3 @@ class LastNotifications(SqlStore):
 
 def _is_erasure(request: Request[Principal, None, State]) -> bool:
     return (request.method, request.scope["path"]) == ("POST", "/v1/users/erase")
-
-
-def _read_after(body: bytes) -> UUID | None:
-    try:
-        return msgspec.json.decode(replace_lone_surrogates(body), type=NewErasure).after
-    except (ValueError, RecursionError):
-        return None  # the user service names the errors

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from http import HTTPStatus
-from typing import Any
+from typing import Any, TypeVar
 
 import aiohttp
 import msgspec
@@ -14,9 +14,10 @@ from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
 from yarl import URL
 
-from tidings.kit.errors import ContentTooLarge, Problem, ProblemError, TooSlow, Unavailable
+from tidings.kit.errors import ContentTooLarge, Problem, ProblemError, TooSlow, Unavailable, Unprocessable
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.duplex import DuplexResponse
+from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import PROBLEM_JSON
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.telemetry.logs import trace_headers
@@ -27,6 +28,8 @@ BODY_HEADERS = ("content-type", "content-length")
 AUTOMATIC_HEADERS = ("Accept", "Accept-Encoding", "Content-Type", "User-Agent")
 """Headers that aiohttp would add."""
 WITHOUT_BODY = frozenset({HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED})
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -104,6 +107,14 @@ async def buffer_body(request: Request[Any, Any, Any], policy: ForwardingPolicy)
             message = f"The body is larger than {MAX_BODY_BYTES // 1024**2} MiB"
             raise ContentTooLarge(message, code="body_too_large")
     return replace(policy, body=bytes(body))
+
+
+def decode_body(kind: type[T], body: bytes) -> T | None:
+    """Decode a body as its service will. None if it is invalid, because the service names the errors."""
+    try:
+        return read_as(kind, decode_json(body))
+    except (ValueError, RecursionError, Unprocessable):
+        return None
 
 
 def query_of(request: Request[Any, Any, Any]) -> str:
