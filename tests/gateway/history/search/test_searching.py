@@ -75,12 +75,13 @@ async def test_user_id_in_upper_case(
 
 
 async def test_searching_by_state(send: Send, found: Found, admin: asyncpg.Connection) -> None:
-    """One or several states can be given."""
+    """One or several states can be given. A repeated state counts once."""
     failed, bounced, delivered = [await send() for _ in range(3)]
     for one, status in ((failed, "failed"), (bounced, "bounced"), (delivered, "delivered")):
         await change(admin, one, status=status)
     assert await found(status="failed") == [failed]
     assert await found(status=["failed", "delivered"]) == [delivered, failed]
+    assert await found(status=["failed", "failed"]) == [failed]
     assert await found(status="expired") == []
 
 
