@@ -34,8 +34,7 @@ class DeadLettersClient(HttpClient):
     """Dead letters through the public API.
 
     Open it with `async with DeadLettersClient.open(url, api_key) as dead_letters`. Every method may raise
-    `RemoteProblem` (rejected) and `RemoteUnavailable`. Writes are not retried: if there is no response, check
-    first whether the change was made.
+    `RemoteProblem` (rejected) and `RemoteUnavailable`.
     """
 
     @classmethod
