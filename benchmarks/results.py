@@ -62,9 +62,9 @@ async def _measure(admin_url: str) -> None:
     url = await provision(await create_migrated_database(admin_url), "gateway")
     async with open_schema(url, "gateway") as database:
         store = ResultStore(database)
-        await database.execute(_FILL, list(MailboxProvider), limit=120)
+        await database.execute(_FILL, list(MailboxProvider), timeout=120)
         await store.add_up()
-        await database.execute("vacuum analyze results, result_changes", limit=120)
+        await database.execute("vacuum analyze results, result_changes", timeout=120)
         month = span_asked_for(now() - timedelta(days=30), None, at=now())
         print_head("Filter", "`split`", "`by`", "Median")
         for filters, split, by in QUESTIONS:

@@ -50,7 +50,7 @@ async def test_acknowledged_message_is_not_delivered_again(broker: Broker, queue
     assert await broker.depth(queue) == 20
     consumer = await broker.consume(queue, script, concurrency=5)
     await eventually(lambda: len(script.ids) == 20)
-    await consumer.stop(limit=30)
+    await consumer.stop(timeout=30)
     assert script.ids == Counter(message.id for message in messages(20))
     assert await broker.depth(queue) == 0
 
@@ -99,7 +99,7 @@ async def test_stopping_consumer_finishes_current_work(broker: Broker, queue: st
     await broker.publish(queue, messages(5))
     consumer = await broker.consume(queue, gate, concurrency=2)
     await eventually(lambda: gate.waiting == 2)
-    stopping = asyncio.create_task(consumer.stop(limit=30))
+    stopping = asyncio.create_task(consumer.stop(timeout=30))
     await broker.ping()  # once this has responded, the broker knows that the consumer accepts no more
     gate.open.set()
     await stopping
@@ -114,7 +114,7 @@ async def test_stopping_consumer_hands_back_unfinished_messages(broker: Broker, 
     await broker.publish(queue, messages(3))
     consumer = await broker.consume(queue, gate, concurrency=2)
     await eventually(lambda: gate.waiting == 2)
-    await consumer.stop(limit=0)
+    await consumer.stop(timeout=0)
     await broker.consume(queue, script, concurrency=2)
     await eventually(lambda: len(script.deliveries) == 3)
     redelivered = {delivery.message.id for delivery in script.deliveries if delivery.redelivered}
@@ -131,7 +131,7 @@ async def test_slow_messages_stay_unacknowledged(broker: Broker, queue: str) -> 
     await broker.publish(queue, messages(8))
     consumer = await broker.consume(queue, handle, concurrency=8)
     await eventually(lambda: len(quick.deliveries) == 6 and consumer.in_flight == slow.waiting == 2)
-    await consumer.stop(limit=0)
+    await consumer.stop(timeout=0)
     await broker.consume(queue, script, concurrency=8)
     await eventually(lambda: script.ids == Counter(["m2", "m5"]))
     assert await broker.depth(queue) == 0
@@ -144,7 +144,7 @@ async def test_stopping_consumer_loses_no_new_message(broker: Broker, queue: str
     await broker.publish(queue, messages(1))
     await eventually(lambda: gate.waiting == 1)
     await broker.publish(queue, messages(6)[1:])
-    stopping = asyncio.create_task(consumer.stop(limit=30))
+    stopping = asyncio.create_task(consumer.stop(timeout=30))
     gate.open.set()
     await stopping
     await broker.consume(queue, script, concurrency=8)
@@ -193,7 +193,7 @@ async def test_counts_include_consumers_of_all_processes(
     async with open_another() as elsewhere:
         consumer = await elsewhere.consume(queue, Script(), concurrency=1)
         await eventually(lambda: _consumers_are(broker, queue, 1))
-        await consumer.stop(limit=0)
+        await consumer.stop(timeout=0)
         await eventually(lambda: _consumers_are(broker, queue, 0))
 
 

@@ -70,7 +70,7 @@ async def test_handler_survives_restart_of_broker(engine: Engine, broker: Broker
     await asyncio.to_thread(engine.node.start)
     gate.open.set()
     await eventually(lambda: gate.finished == 2)
-    await consumer.stop(limit=30)
+    await consumer.stop(timeout=30)
     assert Counter(delivery.message.id for delivery in gate.deliveries) == Counter(["m0", "m1"])
     assert gate.most_waiting == 1
     assert await broker.depth(queue) == 0

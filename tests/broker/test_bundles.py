@@ -77,7 +77,7 @@ async def test_returned_message_does_not_lose_its_place(broker: Broker, queue: s
     await broker.publish(queue, messages(4), bundled=True)
     await eventually(lambda: gate.waiting > 0)
     await broker.publish(queue, [Message("later", b"{}")])
-    await consumer.stop(limit=0)
+    await consumer.stop(timeout=0)
     await broker.consume(queue, script, concurrency=1)
     await eventually(lambda: len(script.ids) == 5)
     assert script.deliveries[-1].message.id == "later"
@@ -118,7 +118,7 @@ async def test_unfinished_bundle_goes_to_another_consumer(
         consumer = await stopping.consume(queue, gate, concurrency=2)
         await broker.publish(queue, messages(8), bundled=True)
         await eventually(lambda: gate.waiting >= 2)
-        await consumer.stop(limit=0)
+        await consumer.stop(timeout=0)
     await broker.consume(queue, script, concurrency=8)
     await eventually(lambda: len(script.ids) == 8)
     assert all(one.redelivered for one in script.deliveries if one.message.id in {"m0", "m1"})
@@ -141,7 +141,7 @@ async def test_bundle_survives_restart_of_broker(engine: Engine, broker: Broker,
     await eventually(lambda: gate.waiting == 8)
     gate.open.set()
     await eventually(lambda: _is_empty(broker, queue))
-    await consumer.stop(limit=30)
+    await consumer.stop(timeout=30)
     handled = Counter(one.message.id for one in (*first.deliveries, *gate.deliveries))
     assert handled == Counter(["later", *(one.id for one in messages(8))])
 

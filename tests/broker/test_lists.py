@@ -50,7 +50,7 @@ async def test_messages_that_arrive_together_are_one_list(
     consumer = await broker.consume_lists(queue, handle, concurrency=10)
     await broker.consume(topology.failed_queue, failed, concurrency=1)
     await eventually(lambda: len(lists) == 2 and failed.ids == Counter(["m1"]))
-    await consumer.stop(limit=30)
+    await consumer.stop(timeout=30)
     assert lists == [[(one.id, 1) for one in messages(6)], [("m2", 2)]]
     assert await broker.depth(queue) == 0
 
@@ -70,7 +70,7 @@ async def test_unsettled_messages_of_a_failed_list_are_tried_alone(
     await broker.publish(queue, messages(6), bundled=True)
     consumer = await broker.consume_lists(queue, handle, concurrency=10)
     await eventually(lambda: alone.ids == Counter(one.id for one in messages(6)[1:]))
-    await consumer.stop(limit=30)
+    await consumer.stop(timeout=30)
     assert all(one.redelivered and one.attempt == 1 for one in alone.deliveries)
     assert await broker.depth(queue) == 0
 
@@ -84,7 +84,7 @@ async def test_list_is_returned_if_its_consumer_stops(broker: Broker, queue: str
     async with asyncio.timeout(TIMEOUT):
         while consumer.in_flight < 4:  # noqa: ASYNC110 - an event would wake the test too late
             await asyncio.sleep(0)
-    await consumer.stop(limit=0)
+    await consumer.stop(timeout=0)
     await broker.consume_lists(queue, second, concurrency=4)
     await eventually(partial(second.has, 4))
     assert [(one.message, one.redelivered) for one in second.lists[0]] == [(one, True) for one in messages(4)]
@@ -101,7 +101,7 @@ async def test_slow_message_holds_no_neighbour(broker: Broker, queue: str) -> No
     await broker.publish(queue, messages(4))
     consumer = await broker.consume_lists(queue, handle, concurrency=4)
     await eventually(lambda: consumer.in_flight == slow.waiting == 1)
-    await consumer.stop(limit=0)
+    await consumer.stop(timeout=0)
     await broker.consume(queue, script, concurrency=4)
     await eventually(lambda: script.ids == Counter(["m1"]))
     assert await broker.depth(queue) == 0

@@ -59,7 +59,7 @@ async def test_few_returns_do_not_lower_concurrency(broker, queue):
         gate = Gate()
         consumer = await broker.consume(queue, gate, concurrency=50)
         await eventually(lambda gate=gate: gate.waiting == 50)
-        await consumer.stop(limit=0)
+        await consumer.stop(timeout=0)
         assert {one.returns for one in gate.deliveries} == {returns}
 
 

@@ -33,7 +33,7 @@ async def test_diagnosis_of_queue_without_consumers(engine):
         (found,) = await check.examine()
         assert (found.subject, found.severity) == (work, "error")
 
-        async with consuming(broker, work, _take, concurrency=1, limit=5):
+        async with consuming(broker, work, _take, concurrency=1, timeout=5):
             counts = await broker.counts(work)
             while not counts.consumers:
                 counts = await broker.counts(work)

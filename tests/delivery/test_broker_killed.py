@@ -53,7 +53,7 @@ async def test_lost_report_of_unknown_outcome(
         await asyncio.to_thread(node.start)
         async with collecting(broker) as reports:
             sent = await reports.settled(message.notification_id)
-        await consumer.stop(limit=5)
+        await consumer.stop(timeout=5)
     assert reports.steps(message.notification_id) == [(Status.SENT, 1)]
     assert "sent again: one never answered an earlier attempt" in (sent.detail or "")
     assert len(provider.requests) == 2

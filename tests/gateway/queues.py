@@ -39,4 +39,4 @@ async def taking(broker_url: str, queue: str) -> AsyncIterator[Taken]:
         try:
             yield taken
         finally:
-            await consumer.stop(limit=5)
+            await consumer.stop(timeout=5)

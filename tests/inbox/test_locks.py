@@ -28,7 +28,7 @@ async def test_locked_inbox(inboxes, database, user_id, person, *, earlier, lock
     reports, other = inboxes.reports, await inboxes.world.add_user()
     await inboxes.deliver(user_id, *earlier)
     waiting = [a_message(user_id, "Waits") for _ in range(2 * FAILURES_IN_A_ROW)]
-    async with database.transaction(limit=4 * PATIENCE) as connection:
+    async with database.transaction(timeout=4 * PATIENCE) as connection:
         await connection.execute(lock, user_id)
         for group in (waiting[:FAILURES_IN_A_ROW], waiting[FAILURES_IN_A_ROW:]):
             passing = a_message(other, "Passes")
@@ -48,7 +48,7 @@ async def test_locked_inbox(inboxes, database, user_id, person, *, earlier, lock
 async def test_locked_message(inboxes, database, user_id):
     """A locked message does not delay new messages for the same inbox."""
     await inboxes.deliver(user_id, "Earlier")
-    async with database.transaction(limit=4 * PATIENCE) as connection:
+    async with database.transaction(timeout=4 * PATIENCE) as connection:
         await connection.execute("select from items where user_id = $1 for update", user_id)
         (later,) = await inboxes.deliver(user_id, "Later")
     assert inboxes.reports.steps(later) == [(Status.SENT, 1)]

@@ -66,7 +66,7 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
             return len(spared) + len(ours) == len(fallbacks)
 
         await eventually(are_decided)
-        await consumer.stop(limit=5)
+        await consumer.stop(timeout=5)
         assert await are_decided()
 
 

@@ -61,4 +61,4 @@ async def collecting(broker: Broker) -> AsyncIterator[Reports]:
         yield reports
     finally:
         for consumer in consumers:
-            await consumer.stop(limit=5)
+            await consumer.stop(timeout=5)

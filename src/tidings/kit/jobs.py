@@ -252,7 +252,7 @@ class Jobs:
         """
         rows_due = {}
         if self._poll:
-            [(_, *times)] = await self._poll.database.fetch(self._statement, limit=POLL_TIMEOUT)
+            [(_, *times)] = await self._poll.database.fetch(self._statement, timeout=POLL_TIMEOUT)
             rows_due = {job.name: at for job, at in zip(self._timed, times, strict=True)}
         return [
             self._describe_job(job, rows_due.get(job.name)) for job in self._jobs.values() if not job.endless
@@ -350,7 +350,7 @@ class Jobs:
 
     async def _find_due_jobs(self, poll: PollConfig) -> tuple[list[Job], float]:
         """The jobs that are due, and the seconds until the next poll."""
-        [(database_time, *times)] = await poll.database.fetch(self._statement, limit=POLL_TIMEOUT)
+        [(database_time, *times)] = await poll.database.fetch(self._statement, timeout=POLL_TIMEOUT)
         # Some steps go by our clock, and some by that of PostgreSQL. Running too early does no harm.
         clocks = (now(), database_time)
         due = [job for job, at in zip(self._timed, times, strict=True) if at <= max(clocks)]

@@ -273,7 +273,7 @@ async def consumer(
     handler = ReceiptsConsumer(
         EMAIL_RECEIPTS, ReceiptMemory(redis), users, ledger, Reporter(broker), quotes, receiver.rejected
     )
-    async with handler.running(broker, ["smtp"], limit=5):
+    async with handler.running(broker, ["smtp"], timeout=5):
         yield reports
 
 

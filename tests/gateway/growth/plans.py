@@ -57,9 +57,9 @@ class Watched(Database):
         self._settings = ""
 
     @asynccontextmanager
-    async def connection(self, *, limit: float = 0, by_key: bool = False) -> AsyncIterator[Connection]:
+    async def connection(self, *, timeout: float = 0, by_key: bool = False) -> AsyncIterator[Connection]:
         """The same as for the database."""
-        async with self._database.connection(limit=limit, by_key=by_key) as connection:
+        async with self._database.connection(timeout=timeout, by_key=by_key) as connection:
             with connection.query_logger(self._remember):
                 yield connection
 
@@ -75,7 +75,7 @@ class Watched(Database):
         """
         plans = []
         for one in sent:
-            async with self._database.transaction(limit=60) as connection:
+            async with self._database.transaction(timeout=60) as connection:
                 await _apply_settings(connection, one, generic=generic)
                 plans.append(await plan_of(connection, one))
         return plans
@@ -94,7 +94,7 @@ class Watched(Database):
         found = {}
         await asyncio.sleep(0)  # asyncpg reports a statement in the next turn of the loop
         for one in self.forget():
-            async with self._database.dry_run(limit=60) as connection:
+            async with self._database.dry_run(timeout=60) as connection:
                 await _apply_settings(connection, one, generic=generic)
                 await plan_of(connection, one)
                 found[one.text] = await work_of(connection, one)

@@ -110,7 +110,7 @@ async def test_preview_of_a_replay(watched):
     watched.forget()
     plan = await ReplayStore(watched).plan(NewReplayJob(filter=DeadLetterFilter()), sandbox=False)
     [counting] = watched.forget()
-    async with watched.transaction(limit=60) as connection:
+    async with watched.transaction(timeout=60) as connection:
         work = await work_of(connection, counting)
     assert plan.replayable == plan.matched
     assert work.pages < plan.matched
@@ -135,7 +135,7 @@ async def test_schedules_of_a_template(watched):
     found = await store.page(
         None, status=ScheduleStatus.ACTIVE, template_id="template-2", before=None, limit=5
     )
-    async with watched.transaction(limit=60) as connection:
+    async with watched.transaction(timeout=60) as connection:
         [searching] = watched.forget()
         work = await work_of(connection, searching)
     assert found == []
@@ -148,7 +148,7 @@ async def test_recipients_of_a_broadcast_to_everyone(watched):
     watched.forget()
     await RecipientStore(watched).page(BUSY_BROADCAST, BroadcastStatus.FINISHED, **choice)
     [page] = watched.forget()
-    async with watched.connection(limit=60) as connection:
+    async with watched.connection(timeout=60) as connection:
         change = connection.transaction()
         await change.start()
         await connection.execute("alter table notifications disable trigger user")
@@ -198,7 +198,7 @@ async def test_topics_and_actors(watched):
         await caused_by(connection, BUSY_PERSON, limit=500)
         await forget_actor(connection, BUSY_PERSON, [BROADCAST])
     for statement in watched.forget():
-        async with watched.transaction(limit=60) as connection:
+        async with watched.transaction(timeout=60) as connection:
             await connection.execute(statement.settings or "select")
             assert (await work_of(connection, statement)).rows < 10, statement.text
 
@@ -231,10 +231,10 @@ async def test_recipients_are_taken_by_their_key(watched):
         await connection.execute(NEW_BROADCAST, BROADCAST)
         await connection.execute(NEW_RECIPIENTS, BROADCAST, RECIPIENTS)
     watched.forget()
-    async with watched.transaction(limit=60) as connection:
+    async with watched.transaction(timeout=60) as connection:
         first = await take_due(connection, BROADCAST, limit=AT_ONCE, round_number=1)
     [taking] = watched.forget()
-    async with watched.transaction(limit=60) as connection:
+    async with watched.transaction(timeout=60) as connection:
         rest = await take_due(connection, BROADCAST, limit=AT_ONCE, round_number=1)
         work = await work_of(connection, taking)
     assert len({row.user_id for row in [*first, *rest]}) == 2 * AT_ONCE
@@ -246,7 +246,7 @@ async def test_cancelled_recipients_are_found_by_their_key(watched):
     async with watched.transaction() as connection:
         await connection.execute(NEW_BROADCAST, PAUSED)
         await connection.execute(NEW_RECIPIENTS, PAUSED, RECIPIENTS)
-    async with watched.transaction(limit=60) as connection:
+    async with watched.transaction(timeout=60) as connection:
         taken = await take_due(connection, PAUSED, limit=AT_ONCE, round_number=0)
         again = Sent(MAKE_DUE_AGAIN, [PAUSED, taken[0].user_id], seconds=0, settings="")
         work = await work_of(connection, again)

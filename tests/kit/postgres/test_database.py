@@ -131,7 +131,7 @@ async def test_rejected_statement_is_not_an_outage(database: Database) -> None:
 
 async def test_busy_pool_is_unavailable(hasty: Database) -> None:
     """If no connection is free within the limit, callers are asked to retry."""
-    async with hasty.connection(limit=60), asyncio.timeout(30):
+    async with hasty.connection(timeout=60), asyncio.timeout(30):
         with pytest.raises(Unavailable):
             await hasty.ping()
     await eventually(lambda: answers(hasty))
@@ -177,7 +177,7 @@ async def test_deadlock_can_be_retried(database: Database) -> None:
     both_began = asyncio.Barrier(2)
 
     async def lock(first: int, second: int) -> None:
-        async with database.transaction(limit=20) as connection:
+        async with database.transaction(timeout=20) as connection:
             await connection.execute("select from books where id = $1 for update", first)
             await both_began.wait()
             await connection.execute("select from books where id = $1 for update", second)
@@ -188,7 +188,7 @@ async def test_deadlock_can_be_retried(database: Database) -> None:
 
 async def test_busy_process_is_not_a_database_outage(hasty: Database) -> None:
     """Time in which this process itself is blocked does not count as the database's."""
-    async with hasty.connection(limit=1.2) as connection:
+    async with hasty.connection(timeout=1.2) as connection:
         statement = asyncio.create_task(connection.fetchval("select 1"))
         await asyncio.sleep(0)  # until the statement was sent
         time.sleep(3.2)  # noqa: ASYNC251 - what holds up the process, long enough for the answer to be there

@@ -55,13 +55,13 @@ async def answers(database: Database) -> bool:
     return True
 
 
-async def use(database: Database, *, limit: float) -> None:
-    async with database.connection(limit=limit) as connection:
+async def use(database: Database, *, timeout: float) -> None:
+    async with database.connection(timeout=timeout) as connection:
         await connection.execute("select 1")
 
 
 async def sleep_in_the_database(database: Database) -> None:
-    async with database.connection(limit=60) as connection:
+    async with database.connection(timeout=60) as connection:
         await connection.execute("select pg_sleep(60)")
 
 
@@ -106,7 +106,7 @@ async def test_hanging_database_is_unavailable(node: PostgresNode, hasty: Databa
     try:
         async with asyncio.timeout(30):
             with pytest.raises(Unavailable):
-                await use(hasty, limit=0.5)
+                await use(hasty, timeout=0.5)
     finally:
         node.resume()
     await eventually(lambda: answers(hasty))

@@ -47,7 +47,7 @@ async def test_locked_statements_leave_connections_for_others(url):
         await holder.execute("begin; lock table bookshop.books")
         locked = [in_traffic_class(TrafficClass(0, "shop"), database.fetch("table books")) for _ in range(20)]
         locked += [
-            in_traffic_class(TrafficClass(), database.fetch("table books", limit=BACKGROUND_TIMEOUT))
+            in_traffic_class(TrafficClass(), database.fetch("table books", timeout=BACKGROUND_TIMEOUT))
             for _ in range(5)
         ]
         await asyncio.gather(

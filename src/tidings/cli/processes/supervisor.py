@@ -78,23 +78,23 @@ class Supervised:
     def _asked_to_stop(self) -> bool:
         return self._stopping
 
-    async def stop(self, number: signal.Signals, *, limit: float, hurry: asyncio.Event) -> None:
+    async def stop(self, number: signal.Signals, *, timeout: float, hurry: asyncio.Event) -> None:
         """End the process with the signal `number`.
 
-        Kill it after `limit` seconds, or if the operator is in a hurry.
+        Kill it after `timeout` seconds, or if the operator is in a hurry.
         """
         self._stopping = True
         with suppress(Exception):  # a process that could not be started need not be stopped
             child = await self._child if self._child else None
             if child:
                 child.send_signal(number)
-                await _end(child, limit, hurry)
+                await _end(child, timeout, hurry)
 
 
-async def _end(child: Child, limit: float, hurry: asyncio.Event) -> None:
+async def _end(child: Child, timeout: float, hurry: asyncio.Event) -> None:
     ended = asyncio.ensure_future(child.wait())
     hurried = asyncio.ensure_future(hurry.wait())
-    await asyncio.wait((ended, hurried), timeout=limit, return_when=asyncio.FIRST_COMPLETED)
+    await asyncio.wait((ended, hurried), timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
     hurried.cancel()
     if not ended.done():
         child.send_signal(signal.SIGKILL)

@@ -158,10 +158,10 @@ class Stack:
     async def stop(self, hurry: asyncio.Event) -> None:
         """Stop the services, then the backing services. If `hurry` is set, kill the remaining ones."""
         services = self._services.values()
-        await asyncio.gather(*(one.stop(signal.SIGTERM, limit=KILL_AFTER, hurry=hurry) for one in services))
+        await asyncio.gather(*(one.stop(signal.SIGTERM, timeout=KILL_AFTER, hurry=hurry) for one in services))
         await asyncio.gather(
             *(
-                process.stop(engine.stop_signal, limit=ENGINE_KILL_AFTER, hurry=hurry)
+                process.stop(engine.stop_signal, timeout=ENGINE_KILL_AFTER, hurry=hurry)
                 for process, engine in self._engines.values()
             )
         )

@@ -97,13 +97,13 @@ class ReceiptsConsumer:
         self._matcher = ReceiptMatcher(self.users, self.memory, self.rejected)
 
     def running(
-        self, broker: Broker, providers: Iterable[str], *, limit: float
+        self, broker: Broker, providers: Iterable[str], *, timeout: float
     ) -> AbstractAsyncContextManager[None]:
-        """Apply receipts for as long as the block runs. At its end, the last ones have `limit` seconds."""
+        """Apply receipts for as long as the block runs. At its end, the last ones have `timeout` seconds."""
         for provider, kind in product(providers, (*ReceiptKind, *self.rules.further_kinds)):
             RECEIPTS.labels(provider, kind)  # so that the first receipts of a process count as an increase
         queue = RECEIPTS_QUEUES[self.rules.channel]
-        return consuming(broker, queue, self, concurrency=CONCURRENCY, limit=limit)
+        return consuming(broker, queue, self, concurrency=CONCURRENCY, timeout=timeout)
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Apply one report. It is acknowledged after all its effects."""

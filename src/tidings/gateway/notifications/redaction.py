@@ -61,7 +61,7 @@ class RedactionStore(SqlStore):
 
         Unfinished ones are stored for `redact_deferred`. If another gateway is redacting, this does nothing.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             if not await connection.fetchval(_TRY_LOCK):
                 return 0
             position = await connection.fetchval(_POSITION)
@@ -77,14 +77,14 @@ class RedactionStore(SqlStore):
 
     async def redact_deferred(self, *, limit: int) -> int:
         """Redact notifications that were skipped as unfinished, and have finished since; returns how many."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_TAKE_PUT_OFF, SETTLED, limit)
             await redact(connection, [row["id"] for row in rows if row["there"]], erased=False)
         return len(rows)
 
     async def redact_dead_letters(self, older_than: datetime, *, limit: int) -> int:
         """Redact up to `limit` dead letters from before `older_than`; returns how many."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_OLD_LETTERS, first_id_at(older_than), limit)
             await redact_dead_letter_rows(connection, rows, erased=False)
         return len(rows)
@@ -94,12 +94,12 @@ class RedactionStore(SqlStore):
 
         It applies to broadcasts that ended before `older_than`, and returns the number of recipients.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             return len(await connection.fetch(_RECIPIENTS, older_than, limit))
 
     async def redact_broadcasts(self, older_than: datetime, *, limit: int) -> int:
         """Redact the content of broadcasts that ended before a time; returns how many."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             return len(await connection.fetch(_BROADCASTS, older_than, limit))
 
 

@@ -50,7 +50,7 @@ class SecretsStore(SqlStore):
 
     async def _delete_batch(self) -> int:
         """Delete one batch of expired secrets from notifications and dead letters; returns its size."""
-        async with self._database.transaction(limit=BATCH_SECONDS) as connection:
+        async with self._database.transaction(timeout=BATCH_SECONDS) as connection:
             due = await connection.fetch(_DUE, BATCH, list(Channel))
             if not due:
                 return 0

@@ -70,9 +70,9 @@ class NotificationStates:
         return self._callbacks.has_endpoints
 
     @asynccontextmanager
-    async def transaction(self, *, limit: float) -> AsyncIterator[Connection]:
+    async def transaction(self, *, timeout: float) -> AsyncIterator[Connection]:
         """A transaction for `advance` and `finish`. Their callbacks are sent after its commit."""
-        async with self._database.transaction(limit=limit) as connection:
+        async with self._database.transaction(timeout=timeout) as connection:
             yield connection
         self._callbacks.wake_dispatcher()
 
@@ -92,7 +92,7 @@ class NotificationStates:
         span = span_of(ids)
         waits = lock_seconds != 0
         while True:
-            async with self.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+            async with self.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
                 if lock_seconds:
                     await connection.execute(lock_timeout_sql(lock_seconds))
                 locked = await _lock_rows(connection, span, with_priority=True, waits=waits)
@@ -165,7 +165,9 @@ async def mark_queued(
     """
     _, first, last = span_of(ids)
     statement = _MARK_QUEUED.format("" if waits else "skip locked")
-    return [row[0] for row in await database.fetch(statement, ids, first, last, at, limit=BACKGROUND_TIMEOUT)]
+    return [
+        row[0] for row in await database.fetch(statement, ids, first, last, at, timeout=BACKGROUND_TIMEOUT)
+    ]
 
 
 async def postpone_early_fallbacks(
@@ -179,7 +181,7 @@ async def postpone_early_fallbacks(
     Returns the fallbacks that stay due, without those that another transaction has locked.
     """
     values = (*span_of(ids), list(starts), list(starts.values()), earliest, now())
-    return {row["id"] for row in await database.fetch(_POSTPONE_EARLY, *values, limit=BACKGROUND_TIMEOUT)}
+    return {row["id"] for row in await database.fetch(_POSTPONE_EARLY, *values, timeout=BACKGROUND_TIMEOUT)}
 
 
 async def lock(connection: Connection, ids: Iterable[UUID], *, only_tests: bool = False) -> Locked:

@@ -118,9 +118,9 @@ class NotificationStore:
             IdempotencyKeyConflict: meanwhile, another request has used one of the keys.
         """
         is_long = sum(len(one.rows) for one in requests) > ROWS_AT_ONCE
-        limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_commit_timeout, requests))
+        timeout = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_commit_timeout, requests))
         await self._replacer.catch_up(requests)
-        async with self._states.transaction(limit=limit) as connection:
+        async with self._states.transaction(timeout=timeout) as connection:
             earlier = await self._claim_keys_and_insert(connection, requests, all_or_nothing=True)
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
@@ -138,18 +138,18 @@ class NotificationStore:
 
         Returns those earlier notifications by user id.
         """
-        async with self._database.connection(limit=_commit_timeout(request)) as connection:
+        async with self._database.connection(timeout=_commit_timeout(request)) as connection:
             return request.holders_in(await find_holders(connection, request.claims))
 
     async def renewable(self, ids: Sequence[UUID]) -> set[UUID]:
         """Those notifications whose requests may count as new if they are repeated. The commit decides."""
-        async with self._database.connection(limit=REPLACING_TIMEOUT) as connection:
+        async with self._database.connection(timeout=REPLACING_TIMEOUT) as connection:
             return await find_renewable(connection, ids)
 
     async def plan_replacement(self, request: ResolvedRequest) -> ReplacePlan:
         """Read what a request with a `replace_key` would meet, for a dry run."""
         await self._replacer.catch_up([request])
-        async with self._database.connection(limit=_commit_timeout(request)) as connection:
+        async with self._database.connection(timeout=_commit_timeout(request)) as connection:
             return await read_plan(connection, [request])
 
     async def _commit_batch(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt | Unavailable]:
@@ -163,7 +163,7 @@ class NotificationStore:
         if rest := await self._commit_in_one_statement(ordered):
             try:
                 await self._replacer.catch_up(rest)
-                async with self._states.transaction(limit=max(map(_commit_timeout, rest))) as connection:
+                async with self._states.transaction(timeout=max(map(_commit_timeout, rest))) as connection:
                     earlier = await self._claim_keys_and_insert(connection, rest)
             except Unavailable as error:  # the other requests are committed already
                 earlier = {(one.owner, one.key): error for one in rest}

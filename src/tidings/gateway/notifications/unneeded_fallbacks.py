@@ -38,7 +38,7 @@ async def read(connection: Connection, ids: Collection[UUID]) -> dict[UUID, Canc
 
 async def lease_due(database: Database, lease: timedelta, *, limit: int) -> list[UUID]:
     """Take the next fallbacks to cancel. Unless they are removed, they are due again after `lease`."""
-    rows = await database.fetch(_LEASE, now(), now() + lease, limit, limit=BACKGROUND_TIMEOUT)
+    rows = await database.fetch(_LEASE, now(), now() + lease, limit, timeout=BACKGROUND_TIMEOUT)
     return [row["id"] for row in rows]
 
 

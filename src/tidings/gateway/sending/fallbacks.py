@@ -35,12 +35,12 @@ class FallbackCanceller:
         ids = await unneeded_fallbacks.lease_due(self.database, RETRY_DELAY, limit=MAX_CANCELS)
         if not ids:
             return False
-        async with self.states.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self.states.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             found = await lock(connection, ids)
         waiting = {one.id: one.due_at for one in found.values() if not one.status.settled}
         decisions = await self.ledger.bar(list(waiting), waiting)
         barred = [one for one, is_barred in decisions.items() if is_barred]
-        async with self.states.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self.states.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             await lock(connection, ids)
             unsent = await find_unclaimed(connection, barred)
             verdicts = await unneeded_fallbacks.read(connection, unsent)

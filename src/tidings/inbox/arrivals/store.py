@@ -47,7 +47,7 @@ class ArrivalStore(SqlStore):
         columns = [list(column) for column in zip(*arrivals, strict=True)]
         began = monotonic()
         try:
-            rows = await self._database.fetch(_ADD, *columns, f"{lock_seconds}s", limit=BATCH_TIMEOUT)
+            rows = await self._database.fetch(_ADD, *columns, f"{lock_seconds}s", timeout=BATCH_TIMEOUT)
         except LockNotAvailableError:
             return None
         if not rows:  # all were stored already, so the statement has committed nothing

@@ -31,7 +31,7 @@ class EngagementStore(SqlStore):
         Raises:
             Unavailable, BrokerUnavailable: the reports remain.
         """
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_OLDEST, AT_ONCE)
             if rows:
                 await reporter.report(*map(_event, rows), linger=0)

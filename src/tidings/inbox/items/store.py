@@ -102,7 +102,7 @@ class ItemStore(SqlStore):
             NotFound: there is no such message in this inbox.
         """
         person = part.person
-        async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             await connection.execute(_CHANGE_ONE, *person, *marks, item_id)
             return await _changed(connection, part, item_id)
@@ -115,7 +115,7 @@ class ItemStore(SqlStore):
             Unprocessable: the message has no such button.
         """
         person = part.person
-        async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             await connection.execute(
                 _CHANGE_ONE, *person, *Marks(seen=True, read=True, archived=None), item_id
@@ -142,7 +142,7 @@ class ItemStore(SqlStore):
             NotFound: the message `up_to` is not in this inbox.
         """
         person = part.person
-        async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             last = up_to and MESSAGE.found(await connection.fetchval(_POSITION, *person, up_to), up_to)
             await connection.execute(_CHANGE_MANY, *person, *marks, last, ids, part.category, part.topic)
@@ -164,7 +164,7 @@ class ItemStore(SqlStore):
 
     async def close(self, user_id: UUID) -> None:
         """Remove all messages from a user's inboxes, including those that are still on their way."""
-        async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CHANGE_TIMEOUT) as connection:
             await connection.execute(_CLOSE, user_id, first_id_at(now()))
             await connection.execute(_HIDE_ALL, user_id)
 

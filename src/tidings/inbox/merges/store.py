@@ -21,11 +21,11 @@ class MergeStore(SqlStore):
 
     async def last_received(self) -> int:
         """The number of the newest stored merge; 0 if there is none."""
-        number: int = await self._database.fetchval(_LAST_RECEIVED, limit=BACKGROUND_TIMEOUT)
+        number: int = await self._database.fetchval(_LAST_RECEIVED, timeout=BACKGROUND_TIMEOUT)
         return number
 
     async def add(self, merges: Sequence[Merge]) -> None:
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             await connection.executemany(_ADD, [(one.number, one.user_id, one.merged_into) for one in merges])
 
     async def apply_next(self, into: UUID | None = None) -> list[Arrived] | None:
@@ -36,7 +36,7 @@ class MergeStore(SqlStore):
         merge = await (self._database.fetchrow(_NEXT_INTO, into) if into else self._database.fetchrow(_NEXT))
         if merge is None:
             return None
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             return await _move_messages(connection, merge["user_id"], merge["merged_into"])
 
 

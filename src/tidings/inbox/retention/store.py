@@ -29,7 +29,7 @@ class RetentionStore(SqlStore):
 
     async def hide_expired(self) -> bool:
         """Remove the content of messages that have expired. Returns whether there may be more."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             people = _people(await connection.fetch(_WITH_EXPIRED, MAX_PER_NOTIFY))
             await _change(connection, people, _HIDE)
         return bool(people)
@@ -39,7 +39,7 @@ class RetentionStore(SqlStore):
         if not days:
             return False
         before = now() - timedelta(days=days)
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             people = _people(await connection.fetch(_WITH_OLD, before, MAX_PER_NOTIFY))
             await _change(connection, people, _DELETE_OLD, before)
         return bool(people)
@@ -48,7 +48,7 @@ class RetentionStore(SqlStore):
         """Delete all but the `most` newest messages of some people."""
         everyone = sorted(set(people))
         for start in range(0, len(everyone), MAX_PER_NOTIFY):
-            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
                 await _change(connection, everyone[start : start + MAX_PER_NOTIFY], _TRIM, most)
 
     async def last_received(self) -> int:
@@ -59,7 +59,7 @@ class RetentionStore(SqlStore):
     async def erase(self, erasures: Sequence[Erasure]) -> None:
         """Delete the messages of erased users, and check again for messages that are on their way."""
         moment = now()
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             ids = [one.user_id for one in erasures]
             await _delete_all(connection, ids)
             await connection.execute(_ADD_ERASURES, ids, moment + RECHECK_INTERVAL, moment + STRAGGLERS)
@@ -70,7 +70,7 @@ class RetentionStore(SqlStore):
 
         An inbox stays until its tokens have expired, because open bells ignore a lower `revision`.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_RECHECK, now(), RECHECK_INTERVAL, MAX_PER_NOTIFY)
             ids = [row["user_id"] for row in rows]
             await _delete_all(connection, ids)

@@ -68,7 +68,7 @@ class AuditLog(SqlStore):
             LockNotAvailableError: the log was in use for longer than its writers may be delayed.
             Unavailable: PostgreSQL is not responding.
         """
-        async with self._database.transaction(limit=DROP_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=DROP_TIMEOUT) as connection:
             if not await connection.fetchval(_HAS_OLDER, before):
                 return 0
             await connection.execute(lock_timeout_sql())

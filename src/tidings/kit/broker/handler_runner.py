@@ -106,15 +106,15 @@ class HandlerRunner:
             delay = START_DELAY if self._active >= BUSY_FROM else 0
             self._next_start = asyncio.get_running_loop().call_later(delay, self._start_waiting_messages)
 
-    async def stop(self, *, limit: float) -> None:
-        """Requeue messages that wait, and those that are not finished within `limit` seconds."""
+    async def stop(self, *, timeout: float) -> None:
+        """Requeue messages that wait, and those that are not finished within `timeout` seconds."""
         self._start_waiting_messages()
         self._stopped = True
         while self._waiting:
             self._send_settlement(self._waiting.popleft(), Requeue())
         await asyncio.sleep(0)  # a handler that never began could not requeue its messages
         if self._tasks:
-            await asyncio.wait(self._tasks, timeout=limit)
+            await asyncio.wait(self._tasks, timeout=timeout)
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)

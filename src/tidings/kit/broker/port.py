@@ -122,8 +122,8 @@ class Consumer(Protocol):
     def lowest_id(self) -> str | None:
         """The lowest id of the messages that the consumer has received and not settled."""
 
-    async def stop(self, *, limit: float) -> None:
-        """Accept no more messages, let handlers finish for `limit` seconds, and requeue the rest."""
+    async def stop(self, *, timeout: float) -> None:
+        """Accept no more messages, let handlers finish for `timeout` seconds, and requeue the rest."""
 
 
 class QueueSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -214,11 +214,11 @@ class Broker(Protocol):
 
 @asynccontextmanager
 async def consuming(
-    broker: Broker, queue: str, handler: Handler, *, concurrency: int, limit: float
+    broker: Broker, queue: str, handler: Handler, *, concurrency: int, timeout: float
 ) -> AsyncIterator[None]:
-    """Consume for as long as the block runs. At its end, handlers have `limit` seconds to finish."""
+    """Consume for as long as the block runs. At its end, handlers have `timeout` seconds to finish."""
     consumer = await broker.consume(queue, handler, concurrency=concurrency)
     try:
         yield
     finally:
-        await consumer.stop(limit=limit)
+        await consumer.stop(timeout=timeout)

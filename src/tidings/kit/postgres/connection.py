@@ -78,7 +78,7 @@ class Connection(asyncpg.Connection):
             self._protocol.abort()  # type: ignore[attr-defined] # the same
             self._cleanup()  # type: ignore[attr-defined] # the same
 
-    async def close(self, *, timeout: float | None = None) -> None:  # noqa: ASYNC109 - as asyncpg has it
+    async def close(self, *, timeout: float | None = None) -> None:
         """Close the connection. By default, asyncpg would wait endlessly for a server that is gone."""
         with suppress(OSError):
             await super().close(timeout=timeout or CLOSE_SECONDS)
@@ -108,7 +108,7 @@ class Connection(asyncpg.Connection):
         else:
             super()._process_log_message(fields, last_query)  # type: ignore[misc] # its stubs lack it
 
-    async def _introspect_types(self, typeoids: Iterable[int], timeout: float | None) -> Any:  # noqa: ANN401, ASYNC109 - as asyncpg has it
+    async def _introspect_types(self, typeoids: Iterable[int], timeout: float | None) -> Any:  # noqa: ANN401 - as asyncpg has it
         numbers = frozenset(typeoids)
         if (found := self._known_types.get(numbers)) is None:
             found = await super()._introspect_types(numbers, timeout)  # type: ignore[misc] # its stubs lack it

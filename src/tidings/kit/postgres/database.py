@@ -86,21 +86,21 @@ class Database:
 
     @asynccontextmanager
     async def connection(
-        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+        self, *, timeout: float = DATABASE_TIMEOUT, by_key: bool = False
     ) -> AsyncIterator[Connection]:
         """Borrow a connection from the pool for the block. Each statement is committed separately.
 
-        The connection is cut after `limit` seconds (at most `LONGEST_USE`), or after the pool's `min_timeout`
-        if that is longer. Set `by_key` for frequent look-ups by key, so that their cached query plans stay
-        fast while the tables grow (`kit/postgres/session_plans.py`).
+        The connection is cut after `timeout` seconds (at most `LONGEST_USE`), or after the pool's
+        `min_timeout` if that is longer. Set `by_key` for frequent look-ups by key, so that their cached query
+        plans stay fast while the tables grow (`kit/postgres/session_plans.py`).
 
         Raises:
             Unavailable: PostgreSQL cannot be reached, hangs or cannot do it now (a deadlock, a full disk), or
                 no connection becomes free for this caller within four fifths of `min_timeout`.
         """
-        seconds = max(limit, self._min_timeout)
+        seconds = max(timeout, self._min_timeout)
         abandoning = list[asyncio.Task[None]]()
-        holder = (current_traffic_class.get(), limit > DATABASE_TIMEOUT)
+        holder = (current_traffic_class.get(), timeout > DATABASE_TIMEOUT)
         wait = self._min_timeout * ACQUIRE_SHARE
         try:
             async with (
@@ -140,7 +140,7 @@ class Database:
 
     @asynccontextmanager
     async def transaction(
-        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+        self, *, timeout: float = DATABASE_TIMEOUT, by_key: bool = False
     ) -> AsyncIterator[Connection]:
         """A `connection` in one transaction: everything is committed, or nothing.
 
@@ -148,15 +148,15 @@ class Database:
             Unavailable: as for `connection`. If the connection was lost during the commit, it may have
                 succeeded.
         """
-        async with self.connection(limit=limit, by_key=by_key) as connection, connection.transaction():
+        async with self.connection(timeout=timeout, by_key=by_key) as connection, connection.transaction():
             yield connection
 
     @asynccontextmanager
     async def dry_run(
-        self, *, limit: float = DATABASE_TIMEOUT, by_key: bool = False
+        self, *, timeout: float = DATABASE_TIMEOUT, by_key: bool = False
     ) -> AsyncIterator[Connection]:
         """A `connection` in a transaction that is always rolled back, so it never waits for a standby."""
-        async with self.connection(limit=limit, by_key=by_key) as connection:
+        async with self.connection(timeout=timeout, by_key=by_key) as connection:
             transaction = connection.transaction()
             await transaction.start()
             try:
@@ -165,35 +165,35 @@ class Database:
                 await transaction.rollback()
 
     async def fetch(
-        self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+        self, statement: str, *values: object, timeout: float = DATABASE_TIMEOUT
     ) -> list[asyncpg.Record]:
         """Run one statement on a `connection`, and return its rows."""
-        async with self.connection(limit=limit) as connection:
+        async with self.connection(timeout=timeout) as connection:
             return await connection.fetch(statement, *values)
 
     async def fetch_planned(
-        self, settings: PlannerSettings, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+        self, settings: PlannerSettings, statement: str, *values: object, timeout: float = DATABASE_TIMEOUT
     ) -> list[asyncpg.Record]:
         """Run one statement with settings for the planner, and return its rows."""
-        async with self.transaction(limit=limit) as connection:
+        async with self.transaction(timeout=timeout) as connection:
             await connection.execute(planner_sql(settings))
             return await connection.fetch(statement, *values)
 
     async def fetchrow(
-        self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+        self, statement: str, *values: object, timeout: float = DATABASE_TIMEOUT
     ) -> asyncpg.Record | None:
         """Run one statement, and return its first row."""
-        async with self.connection(limit=limit) as connection:
+        async with self.connection(timeout=timeout) as connection:
             return await connection.fetchrow(statement, *values)
 
-    async def fetchval(self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT) -> Any:  # noqa: ANN401 - as asyncpg has it
+    async def fetchval(self, statement: str, *values: object, timeout: float = DATABASE_TIMEOUT) -> Any:  # noqa: ANN401 - as asyncpg has it
         """Run one statement, and return the first column of its first row."""
-        async with self.connection(limit=limit) as connection:
+        async with self.connection(timeout=timeout) as connection:
             return await connection.fetchval(statement, *values)
 
-    async def execute(self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT) -> str:
+    async def execute(self, statement: str, *values: object, timeout: float = DATABASE_TIMEOUT) -> str:
         """Run one statement, and return the server's status message."""
-        async with self.connection(limit=limit) as connection:
+        async with self.connection(timeout=timeout) as connection:
             return await connection.execute(statement, *values)
 
     async def ping(self) -> None:

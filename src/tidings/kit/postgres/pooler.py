@@ -86,7 +86,7 @@ def is_from_pooler(error: BaseException) -> bool:
     return isinstance(error, OTHER_SESSION)
 
 
-async def store_role_settings(url: str, schema: str, *, timeout: float) -> None:  # noqa: ASYNC109 - asyncpg's
+async def store_role_settings(url: str, schema: str, *, timeout: float) -> None:
     """Set the search path to `schema`, and `jit` to off, in new sessions of the role.
 
     Poolers do not pass on the settings of a client. `url` leads directly to PostgreSQL.

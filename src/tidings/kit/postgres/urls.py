@@ -135,7 +135,7 @@ async def close_pool(pool: "asyncpg.Pool[Any]", seconds: float = 5.0) -> None:
 async def connect(
     url: str,
     *,
-    timeout: float = CONNECT_SECONDS,  # noqa: ASYNC109 - as asyncpg has it
+    timeout: float = CONNECT_SECONDS,
     writable: bool = True,
     **options: Any,  # noqa: ANN401 - the same
 ) -> Connection:

@@ -190,8 +190,8 @@ def consuming_tickets(
     """Request receipts for as long as the block runs."""
     given = runtime.collaborators
     handler = TicketsConsumer(providers, tickets, runtime)
-    limit = given.settings.shutdown_seconds
-    return consuming(given.broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, limit=limit)
+    timeout = given.settings.shutdown_seconds
+    return consuming(given.broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, timeout=timeout)
 
 
 def _age(pushes: Sequence[TakenPush]) -> float:

@@ -107,7 +107,7 @@ class PublishingStore(SqlStore):
         self, template_id: str, *, actor: str, publication: Publication
     ) -> AsyncIterator[HeldTemplate | None]:
         """A new template to publish or to draft; None if the id is taken."""
-        async with self._database.transaction(limit=WRITE_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=WRITE_TIMEOUT) as connection:
             added = await connection.fetchval(_ADD_TEMPLATE, template_id)
             yield HeldTemplate(connection, template_id, actor, publication, is_new=True) if added else None
 
@@ -116,7 +116,7 @@ class PublishingStore(SqlStore):
         self, template_id: str, *, actor: str, publication: Publication | None = None
     ) -> AsyncIterator[HeldTemplate]:
         """Lock a template for writing. Concurrent writers wait for each other."""
-        async with self._database.transaction(limit=WRITE_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=WRITE_TIMEOUT) as connection:
             row = TEMPLATE.found(await connection.fetchrow(_LOCK, template_id), template_id)
             newest = await read_version(connection, template_id, row["newest"])
             draft = await read_draft(connection, template_id)
@@ -132,7 +132,7 @@ class PublishingStore(SqlStore):
 
     async def remove_with_versions(self, template_id: str, *, actor: str) -> None:
         """Delete a hidden template that nothing uses any more, if it exists."""
-        async with self._database.transaction(limit=WRITE_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=WRITE_TIMEOUT) as connection:
             if await connection.fetchrow(_LOCK, template_id):
                 for statement in (_REMOVE_LEASE, _REMOVE_VERSIONS, _REMOVE):
                     await connection.execute(statement, template_id)

@@ -42,7 +42,7 @@ async def change_receivers(
     broadcast_id: FromPath[UUID], data: JSONBody[ReceiverChanges], database: NamedDependency[Database]
 ) -> int:
     """Stores who got a broadcast and who did not, and returns the number of its list, which may be new."""
-    async with database.transaction(limit=TIMEOUT) as connection:
+    async with database.transaction(timeout=TIMEOUT) as connection:
         number: int = await connection.fetchval(_LIST, broadcast_id)
         await hold_erasures(connection)
         async with planned(connection, BY_INDEX | PLAN_EACH_TIME):

@@ -118,7 +118,9 @@ class AudienceSlices:
             if _fate_of(contact, category, sender, query.channel) == "reachable"
         }
         statement = _KEYS.format(key=_key(query.channel), has_address=has_address(query.channel))
-        rows = await self.database.fetch_planned(BY_INDEX, statement, list(ids.values()), limit=KEYS_TIMEOUT)
+        rows = await self.database.fetch_planned(
+            BY_INDEX, statement, list(ids.values()), timeout=KEYS_TIMEOUT
+        )
         keys = {row[0]: row[1] for row in rows}
         return Reachable(
             address_keys={UUID(bytes=asked.bytes): keys[one] for asked, one in ids.items() if one in keys}
@@ -331,7 +333,7 @@ async def read_address_keys(
     data: JSONBody[AddressKeysQuery], database: NamedDependency[Database]
 ) -> dict[str, str]:
     """Returns the key that a user with each of these addresses would have. Broadcasts use this."""
-    return {row[0]: row[1] for row in await database.fetch(_KEYS_OF, data.addresses, limit=KEYS_TIMEOUT)}
+    return {row[0]: row[1] for row in await database.fetch(_KEYS_OF, data.addresses, timeout=KEYS_TIMEOUT)}
 
 
 def _fate_of(

@@ -22,7 +22,7 @@ LARGEST_STEP = 50_000
 GROWTH = 4
 STEP_SECONDS = 0.1
 """Steps grow as long as they are faster than this."""
-STEP_LIMIT = 10.0
+STEP_TIMEOUT = 10.0
 """The longest time for a step, which only an overloaded database exceeds."""
 
 _STEP = """
@@ -144,7 +144,7 @@ async def _step(
         result=result(parameters),
         **order,
     )
-    (row,) = await database.fetch_planned(BY_KEY, sql, *parameters.values, limit=STEP_LIMIT)
+    (row,) = await database.fetch_planned(BY_KEY, sql, *parameters.values, timeout=STEP_TIMEOUT)
     if row["fit"] == limit:
         reached = row["last_fit"]
     else:

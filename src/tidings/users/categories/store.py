@@ -89,7 +89,7 @@ class CategoryStore(SqlStore):
         digest = msgspec.to_builtins(new.digest)
         others = {channel: getattr(new, channel) for channel in Channel if channel not in _OWN_COLUMNS}
         fields = (new.name, new.description, new.required, new.email, new.push, others, translations)
-        async with self._database.transaction(limit=PUT_SECONDS) as connection:
+        async with self._database.transaction(timeout=PUT_SECONDS) as connection:
             await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
             await _check_caller(connection, caller, category_id, new)
             await _check_sender(connection, new.sender)

@@ -162,7 +162,7 @@ class ImportStore:
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[Connection]:
         """The transaction for one batch."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             # A plan from the first batches of a new installation can read all users for each line.
             await connection.execute(f"{planner_sql(BY_KEY)}; discard plans")
             yield connection

@@ -58,7 +58,7 @@ async def confirm_users(
     if request.user.sandbox and not dry_run:
         message = "A test key cannot confirm all accounts, because that merges users. Use a live key"
         raise Forbidden(message, code="live_key_required")
-    async with database.transaction(limit=CONFIRMING_SECONDS, by_key=True) as connection:
+    async with database.transaction(timeout=CONFIRMING_SECONDS, by_key=True) as connection:
         page = [row["id"] for row in await connection.fetch(_PAGE, data.cursor or UUID(int=0), data.limit)]
         accounts = await (_read_unstated if dry_run else _lock_unstated)(connection, page)
         statements = {

@@ -76,7 +76,7 @@ async def merge_user(
         message = "A test key cannot merge users, because that affects live notifications. Use a live key"
         raise Forbidden(message, code="live_key_required")
     begin = database.dry_run if is_dry_run(request) else database.transaction
-    async with begin(limit=MERGE_SECONDS, by_key=True) as connection:
+    async with begin(timeout=MERGE_SECONDS, by_key=True) as connection:
         into_id, from_id = await _find_pair(connection, user_id, data.from_user)
         received = await writer.list_checker.find_received(connection, [into_id, from_id])
         discarded = await merger.merge(connection, into_id, from_id, actor=caller.owner)

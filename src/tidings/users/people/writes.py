@@ -215,8 +215,8 @@ class UserWriter:
     @asynccontextmanager
     async def _locking_guests(self, new: NewUser, user_ids: Sequence[UUID] = ()) -> AsyncIterator[Connection]:
         """A transaction that has locked all users whom a confirmation in `new` may merge."""
-        limit = CONFIRMING_SECONDS if new.confirmed else DATABASE_TIMEOUT
-        async with self.database.transaction(limit=limit, by_key=bool(new.confirmed)) as connection:
+        timeout = CONFIRMING_SECONDS if new.confirmed else DATABASE_TIMEOUT
+        async with self.database.transaction(timeout=timeout, by_key=bool(new.confirmed)) as connection:
             await lock_with_guests(connection, [new], user_ids)
             yield connection
 
@@ -225,18 +225,18 @@ class UserWriter:
         """A transaction that stores a user, and the guest whom a call without `confirmed` took over."""
         is_stated = new.confirmed is not UNSET
         may_take_over = not is_stated and await self.takeovers.are_enabled(self.database)
-        limit = DATABASE_TIMEOUT
+        timeout = DATABASE_TIMEOUT
         if new.external_id and new.addresses and (is_stated or may_take_over):
             async with self.database.connection() as connection:
                 await settle_placeholders(connection, [new])
                 found = await find_ids(connection, [new]) if may_take_over else {}
             if any(name is None for _, name in found.values()):
-                limit = TAKEOVER_SECONDS  # the transaction may wait for the gateway
+                timeout = TAKEOVER_SECONDS  # the transaction may wait for the gateway
         if not may_take_over:
             async with self._locking_guests(new) as connection:
                 yield connection, None
             return
-        async with self.database.transaction(limit=limit) as connection:
+        async with self.database.transaction(timeout=timeout) as connection:
             attached = await attach_ids(connection, [new], prepare=self.takeovers.prepare)
             yield connection, next(iter(attached), None)
 

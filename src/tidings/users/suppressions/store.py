@@ -141,7 +141,7 @@ class SuppressionStore:
 
     async def import_all(self, new: Sequence[NewSuppression], *, import_id: UUID, actor: str) -> int:
         """Add checked entries, all or none; returns how many are new. The audit log gets one entry."""
-        async with self._database.transaction(limit=BATCH_SECONDS) as connection:
+        async with self._database.transaction(timeout=BATCH_SECONDS) as connection:
             added = await self.add_all(connection, new)
             created = sum(is_new for _, is_new in added)
             counts = {"created": created, "updated": len(added) - created}

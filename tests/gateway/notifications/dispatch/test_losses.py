@@ -63,7 +63,7 @@ class Installation:
             return (await self.broker.counts(QUEUE)).consumers == count
 
         await self.report_held(None)
-        async with consuming(self.broker, QUEUE, delay, concurrency=1, limit=PATIENCE):
+        async with consuming(self.broker, QUEUE, delay, concurrency=1, timeout=PATIENCE):
             await eventually(lambda: has_consumers(1))
             yield
         await eventually(lambda: has_consumers(0))

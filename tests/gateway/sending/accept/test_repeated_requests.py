@@ -196,7 +196,7 @@ async def test_deletion_of_expired_keys_skips_locked_ones(
     keys = [body["request_id"] for body in (claimed, over)]
     async with (
         open_schema(settings.database_url, "gateway") as database,
-        database.transaction(limit=BACKGROUND_TIMEOUT) as connection,
+        database.transaction(timeout=BACKGROUND_TIMEOUT) as connection,
     ):
         # Locked before its time is over, as gateways sweep too, and so that its time can still be changed.
         await connection.execute("select from idempotency_keys where key = $1 for key share", keys[0])

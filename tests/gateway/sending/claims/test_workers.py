@@ -142,7 +142,7 @@ async def shared(world, settings, tmp_path_factory):
         consumers = [await broker.consume(queue, keep, concurrency=1) for queue in queues]
         yield Installation(gateway, world, email, valkey, simulator, queued)
         for consumer in consumers:
-            await consumer.stop(limit=PATIENCE)
+            await consumer.stop(timeout=PATIENCE)
     valkey.stop()
 
 

@@ -45,10 +45,10 @@ async def test_closing_reads_only_its_own_events(comments, open_quiet):
     await comments.make_due(event)
     async with watching(open_quiet.keywords["database_url"]) as watched:
         for query in (store.NEXT_DIGEST, store.WHILE_HELD, next_dispatch("normal")):
-            await watched.fetch(query, limit=60)
-        async with watched.transaction(limit=60) as connection:
+            await watched.fetch(query, timeout=60)
+        async with watched.transaction(timeout=60) as connection:
             keys = await store.due_keys(connection)
-        async with watched.transaction(limit=60) as connection:
+        async with watched.transaction(timeout=60) as connection:
             await store.keys_of(connection, [comments.user_id])
             [events] = await store.lock_due(connection, keys)
             await store.find_seen_events(connection, events)
@@ -56,7 +56,7 @@ async def test_closing_reads_only_its_own_events(comments, open_quiet):
         assert [one.id for one in events] == [UUID(event), UUID(second)]
         for sent in watched.forget():
             for mode in ("force_custom_plan", "force_generic_plan"):
-                async with watched.transaction(limit=60) as connection:
+                async with watched.transaction(timeout=60) as connection:
                     await connection.execute(f"set local plan_cache_mode = {mode}; {sent.settings}")
                     assert (await work_of(connection, sent)).rows < 100, sent.text
 
@@ -69,13 +69,13 @@ async def test_closed_digest_reads_only_its_own_events(comments, open_quiet):
     await site.admin.execute(IN_OTHER_DIGESTS, events[0], [new_id() for _ in range(OTHERS)])
     await site.admin.execute("analyze notifications")
     async with watching(open_quiet.keywords["database_url"]) as watched:
-        async with watched.transaction(limit=60) as connection:
+        async with watched.transaction(timeout=60) as connection:
             assert len((await closed_store.read(connection, digest)).events) == 2
             await closed_store.take_primary_outcomes(connection, [{"number": 0, "digest_id": digest}])
             await closed_store.move_events(connection, {UUID(one): digest for one in events})
         for sent in watched.forget():
             for mode in ("force_custom_plan", "force_generic_plan"):
-                async with watched.transaction(limit=60) as connection:
+                async with watched.transaction(timeout=60) as connection:
                     await connection.execute(f"set local plan_cache_mode = {mode}; {sent.settings}")
                     assert (await work_of(connection, sent)).rows < 100, sent.text
 
@@ -96,12 +96,12 @@ async def test_seen_event_is_found_by_group_and_user(statistics, comments, open_
     if statistics == "current":
         await site.admin.execute("analyze notifications")
     async with watching(open_quiet.keywords["database_url"]) as watched:
-        async with watched.transaction(limit=60) as connection:
+        async with watched.transaction(timeout=60) as connection:
             events = await store.lock(connection, [{"id": event, "fallback_id": None}])
             assert await store.find_seen_events(connection, events) == {event}
         _, sent = watched.forget()
         for mode in ("force_custom_plan", "force_generic_plan"):
-            async with watched.transaction(limit=60) as connection:
+            async with watched.transaction(timeout=60) as connection:
                 await connection.execute(f"set local plan_cache_mode = {mode}; {sent.settings}")
                 work = await work_of(connection, sent)
             assert work.rows < 20

@@ -70,22 +70,22 @@ class ResponseStore:
     async def renew(self, claims: Collection[WriteClaim]) -> None:
         """Extend the leases of claimed idempotency keys, unless they have a response or another holder."""
         columns = zip(*((one.owner, one.key, one.id) for one in claims), strict=True)
-        await self._database.execute(_RENEW, *map(list, columns), now() + self.lease, limit=RENEW_TIMEOUT)
+        await self._database.execute(_RENEW, *map(list, columns), now() + self.lease, timeout=RENEW_TIMEOUT)
 
     async def keep(self, claim: WriteClaim, sealed: bytes) -> bool:
         """Store the response; returns False if the lease had ended and another request claimed the key."""
         kept = await self._database.fetchval(
-            _KEEP, claim.owner, claim.key, claim.id, sealed, limit=STORE_TIMEOUT
+            _KEEP, claim.owner, claim.key, claim.id, sealed, timeout=STORE_TIMEOUT
         )
         return kept is not None
 
     async def release(self, claim: WriteClaim) -> None:
         """Release the key of a request that changed nothing, so that any request can use it."""
-        await self._database.execute(_RELEASE, claim.owner, claim.key, claim.id, limit=STORE_TIMEOUT)
+        await self._database.execute(_RELEASE, claim.owner, claim.key, claim.id, timeout=STORE_TIMEOUT)
 
     async def drop_expired(self) -> bool:
         """Delete some expired responses; returns whether there may be more."""
-        rows = await self._database.fetch(_DROP_EXPIRED, now(), DROPPED_AT_ONCE, limit=DROP_TIMEOUT)
+        rows = await self._database.fetch(_DROP_EXPIRED, now(), DROPPED_AT_ONCE, timeout=DROP_TIMEOUT)
         return len(rows) == DROPPED_AT_ONCE
 
 

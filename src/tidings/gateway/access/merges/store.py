@@ -13,12 +13,12 @@ class MergeStore(SqlStore):
 
     async def last_received(self) -> int:
         """The number of the newest stored merge; 0 if there is none."""
-        number: int = await self._database.fetchval(_LAST_RECEIVED, limit=BACKGROUND_TIMEOUT)
+        number: int = await self._database.fetchval(_LAST_RECEIVED, timeout=BACKGROUND_TIMEOUT)
         return number
 
     async def add(self, merges: Sequence[Merge]) -> None:
         """Store the next merges, oldest first. Storing one twice changes nothing."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_LOCK)
             received = await connection.fetchval(_LAST_RECEIVED)
             rows = [

@@ -78,7 +78,7 @@ class EventStore(SqlStore):
         Streams read events by transaction number, and those of the backup are higher. When this server
         reaches those numbers, the events would look new.
         """
-        return len(await self._database.fetch(_LEAVE_OUT_RESTORED, limit, limit=BATCH_TIMEOUT))
+        return len(await self._database.fetch(_LEAVE_OUT_RESTORED, limit, timeout=BATCH_TIMEOUT))
 
     async def read_timeline(self, notification_id: UUID, *, after: int) -> TimelineSlice | None:
         """A notification with its events after the number `after`; None if the id is unknown."""

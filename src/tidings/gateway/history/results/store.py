@@ -69,7 +69,7 @@ class ResultStore(SqlStore):
         levels = [f"{level} {unit}" for level in _LEVELS for unit in _UNITS]
         # Days are deleted whole, so that they always agree with their hours.
         before = _start_of_day(older_than)
-        return len(await self._database.fetch(_REMOVE, levels, before, limit, limit=BACKGROUND_TIMEOUT))
+        return len(await self._database.fetch(_REMOVE, levels, before, limit, timeout=BACKGROUND_TIMEOUT))
 
 
 def _start_of_day(moment: datetime) -> datetime:

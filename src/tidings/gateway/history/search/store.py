@@ -104,7 +104,7 @@ class SearchStore(SqlStore):
     async def outcomes(self, wanted: NewLookup, *, sandbox: bool) -> list[LookedUp]:
         """Read the states of notifications, with their requests' counts by state, from one snapshot."""
         async with (
-            self._database.connection(limit=LOOKUP_TIMEOUT) as connection,
+            self._database.connection(timeout=LOOKUP_TIMEOUT) as connection,
             _snapshot_transaction(connection),
         ):
             return await look_up(connection, wanted, sandbox=sandbox)

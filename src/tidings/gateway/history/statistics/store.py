@@ -64,7 +64,7 @@ class OutcomeStore(SqlStore):
 
     async def remove(self, older_than: datetime, *, limit: int) -> int:
         """Delete counts of hours before a time; returns how many."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             await connection.execute("delete from outcome_totals where hour < $1", older_than)
             return len(await connection.fetch(_REMOVE, older_than, limit))
 
@@ -74,9 +74,9 @@ async def add_up_in_steps(database: Database, table: str, statement: str, *, loc
 
     The `statement` takes up to `$1` rows and returns their number.
     """
-    taken = BATCH if await database.fetchval(_ANY_CHANGES.format(table), limit=BACKGROUND_TIMEOUT) else 0
+    taken = BATCH if await database.fetchval(_ANY_CHANGES.format(table), timeout=BACKGROUND_TIMEOUT) else 0
     while taken == BATCH:
-        async with database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             if not await connection.fetchval(_TRY_LOCK, lock):
                 return
             taken = await connection.fetchval(statement, BATCH)

@@ -47,7 +47,7 @@ class DeliveryStore(SqlStore):
 
         None if the event is unknown.
         """
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             row = await connection.fetchrow(_RESEND, endpoint_id, delivery_id, now())
             if row is None:
                 return None
@@ -57,7 +57,7 @@ class DeliveryStore(SqlStore):
 
     async def recover(self, endpoint_id: UUID, since: datetime, *, limit: int, actor: str) -> int:
         """Make failed, missed and waiting events since a time due now, oldest first; returns how many."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_RECOVER, endpoint_id, since, limit, now())
             await connection.execute(_END_COOLDOWN, endpoint_id)
             rows += await connection.fetch(_RETRY_NOW, endpoint_id, since, limit - len(rows), now())
@@ -67,7 +67,7 @@ class DeliveryStore(SqlStore):
 
     async def drop_old(self, *, limit: int = 500) -> bool:
         """Delete up to `limit` callback deliveries older than `KEPT`; returns whether there may be more."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(READS_SHORT_ROWS)
             return len(await connection.fetch(_DROP, now() - KEPT, limit)) == limit
 

@@ -93,7 +93,7 @@ class LeaseStore:
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[Connection]:
         """Open the transaction for one iteration of the callback dispatcher."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_BEGIN_ROUND)
             yield connection
 
@@ -166,7 +166,7 @@ class LeaseStore:
         Builds before 1.0 queued callbacks in the broker. Gateways now read them from the database.
         """
         await self._database.execute(
-            _TAKE_OVER, order.delivery_id, order.attempt, now(), limit=BACKGROUND_TIMEOUT
+            _TAKE_OVER, order.delivery_id, order.attempt, now(), timeout=BACKGROUND_TIMEOUT
         )
 
     async def _record_failures(

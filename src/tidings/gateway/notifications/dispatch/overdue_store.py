@@ -70,21 +70,21 @@ class OverdueStore(SqlStore):
     async def count_by_queue(self) -> list[ExpectedMessages]:
         moment = now()
         rows = await self._database.fetch(
-            _EXPECTED, moment - GRACE, moment + GRACE, list(Channel), limit=BACKGROUND_TIMEOUT
+            _EXPECTED, moment - GRACE, moment + GRACE, list(Channel), timeout=BACKGROUND_TIMEOUT
         )
         return [msgspec.convert(dict(row), ExpectedMessages) for row in rows]
 
     async def count_lost(self, empty: EmptyQueue) -> tuple[int, int]:
         """The number of lost notifications, and how many of them need `tidings requeue`."""
         [(lost, manual)] = await self._database.fetch(
-            _COUNT_LOST, *_lost_parameters(empty), limit=BACKGROUND_TIMEOUT
+            _COUNT_LOST, *_lost_parameters(empty), timeout=BACKGROUND_TIMEOUT
         )
         return lost, manual
 
     async def requeue_lost(self, empty: EmptyQueue, *, limit: int) -> int:
         """Make some lost notifications due for the sweeper; returns how many."""
         rows = await self._database.fetch(
-            _REQUEUE_LOST, *_lost_parameters(empty), now(), limit, limit=BACKGROUND_TIMEOUT
+            _REQUEUE_LOST, *_lost_parameters(empty), now(), limit, timeout=BACKGROUND_TIMEOUT
         )
         return len(rows)
 

@@ -92,7 +92,7 @@ class DispatchStore(SqlStore):
         that need `postpone_early_fallbacks` first.
         """
         return await self._database.fetch(
-            _FIND_DUE, now(), without, limit, priority, list(Channel), limit=BACKGROUND_TIMEOUT
+            _FIND_DUE, now(), without, limit, priority, list(Channel), timeout=BACKGROUND_TIMEOUT
         )
 
     async def postpone_early_fallbacks(
@@ -108,19 +108,19 @@ class DispatchStore(SqlStore):
         """
         until = now() + lease
         rows = await self._database.fetch(
-            _LEASE, *span_of(ids), now(), now() + DISPATCH_GRACE, until, limit=BACKGROUND_TIMEOUT
+            _LEASE, *span_of(ids), now(), now() + DISPATCH_GRACE, until, timeout=BACKGROUND_TIMEOUT
         )
         leased = {row["id"]: Dispatch.leased(row, until) for row in rows}
         return [leased[one] for one in ids if one in leased]
 
     async def find_untried(self, ids: Iterable[UUID]) -> set[UUID]:
         """Find the unfinished notifications among `ids` for which no worker has reported an attempt."""
-        rows = await self._database.fetch(_STATES, *span_of(ids), limit=BACKGROUND_TIMEOUT)
+        rows = await self._database.fetch(_STATES, *span_of(ids), timeout=BACKGROUND_TIMEOUT)
         return {one for one, status in rows if status in {Status.ACCEPTED, Status.SCHEDULED, Status.QUEUED}}
 
     async def release(self, ids: Sequence[UUID], *, after: timedelta) -> None:
         """Return the lease of notifications that could not be published. They are due again soon."""
-        await self._database.execute(_RELEASE, *span_of(ids), now() + after, limit=BACKGROUND_TIMEOUT)
+        await self._database.execute(_RELEASE, *span_of(ids), now() + after, timeout=BACKGROUND_TIMEOUT)
 
     async def requeue(self, *, after: UUID, limit: int) -> list[UUID]:
         """Make up to `limit` published notifications with ids above `after` due again; returns their ids.
@@ -128,7 +128,7 @@ class DispatchStore(SqlStore):
         This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
         long as the delivery ledger contains them.
         """
-        rows = await self._database.fetch(_REQUEUE, after, limit, now(), limit=BACKGROUND_TIMEOUT)
+        rows = await self._database.fetch(_REQUEUE, after, limit, now(), timeout=BACKGROUND_TIMEOUT)
         return [row["id"] for row in rows]
 
     async def drop_expired_keys(self, *, limit: int) -> int:
@@ -136,7 +136,7 @@ class DispatchStore(SqlStore):
 
         Returns the largest number that was deleted from one table.
         """
-        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.connection(timeout=BACKGROUND_TIMEOUT) as connection:
             return max([len(await connection.fetch(statement, now(), limit)) for statement in _DROP_EXPIRED])
 
 

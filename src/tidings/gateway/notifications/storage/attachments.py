@@ -83,14 +83,14 @@ class AttachmentStore(SqlStore):
 
     async def read_size(self, attachment_id: UUID) -> int | None:
         """Read the size of an attachment in bytes; None if the attachment does not exist."""
-        size: int | None = await self._database.fetchval(_SIZE, attachment_id, limit=READ_TIMEOUT)
+        size: int | None = await self._database.fetchval(_SIZE, attachment_id, timeout=READ_TIMEOUT)
         return size
 
     async def read_slices(self, attachment_id: UUID, size: int) -> AsyncIterator[bytes]:
         """Yield an attachment's content in chunks. Raises `unknown_attachment` if it is deleted meanwhile."""
         for start in range(0, size, SLICE_BYTES):
             found = await self._database.fetchval(
-                _READ, attachment_id, start, SLICE_BYTES, limit=READ_TIMEOUT
+                _READ, attachment_id, start, SLICE_BYTES, timeout=READ_TIMEOUT
             )
             yield ATTACHMENT.found(found, attachment_id)
 

@@ -96,14 +96,14 @@ class RecipientStore(SqlStore):
             *(broadcast_id, statuses, after or UUID(int=0), limit, reason),
             *(outcome in (None, BroadcastOutcome.SKIPPED), outcome in (None, pending)),
             SkipReason.STOPPED if stopped else None,
-            limit=TIMEOUT,
+            timeout=TIMEOUT,
         )
         return [_recipient_from_row(row) for row in rows]
 
     async def with_user(self, broadcast: Broadcast, user_id: UUID) -> Broadcast:
         """Look up one user's outcome in a broadcast; returns the broadcast with it as `recipient`."""
         stopped = SkipReason.STOPPED if broadcast.status is BroadcastStatus.STOPPED else None
-        row = await self._database.fetchrow(_OF_USER, broadcast.id, user_id, stopped, limit=TIMEOUT)
+        row = await self._database.fetchrow(_OF_USER, broadcast.id, user_id, stopped, timeout=TIMEOUT)
         return msgspec.structs.replace(broadcast, recipient=_recipient_from_row(row) if row else None)
 
 

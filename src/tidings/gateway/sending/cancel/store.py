@@ -175,7 +175,7 @@ class CancelStore:
         if chosen == NotificationFilter(replace_key=key, user_id=user):
             is_for_all = caller.may(Scope.NOTIFICATIONS_READ)
             owner = all_owners(sandbox=caller.sandbox) if is_for_all else caller.owner
-            async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+            async with self._database.transaction(timeout=CANCEL_MANY_TIMEOUT) as connection:
                 await lock_keys(connection, [key])
                 await record_cancel(connection, key, owner=owner, user=user, at=at)
 
@@ -191,7 +191,7 @@ class CancelStore:
         if chosen != NotificationFilter(replace_key=chosen.replace_key, user_id=chosen.user_id):
             return False
         waiting = msgspec.structs.replace(chosen, status=list(WAITING), sandbox=caller.sandbox)
-        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CANCEL_MANY_TIMEOUT) as connection:
             other_ids = await read_other_ids(connection, chosen.user_id)
             search = NotificationSearch(
                 waiting, before=wanted.before, only_tests=caller.sandbox, limit=1, other_ids=other_ids
@@ -205,7 +205,7 @@ class CancelStore:
         Waiting notifications are queried by their state, so any number of finished ones does not slow this
         down.
         """
-        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CANCEL_MANY_TIMEOUT) as connection:
             if wanted.filter is not None:
                 return await _select_by_filter(connection, wanted.filter, wanted.before, caller)
             # Rare and common names need different indexes, and a cached plan does not know which it has.
@@ -214,7 +214,7 @@ class CancelStore:
 
     async def count(self, wanted: NewCancels, caller: Principal) -> int:
         """Count the selected notifications that are waiting, up to 10,000."""
-        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CANCEL_MANY_TIMEOUT) as connection:
             if wanted.filter is not None:
                 found = await _select_by_filter(connection, wanted.filter, wanted.before, caller)
                 return min(len(found.ids) + found.left, MAX_LEFT)
@@ -229,8 +229,8 @@ class CancelStore:
         it is in `barred` (the Redis ledger already blocks its send), and no worker has claimed the send in
         PostgreSQL. Finished notifications keep their state, and unknown ids are left out.
         """
-        limit = DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
-        async with self._states.transaction(limit=limit) as connection:
+        timeout = DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
+        async with self._states.transaction(timeout=timeout) as connection:
             locked = await lock(connection, ids, only_tests=terms.only_tests)
             meant = set(ids)
             found = [one for one in locked.values() if one.id in meant]
@@ -249,7 +249,7 @@ class CancelStore:
 
     async def bar_retries(self, ids: Sequence[UUID]) -> None:
         """Store that notifications get no further attempt."""
-        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CANCEL_MANY_TIMEOUT) as connection:
             await bar_retries(connection, ids)
 
     async def fallbacks_of_events(self, digest_ids: Sequence[UUID]) -> list[UUID]:
@@ -257,7 +257,7 @@ class CancelStore:
 
         A fallback is sent on another channel if the original notification does not reach the user.
         """
-        rows = await self._database.fetch(_OF_EVENTS, digest_ids, limit=CANCEL_MANY_TIMEOUT)
+        rows = await self._database.fetch(_OF_EVENTS, digest_ids, timeout=CANCEL_MANY_TIMEOUT)
         return [row["fallback_id"] for row in rows]
 
     async def _record_cancellations(

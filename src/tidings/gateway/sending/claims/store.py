@@ -29,7 +29,7 @@ class ClaimStore(SqlStore):
         """Record a worker's finished sends, decide its new claims and read old ones, in one transaction."""
         claimed = {one.notification_id for one in request.claims}
         changing = claimed | {one.notification_id for one in request.ended}
-        async with self._database.transaction(limit=CLAIMS_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CLAIMS_TIMEOUT) as connection:
             locked = await lock(connection, changing) if changing else {}
             sends = {one: NotificationSends(locked.get(one)) for one in (*changing, *request.histories)}
             await _read_claims(connection, sends)
@@ -47,7 +47,7 @@ class ClaimStore(SqlStore):
 
     async def delete_expired(self) -> bool:
         """Delete some old claims; returns whether there may be more."""
-        deleted = await self._database.fetch(_DELETE_EXPIRED, DELETED_AT_ONCE, limit=BACKGROUND_TIMEOUT)
+        deleted = await self._database.fetch(_DELETE_EXPIRED, DELETED_AT_ONCE, timeout=BACKGROUND_TIMEOUT)
         return len(deleted) == DELETED_AT_ONCE
 
 

@@ -78,7 +78,7 @@ class DeadLetterStore:
         # prevents deadlocks.
         ordered = sorted(letters, key=lambda one: one.fingerprint)
         span = span_of(one.message.notification_id for one in letters if one.message)
-        async with self._states.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._states.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             retried = {row["id"] for row in await connection.fetch(_RETRIED, *span)}
             kept = [one for one in ordered if not one.message or one.message.notification_id not in retried]
             await connection.execute(_INSERT, *_to_column_arrays(kept))
@@ -112,7 +112,7 @@ class DeadLetterStore:
 
         Searches then need not look it up. Newer ones are left out, because a report may still arrive.
         """
-        return len(await self._database.fetch(_NOTE_PROVIDERS, before, limit, limit=BACKGROUND_TIMEOUT))
+        return len(await self._database.fetch(_NOTE_PROVIDERS, before, limit, timeout=BACKGROUND_TIMEOUT))
 
     async def page(
         self, wanted: DeadLetterFilter, *, before: UUID | None, limit: int, only_tests: bool
@@ -120,7 +120,7 @@ class DeadLetterStore:
         """Matching dead letters, newest first, from the one that follows `before`."""
         where, values = filter_sql(wanted, only_tests=only_tests)
         statement = _PAGE.format(where=where, before=len(values) + 1, limit=len(values) + 2)
-        rows = await self._database.fetch(statement, *values, before, limit, limit=BACKGROUND_TIMEOUT)
+        rows = await self._database.fetch(statement, *values, before, limit, timeout=BACKGROUND_TIMEOUT)
         return [_summary_from_row(row) for row in rows]
 
     async def groups(
@@ -129,14 +129,14 @@ class DeadLetterStore:
         """Matching dead letters grouped by cause, the largest groups first."""
         where, values = filter_sql(wanted, only_tests=only_tests)
         statement = _GROUPS.format(where=where, limit=len(values) + 1)
-        rows = await self._database.fetch(statement, *values, limit, limit=BACKGROUND_TIMEOUT)
+        rows = await self._database.fetch(statement, *values, limit, timeout=BACKGROUND_TIMEOUT)
         return [msgspec.convert(dict(row), DeadLetterGroup) for row in rows]
 
     async def read_many(
-        self, ids: Sequence[UUID], *, only_tests: bool, limit: float = DATABASE_TIMEOUT
+        self, ids: Sequence[UUID], *, only_tests: bool, timeout: float = DATABASE_TIMEOUT
     ) -> list[StoredDeadLetter]:
         """The existing dead letters with these ids."""
-        rows = await self._database.fetch_planned(PLAN_ONCE, _READ, list(ids), only_tests, limit=limit)
+        rows = await self._database.fetch_planned(PLAN_ONCE, _READ, list(ids), only_tests, timeout=timeout)
         return [_dead_letter_from_row(row) for row in rows]
 
     async def edit(
@@ -161,7 +161,7 @@ class DeadLetterStore:
     async def discard(self, wanted: DeadLetterFilter, *, actor: str, only_tests: bool) -> int:
         """Delete matching dead letters permanently; returns how many."""
         where, values = filter_sql(wanted, only_tests=only_tests)
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             count: int = await connection.fetchval(_DISCARD.format(letters=LETTERS, where=where), *values)
             detail = {"filter": msgspec.to_builtins(wanted), "discarded": count}
             await audit(connection, actor, "dead_letters.discarded", "dead_letters", detail)

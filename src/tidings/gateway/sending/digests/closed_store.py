@@ -56,7 +56,7 @@ async def read(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
 
 async def next_changes(database: Database) -> list[asyncpg.Record]:
     """Read the oldest unprocessed state changes of digests from `digest_changes`, without a lock."""
-    return await database.fetch(_CHANGES, MAX_KEYS, limit=BACKGROUND_TIMEOUT)
+    return await database.fetch(_CHANGES, MAX_KEYS, timeout=BACKGROUND_TIMEOUT)
 
 
 async def take_primary_outcomes(
@@ -97,7 +97,7 @@ def _event_outcome(digest: asyncpg.Record, *, is_removed: bool) -> tuple[Status,
 
 async def find_outdated(database: Database, user_ids: Sequence[str]) -> list[UUID]:
     """The digests of these users that may have to be replaced."""
-    return [row["id"] for row in await database.fetch(_OUTDATED, user_ids, limit=BACKGROUND_TIMEOUT)]
+    return [row["id"] for row in await database.fetch(_OUTDATED, user_ids, timeout=BACKGROUND_TIMEOUT)]
 
 
 async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | None:

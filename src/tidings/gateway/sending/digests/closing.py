@@ -99,14 +99,14 @@ class DigestCloser:
 
     async def close_due(self) -> bool:
         """Combine the waiting notifications of some due digests; returns whether any were due."""
-        async with self.database.transaction(limit=CLOSING_TIMEOUT) as connection:
+        async with self.database.transaction(timeout=CLOSING_TIMEOUT) as connection:
             due = await store.due_keys(connection)
         if not due:
             return False
         contacts = dict(zip(due, await self.users.contacts(list(due.values())), strict=True))
         categories = {one: await self.users.category(one) for one in set(map(category_of, due))}
         policies = {one: await self.digest_scheduler.policy_for_category(one) for one in categories}
-        async with self.states.transaction(limit=CLOSING_TIMEOUT) as connection:
+        async with self.states.transaction(timeout=CLOSING_TIMEOUT) as connection:
             locked = await store.lock_due(connection, due)
             read = await store.find_seen_events(connection, [one for events in locked for one in events])
             plan = _ClosingPlan()

@@ -41,7 +41,7 @@ class DigestReconciler:
         if changes:
             # Replacing comes first, because the fallbacks of events that move follow their new digest.
             await self.replace_outdated([one["user_id"] for one in changes])
-            async with self.states.transaction(limit=CLOSING_TIMEOUT) as connection:
+            async with self.states.transaction(timeout=CLOSING_TIMEOUT) as connection:
                 await self.states.decide_fallbacks(
                     connection, await closed_store.take_primary_outcomes(connection, changes)
                 )
@@ -58,7 +58,7 @@ class DigestReconciler:
                 self.hand_over(Dispatch.of(row))
 
     async def _replace_digest(self, digest_id: UUID) -> list[NewRow]:
-        async with self.database.connection(limit=CLOSING_TIMEOUT) as connection:
+        async with self.database.connection(timeout=CLOSING_TIMEOUT) as connection:
             old = await closed_store.read(connection, digest_id)
         events = old.events if old else []
         contact = None
@@ -68,7 +68,7 @@ class DigestReconciler:
             with requiring_service("users", to="replace a digest", retry_after=1):
                 [contact] = await self.users.contacts([events[0].user_id])
                 category = await self.users.category(name) or Category(id=name, name=name)
-        async with self.database.transaction(limit=CLOSING_TIMEOUT) as connection:
+        async with self.database.transaction(timeout=CLOSING_TIMEOUT) as connection:
             await lock(connection, [digest_id, *(one.id for one in events)])
             old = await closed_store.withdraw(connection, digest_id)
             return (

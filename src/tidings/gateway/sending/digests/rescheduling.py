@@ -33,7 +33,7 @@ class DigestRescheduler:
 
     async def reschedule_for_users(self, user_ids: Sequence[UUID]) -> None:
         """Reschedule the digests of users who have another time zone or frequency."""
-        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.connection(timeout=BACKGROUND_TIMEOUT) as connection:
             keys = await store.keys_of(connection, [str(one) for one in user_ids])
         for key in keys:
             await self._reschedule(key)
@@ -42,7 +42,9 @@ class DigestRescheduler:
         """Reschedule the digests of categories that have another period, or none."""
         await self._users.contacts([])  # each response has the categories
         periods = {name: str(period_of(one, None)) for name, one in self._users.categories.items()}
-        noted = {row["category"]: row for row in await self._database.fetch(_NOTED, limit=BACKGROUND_TIMEOUT)}
+        noted = {
+            row["category"]: row for row in await self._database.fetch(_NOTED, timeout=BACKGROUND_TIMEOUT)
+        }
         for name in periods.keys() | noted.keys():
             period = periods.get(name, "")
             row = noted.get(name)
@@ -53,12 +55,12 @@ class DigestRescheduler:
                 or row["followed_at"] < row["noted_at"] + PROPAGATION_TIME
             ):
                 await self._reschedule(key_prefix(name))
-                await self._database.execute(_NOTE, name, period, begun, limit=BACKGROUND_TIMEOUT)
+                await self._database.execute(_NOTE, name, period, begun, timeout=BACKGROUND_TIMEOUT)
 
     async def _reschedule(self, prefix: bytes) -> None:
         last = None
         while True:
-            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+            async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
                 rows = await store.page_of(connection, prefix, last, PAGE)
             if not rows:
                 return
@@ -66,7 +68,7 @@ class DigestRescheduler:
             last = rows[-1]
             contacts = dict(zip(user_ids, await self._users.contacts(user_ids), strict=True))
             category = await self._users.category(category_of(prefix))
-            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+            async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
                 events = await store.lock(connection, rows)
                 moment = now()
                 times = {

@@ -61,7 +61,7 @@ class RemovalStore(SqlStore):
         terms = (removal.user_ids, removal.topic, removal.removed_at, list(Channel), list(without))
         # A user's history or the backlog can be long, and a cached plan does not know which.
         rows = await self._database.fetch_planned(
-            PLAN_EACH_TIME, _WAITING, *terms, MAX_SELECTED, limit=CANCEL_MANY_TIMEOUT
+            PLAN_EACH_TIME, _WAITING, *terms, MAX_SELECTED, timeout=CANCEL_MANY_TIMEOUT
         )
         return [row["id"] for row in rows]
 

@@ -209,7 +209,7 @@ async def _without_removed_events(database: Database, message: DeliveryMessage) 
     """
     if not message.has_events:
         return message
-    async with database.connection(limit=CLOSING_TIMEOUT) as connection:
+    async with database.connection(timeout=CLOSING_TIMEOUT) as connection:
         old = await closed_store.read(connection, message.notification_id)
         if old is None or not old.has_removed:
             return message

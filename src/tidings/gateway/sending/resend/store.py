@@ -55,7 +55,7 @@ class ResendStore(SqlStore):
             Conflict: its broadcast rejects it.
         """
         made = repeat.row.message.notification_id
-        async with self._database.transaction(limit=ATTACHMENTS_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=ATTACHMENTS_TIMEOUT) as connection:
             if await copy_files(connection, [(old, new, made) for old, new in copies.items()]) < len(copies):
                 return None
             await lock_broadcasts_and_originals(connection, [repeat])

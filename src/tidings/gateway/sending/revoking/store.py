@@ -21,7 +21,7 @@ class KeyWorkStore(SqlStore):
     async def read(self, key_id: UUID) -> KeyWork:
         """Count the work of each kind, and list the newest ids."""
         found = {}
-        async with self._database.connection(limit=CANCEL_MANY_TIMEOUT) as connection:
+        async with self._database.connection(timeout=CANCEL_MANY_TIMEOUT) as connection:
             for kind, source in _SOURCES.items():
                 count, ids = await connection.fetchrow(_SUMMARY.format(source), str(key_id)) or (0, None)
                 found[kind] = OngoingWork(count=count, ids=ids or [])
@@ -45,11 +45,11 @@ class KeyWorkStore(SqlStore):
                 )
 
     async def end_schedules(self, key_id: UUID, *, actor: str) -> None:
-        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=CANCEL_MANY_TIMEOUT) as connection:
             await end_for_owner(connection, str(key_id), actor=actor)
 
     async def _list_ids(self, statement: str, *values: object) -> list[UUID]:
-        rows = await self._database.fetch(statement, *values, limit=CANCEL_MANY_TIMEOUT)
+        rows = await self._database.fetch(statement, *values, timeout=CANCEL_MANY_TIMEOUT)
         return [row["id"] for row in rows]
 
 

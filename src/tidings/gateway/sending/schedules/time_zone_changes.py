@@ -22,7 +22,7 @@ class TimeZonePoller:
         self._digests = digests
 
     async def poll_changes(self) -> None:
-        received = await self._database.fetchval(_LAST_RECEIVED, limit=BACKGROUND_TIMEOUT)
+        received = await self._database.fetchval(_LAST_RECEIVED, timeout=BACKGROUND_TIMEOUT)
         while (page := await self._users.moves(after=received)).user_ids:
             received = page.up_to
             await self._digests.reschedule_for_users(page.user_ids)
@@ -34,7 +34,7 @@ class TimeZonePoller:
         `up_to` is saved as the cursor in the user service's feed of changes. Repeating this changes nothing.
         """
         names = [name for user_id in user_ids for name in spellings_of(user_id)]
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_RECHECK, names, now())
             await connection.execute(_NOTE_RECEIVED, up_to)
 

@@ -105,7 +105,7 @@ class DueScheduleStore(SqlStore):
 
     async def lease_due(self, *, limit: int, lease: timedelta) -> list[DueSchedule]:
         """Schedules that are due. No other gateway gets them for the time of the `lease`."""
-        rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, limit=BACKGROUND_TIMEOUT)
+        rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, timeout=BACKGROUND_TIMEOUT)
         return [DueSchedule(**ordered_fields(row)) for row in rows]
 
     async def commit(self, steps: Sequence[ScheduleStep]) -> list[ScheduleStep]:
@@ -114,7 +114,7 @@ class DueScheduleStore(SqlStore):
         The others are outdated: the schedule was paused or ended, its recipient has moved, or another gateway
         was faster.
         """
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_LOCK, [one.schedule.id for one in steps])
             present = {row["id"]: row for row in rows}
             fitting = [

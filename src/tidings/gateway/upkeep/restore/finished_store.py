@@ -32,7 +32,7 @@ async def finish_notifications(old: DatabaseReader, database: Database) -> int:
         last = waiting[-1]["id"]
         of_broadcasts = [row["id"] for row in waiting if row["broadcast_id"]]
         rows = await old.fetch(_FINISHED, *span_of(row["id"] for row in waiting), SETTLED, of_broadcasts)
-        async with states.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with states.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             if rows:
                 await lock(connection, [row["id"] for row in rows])
                 await states.finish(connection, [_ending(row) for row in rows])

@@ -57,12 +57,14 @@ class HistoryEraser:
 
     async def last_received(self) -> int:
         """The sequence number of the last user erasure that was fetched from the user service."""
-        number: int = await self._database.fetchval("select heard_up_to from data_life", limit=BATCH_TIMEOUT)
+        number: int = await self._database.fetchval(
+            "select heard_up_to from data_life", timeout=BATCH_TIMEOUT
+        )
         return number
 
     async def add(self, erasures: Sequence[Erasure]) -> None:
         """Store erasures until they are applied. Storing one twice changes nothing."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             ids = [one.user_id for one in erasures]
             moments = [one.erased_at for one in erasures]
             await connection.execute(_ADD_ERASURES, ids, moments, now())
@@ -75,7 +77,7 @@ class HistoryEraser:
         including the user's id. Other people's notifications lose the user as their actor. Notifications that
         a worker has begun to send are checked again after `unsettled_after`.
         """
-        async with self._states.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._states.transaction(timeout=BATCH_TIMEOUT) as connection:
             row = await connection.fetchrow(_NEXT, now())
             if row is None:
                 return False

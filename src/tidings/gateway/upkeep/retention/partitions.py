@@ -98,7 +98,7 @@ class PartitionStore(SqlStore):
 
     async def partitions(self) -> list[Partition]:
         """All partitions, oldest first."""
-        async with self._database.connection(limit=CREATE_TIMEOUT) as connection:
+        async with self._database.connection(timeout=CREATE_TIMEOUT) as connection:
             return await _list_partitions(connection)
 
     async def make(self, weeks: Sequence[Week]) -> list[Week]:
@@ -112,7 +112,7 @@ class PartitionStore(SqlStore):
         made = []
         known = await self.partitions()
         for week in (week for week in weeks if not any(one.overlaps(week) for one in known)):
-            async with self._database.transaction(limit=CREATE_TIMEOUT) as connection:
+            async with self._database.transaction(timeout=CREATE_TIMEOUT) as connection:
                 # Gateways that start at the same time wait for each other here, and the later ones find the
                 # partitions.
                 await connection.execute(_LOCK)
@@ -126,7 +126,7 @@ class PartitionStore(SqlStore):
 
     async def rows_outside(self, limit: int) -> int:
         """The number of notifications in the default partition, counted up to `limit`."""
-        count: int = await self._database.fetchval(_COUNT_OUTSIDE, limit, limit=CREATE_TIMEOUT)
+        count: int = await self._database.fetchval(_COUNT_OUTSIDE, limit, timeout=CREATE_TIMEOUT)
         return count
 
     async def count_notifications_to_keep(self, partition: Partition, unchanged_since: datetime) -> int:
@@ -134,7 +134,7 @@ class PartitionStore(SqlStore):
 
         They are unfinished, or have changed after `unchanged_since`. The count is exact up to `MAX_KEPT`.
         """
-        async with self._database.transaction(limit=LONGEST_USE) as connection:
+        async with self._database.transaction(timeout=LONGEST_USE) as connection:
             if not await connection.fetchval(_HAS_INDEX):
                 raise Busy("the index notifications_changed_late is not built yet")
             return len(await _find_ids_to_keep(connection, partition, unchanged_since))
@@ -150,7 +150,7 @@ class PartitionStore(SqlStore):
         """
         parts = {table: f"{table}_{partition.suffix}" for table in _KEYS}
         name = parts["notifications"]
-        async with self._database.transaction(limit=LONGEST_USE) as connection:
+        async with self._database.transaction(timeout=LONGEST_USE) as connection:
             if not await connection.fetchval(_TRY_LOCK):
                 raise Busy("another process changes partitions or builds an index")
             if partition not in await _list_partitions(connection):

@@ -23,7 +23,7 @@ class RetentionStore(SqlStore):
         It only deletes those with ids above `after` that have not changed since `older_than`.
         """
         statement = _TAKE.format(table=f"notifications_{partition.suffix}")
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             end = first_id_at(older_than)
             rows = await connection.fetch(statement, after, end, SETTLED, older_than, limit)
             ids = [row["id"] for row in rows]
@@ -38,7 +38,7 @@ class RetentionStore(SqlStore):
         bound = first_id_at(older_than) if table in _BY_ID else older_than
         key = "ctid" if table in _WITHOUT_ID else "id"
         statement = _REMOVE.format(table=table, key=key, chosen=_BY_ID.get(table) or _BY_TIME[table])
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             return len(await connection.fetch(statement, bound, limit))
 
 

@@ -42,12 +42,12 @@ _CLOSE_LIMIT = 3.0
 class PostgresBroker(Broker):
     """Publishes through a small pool. Each busy consumer has its own connection; idle ones share one."""
 
-    def __init__(self, url: str, topology: BrokerTopology, pool: "asyncpg.Pool[Any]", limit: float) -> None:
+    def __init__(self, url: str, topology: BrokerTopology, pool: "asyncpg.Pool[Any]", timeout: float) -> None:
         self._url = url
         self._failed_queue = topology.failed_queue
         self._queues = {*(spec.name for spec in topology.queues), topology.failed_queue}
         self._pool = pool
-        self._limit = limit
+        self._timeout = timeout
         self._watch = QueueWatcher(url)
         self._consumers: list[PostgresConsumer] = []
         self._has_publish_failed = False
@@ -111,7 +111,7 @@ class PostgresBroker(Broker):
     async def close(self) -> None:
         """Stop the remaining consumers, and disconnect."""
         for consumer in self._consumers:
-            await consumer.stop(limit=0)
+            await consumer.stop(timeout=0)
         await self._watch.close()
         await close_pool(self._pool, _CLOSE_LIMIT)
 
@@ -140,11 +140,11 @@ class PostgresBroker(Broker):
     @asynccontextmanager
     async def _errors_as_unavailable(self, operation: str) -> AsyncIterator[None]:
         try:
-            async with asyncio.timeout(self._limit):
+            async with asyncio.timeout(self._timeout):
                 yield
         except TimeoutError as error:
             raise BrokerUnavailable(
-                f"{operation}: PostgreSQL did not answer within {self._limit:g} s"
+                f"{operation}: PostgreSQL did not answer within {self._timeout:g} s"
             ) from error
         except CONNECTION_ERRORS as error:
             raise BrokerUnavailable(f"{operation}: {describe_error(error)}") from error

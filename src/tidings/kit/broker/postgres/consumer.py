@@ -50,9 +50,9 @@ class PostgresConsumer:
     def lowest_id(self) -> str | None:
         return self._runner.lowest_id
 
-    async def stop(self, *, limit: float) -> None:
+    async def stop(self, *, timeout: float) -> None:
         self._stopping = True
-        await self._runner.stop(limit=limit)
+        await self._runner.stop(timeout=timeout)
         self._finished.set()
         if self._session is not None:
             self._session.wake.set()

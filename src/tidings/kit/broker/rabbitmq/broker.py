@@ -78,7 +78,7 @@ class RabbitBroker(Broker):
     async def close(self) -> None:
         """Stop the remaining consumers, and disconnect."""
         for consumer in self._consumers:
-            await consumer.stop(limit=0)
+            await consumer.stop(timeout=0)
         await self._publisher.close()
 
 

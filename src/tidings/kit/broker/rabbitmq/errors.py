@@ -10,19 +10,19 @@ from tidings.kit.broker.port import BrokerUnavailable
 
 
 @asynccontextmanager
-async def errors_as_unavailable(operation: str, limit: float) -> AsyncIterator[None]:
-    """Raise `BrokerUnavailable` for broker and connection errors in the block, or after `limit` seconds.
+async def errors_as_unavailable(operation: str, timeout: float) -> AsyncIterator[None]:
+    """Raise `BrokerUnavailable` for broker and connection errors in the block, or after `timeout` seconds.
 
     Raises:
         BrokerUnavailable: its message contains the operation and the cause.
     """
     try:
-        async with asyncio.timeout(limit):
+        async with asyncio.timeout(timeout):
             yield
     except BrokerUnavailable:
         raise
     except TimeoutError as error:
-        raise BrokerUnavailable(f"{operation}: RabbitMQ did not answer within {limit:g} s") from error
+        raise BrokerUnavailable(f"{operation}: RabbitMQ did not answer within {timeout:g} s") from error
     except asyncio.CancelledError as error:
         # If the client loses a connection, it cancels the calls that wait for it. This is not our
         # cancellation.

@@ -166,7 +166,7 @@ class _Connection(aio_pika.Connection):
     aio-pika would leave that clean-up to the garbage collector.
     """
 
-    async def connect(self, timeout: TimeoutType = None) -> None:  # noqa: ASYNC109 - as the library has it
+    async def connect(self, timeout: TimeoutType = None) -> None:
         self.kwargs["transport_factory"] = _AbortableTransport()
         try:
             await super().connect(timeout)

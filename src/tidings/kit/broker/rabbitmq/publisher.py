@@ -18,10 +18,10 @@ _WINDOW = 1000  # messages that wait for their confirms at the same time
 class Publisher:
     """A connection only for publishing, because RabbitMQ blocks those if memory or disk space is short."""
 
-    def __init__(self, url: str, layout: Layout, limit: float) -> None:
+    def __init__(self, url: str, layout: Layout, timeout: float) -> None:
         self._url = url
         self._layout = layout
-        self._limit = limit
+        self._timeout = timeout
         self._link: Link | None = None
         self._opening: asyncio.Task[Link] | None = None
         self._closing: set[asyncio.Task[None]] = set()
@@ -41,7 +41,7 @@ class Publisher:
         """The broker's counts for a queue, within the time limit."""
         operation = f"asking for {queue}"
         link = await self._get_or_open_link(operation)
-        async with errors_as_unavailable(operation, self._limit):
+        async with errors_as_unavailable(operation, self._timeout):
             return await link.inspect(queue)
 
     async def close(self) -> None:
@@ -56,7 +56,7 @@ class Publisher:
         operation = f"publishing to {route.routing_key}"
         link = await self._get_or_open_link(operation)
         try:
-            async with errors_as_unavailable(operation, self._limit):
+            async with errors_as_unavailable(operation, self._timeout):
                 channel = await link.underlay()
                 confirms = [_publish(channel, route, message) for message in messages]
                 outcomes = await asyncio.gather(*confirms, return_exceptions=True)
@@ -82,7 +82,7 @@ class Publisher:
         if self._opening is None:
             self._opening = asyncio.create_task(self._connect())
             self._opening.add_done_callback(self._on_connect_done)
-        async with errors_as_unavailable(operation, self._limit):
+        async with errors_as_unavailable(operation, self._timeout):
             return await asyncio.shield(self._opening)
 
     async def _connect(self) -> Link:

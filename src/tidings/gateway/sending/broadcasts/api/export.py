@@ -44,7 +44,7 @@ class RecipientAddresses:
                 code="missing_scope",
             )
         notifications = [one.notification_id for one in recipients if one.notification_id]
-        rows = await self._database.fetch(_RECORDED, notifications, limit=TIMEOUT)
+        rows = await self._database.fetch(_RECORDED, notifications, timeout=TIMEOUT)
         found = {one: msgspec.convert(recipient, RecordedRecipient) for one, recipient in rows if recipient}
         others = [one for one in recipients if one.id not in found and one.user_id != SkipReason.ERASED]
         current = (

@@ -26,10 +26,10 @@ class RevisionReplacer:
 
     async def cancel_outdated(self) -> bool:
         """Cancel the outdated notifications of a broadcast; returns whether any broadcast was due."""
-        claimed = await self._database.fetchrow(_CLAIM, RECHECK_SECONDS, limit=BACKGROUND_TIMEOUT)
+        claimed = await self._database.fetchrow(_CLAIM, RECHECK_SECONDS, timeout=BACKGROUND_TIMEOUT)
         if claimed is None:
             return False
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             async with planned(connection, BY_INDEX):
                 rows = await connection.fetch(_OUTDATED, claimed["id"], WAITING)
             if not rows:

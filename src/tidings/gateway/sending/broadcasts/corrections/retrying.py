@@ -84,7 +84,7 @@ class BroadcastRetrier:
         Raises:
             Conflict: `broadcast_ended` or `redacted_broadcast`.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             await read_sendable(connection, _READ, broadcast_id)
             counts = await counts_of(connection, broadcast_id)
             rows = await _read_failures(connection, broadcast_id, _FIRST, _LAST, limit=MAX_CHECKED)
@@ -111,7 +111,7 @@ class BroadcastRetrier:
         """
         counted = await self.count(broadcast_id)
         if counted.recipients:
-            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
                 await read_sendable(connection, _LOCK, broadcast_id)
                 await self._states.apply(connection, REOPEN, broadcast_id)
                 async with planned(connection, BY_INDEX):
@@ -123,7 +123,7 @@ class BroadcastRetrier:
 
     async def continue_retry(self) -> bool:
         """Requeue the next failed recipients of a broadcast; returns whether any retry was running."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             if retry := await connection.fetchrow(_NEXT):
                 await self._requeue_next_batch(connection, _RetryCursor(*retry))
         return retry is not None

@@ -62,7 +62,7 @@ class AudienceLister:
 
     async def list_next_part(self) -> bool:
         """Read the next part of an audience; returns whether there was any."""
-        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
+        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, timeout=BACKGROUND_TIMEOUT)
         if row is None:
             return False
         if row["looked_again"] and (up_to := row["listed_up_to"]):
@@ -85,7 +85,7 @@ class AudienceLister:
             if part.listed_after is None and not await self._receivers.catch_up(
                 request.audience, part.started_at
             ):
-                await self._database.execute(_TRY_SOON, part.id, limit=BACKGROUND_TIMEOUT)
+                await self._database.execute(_TRY_SOON, part.id, timeout=BACKGROUND_TIMEOUT)
                 return True
             found = await self._read_members(part, query)
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -93,7 +93,7 @@ class AudienceLister:
                 log.warning("audience_waits", broadcast_id=str(part.id), error=str(error))
                 return False
             because = f"Cannot read the audience: {error.problem.detail}"
-            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+            async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
                 await self._states.pause_automatically(connection, part.id, because)
             return True
         lister = recipient_lister(request, part.planned_start)
@@ -117,7 +117,7 @@ class AudienceLister:
     async def _store_recipients(
         self, broadcast_id: UUID, after: UUID | None, found: AudienceSlice, listed: Sequence[ListedRecipient]
     ) -> None:
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             position = (after, found.next, found.up_to, msgspec.to_builtins(found.definitions))
             moved = await connection.fetchval(_MOVE_ON, broadcast_id, *position)
             if moved is not None:  # otherwise another gateway was faster, or the broadcast was stopped

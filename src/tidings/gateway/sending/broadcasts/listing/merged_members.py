@@ -23,7 +23,7 @@ async def build_merged_member_queries(
 ) -> list[AudienceSliceQuery]:
     """Build a query for each user who may have replaced a member of the part `found`, and is in no part."""
     bounds = (query.after, found.next or found.up_to, found.up_to)
-    rows = await database.fetch(_REMAINING, broadcast_id, since, *bounds, limit=BACKGROUND_TIMEOUT)
+    rows = await database.fetch(_REMAINING, broadcast_id, since, *bounds, timeout=BACKGROUND_TIMEOUT)
     user_ids = [UUID(row["merged_into"]) for row in rows]
     return [replace(query, after=UUID(int=one.int - 1), up_to=one) for one in user_ids]
 

@@ -83,7 +83,7 @@ class ReceiverCopier:
                 raise invalid_field("$.filter", message)
         if not rows:
             return
-        await self._database.execute(_ADD, broadcast_ids, limit=BATCH_TIMEOUT)
+        await self._database.execute(_ADD, broadcast_ids, timeout=BATCH_TIMEOUT)
         with requiring_service("users", to="use the broadcast"):
             await self._copy_in_foreground([row["id"] for row in rows], rows[0]["now"])
 
@@ -104,7 +104,7 @@ class ReceiverCopier:
 
     async def copy_next_due(self) -> bool:
         """Copy the next receivers of a broadcast to the user service; returns whether any were due."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_NEXT)
             if copy is not None:
                 await self._copy_next_part(
@@ -129,7 +129,7 @@ class ReceiverCopier:
 
         Returns True if nothing had to be copied.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_LOCK, broadcast_id, since)
             if copy is None or copy["is_fresh"]:
                 return True

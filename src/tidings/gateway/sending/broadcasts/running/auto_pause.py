@@ -37,11 +37,11 @@ class AutoPauser:
 
     async def pause_failing_broadcasts(self) -> None:
         """Pause each broadcast whose share of failed notifications exceeds its `stop_if_refused_over`."""
-        ids = await self._database.fetchval(_WATCHED_IDS, limit=BACKGROUND_TIMEOUT)
+        ids = await self._database.fetchval(_WATCHED_IDS, timeout=BACKGROUND_TIMEOUT)
         if not ids:
             return
         rows = await self._database.fetch_planned(
-            BY_INDEX, _REFUSED, REFUSALS, TRIED, WATCHED, ids, limit=BACKGROUND_TIMEOUT
+            BY_INDEX, _REFUSED, REFUSALS, TRIED, WATCHED, ids, timeout=BACKGROUND_TIMEOUT
         )
         for row in rows:
             share = msgspec.convert(row["request"], NewBroadcast).stop_if_refused_over
@@ -56,7 +56,7 @@ class AutoPauser:
 
     async def _pause(self, broadcast_id: UUID, because: str) -> None:
         """Pause a broadcast, unless it has nothing left to send."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             is_complete = await connection.fetchval(_LOCK, broadcast_id)
             if is_complete and not count_unfinished(await counts_of(connection, broadcast_id)):
                 return

@@ -43,11 +43,11 @@ class BroadcastHalter:
 
         Returns False if no broadcast needs this now.
         """
-        row = await self.database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
+        row = await self.database.fetchrow(_CLAIM, LEASE_SECONDS, timeout=BACKGROUND_TIMEOUT)
         if row is None:
             return False
         status = BroadcastStatus(row["status"])
-        rows = await self.database.fetch(_UNSENT, row["id"], WAITING, limit=BACKGROUND_TIMEOUT)
+        rows = await self.database.fetch(_UNSENT, row["id"], WAITING, timeout=BACKGROUND_TIMEOUT)
         ids = [one["id"] for one in rows]
         await self.canceller.cancel_queued(ids, _REASONS[status])
         if status is BroadcastStatus.STOPPED:  # after a pause, nothing would replace them
@@ -57,7 +57,7 @@ class BroadcastHalter:
 
     async def _complete_halt(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
         """Complete a pause or a stop if no notification is in flight. Otherwise, check again soon."""
-        async with self.database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self.database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             locked = await connection.fetchrow(_LOCK, broadcast_id)
             if locked is None or locked["status"] != status:
                 return

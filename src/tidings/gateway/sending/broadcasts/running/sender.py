@@ -136,7 +136,7 @@ class BroadcastSender:
     async def send_next_batch(self) -> bool:
         """Create the next notifications of a running broadcast, or finish it; False if none is due."""
         with suppress(_DueRecipientsChanged):
-            async with self.database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self.database.transaction(timeout=BATCH_TIMEOUT) as connection:
                 due = await connection.fetchrow(_NEXT)
                 if due is None:
                     return False

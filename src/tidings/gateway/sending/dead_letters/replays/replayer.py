@@ -86,7 +86,7 @@ class Replayer:
             return False
         terms = claimed.terms
         kept = await self.letters.read_many(
-            claimed.letter_ids, only_tests=terms.sandbox, limit=BACKGROUND_TIMEOUT
+            claimed.letter_ids, only_tests=terms.sandbox, timeout=BACKGROUND_TIMEOUT
         )
         letters = {letter.summary.id: letter for letter in kept}
         outcomes = await asyncio.gather(*(self._prepare_or_skip(one, terms) for one in letters.values()))

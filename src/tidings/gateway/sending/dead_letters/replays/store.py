@@ -100,7 +100,7 @@ class ReplayStore:
         """
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
         statement = _PLAN.format(letters=LETTERS, where=where)
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             async with planned(connection, PLAN_ONCE):
                 rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
             counts: Counter[str] = Counter()
@@ -121,7 +121,7 @@ class ReplayStore:
         job_id = new_id()
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=2)
         terms = msgspec.to_builtins(wanted)
-        async with self._database.transaction(limit=START_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=START_TIMEOUT) as connection:
             await connection.execute(
                 _START,
                 *(job_id, actor, sandbox, ReplayState.RUNNING, terms["filter"]),
@@ -133,13 +133,13 @@ class ReplayStore:
 
     async def job(self, job_id: UUID, *, only_tests: bool) -> Job | None:
         """A job with its progress. With `only_tests`, only if a test key has created it."""
-        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.connection(timeout=BACKGROUND_TIMEOUT) as connection:
             row = await connection.fetchrow(_READ_JOB, job_id, only_tests)
             return None if row is None else (await self._with_counts(connection, [row]))[0]
 
     async def jobs(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[Job]:
         """List a page of replay jobs, newest first. `before` is the id of the previous page's last job."""
-        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.connection(timeout=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_JOBS, before, limit, only_tests)
             return await self._with_counts(connection, rows)
 
@@ -163,13 +163,13 @@ class ReplayStore:
     ) -> list[ReplayItem]:
         """The outcomes of a job's dead letters, oldest first, from the one that follows `after`."""
         rows = await self._database.fetch(
-            _ITEMS, job_id, only_tests, outcome, after, limit, limit=BACKGROUND_TIMEOUT
+            _ITEMS, job_id, only_tests, outcome, after, limit, timeout=BACKGROUND_TIMEOUT
         )
         return [msgspec.convert(dict(row), ReplayItem) for row in rows]
 
     async def cancel(self, job_id: UUID, *, actor: str) -> bool:
         """Stop a job permanently. After this returns, it replays nothing more. False if it was finished."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             done = await connection.fetchval(
                 _CANCEL, job_id, ReplayState.CANCELLED, now(), ReplayState.RUNNING
             )
@@ -179,7 +179,7 @@ class ReplayStore:
 
     async def claim(self) -> ClaimedSlice | None:
         """Claim the next dead letters of a job that is due. A job without any left is completed."""
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             job = await connection.fetchrow(_NEXT_JOB)
             if job is None:
                 return None
@@ -203,8 +203,8 @@ class ReplayStore:
         Raises:
             Conflict: the dead letter belongs to a broadcast whose state or limits forbid the replay.
         """
-        limit = BACKGROUND_TIMEOUT if replay.row.message.is_digest else DATABASE_TIMEOUT  # its events move
-        async with self._database.transaction(limit=limit) as connection:
+        timeout = BACKGROUND_TIMEOUT if replay.row.message.is_digest else DATABASE_TIMEOUT  # its events move
+        async with self._database.transaction(timeout=timeout) as connection:
             committed, rejected = await _commit_replays(connection, [replay])
             if rejected:
                 raise rejected[replay.letter_id]
@@ -221,7 +221,7 @@ class ReplayStore:
         A cancelled job replays nothing. Dead letters that another gateway has finished do not change. If one
         was edited or replayed meanwhile, it is checked again.
         """
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             if await connection.fetchval(_LOCK_JOB, claimed.job_id) != ReplayState.RUNNING:
                 return [], {}
             rows = await connection.fetch(_LOCK_ITEMS, claimed.job_id, claimed.letter_ids)

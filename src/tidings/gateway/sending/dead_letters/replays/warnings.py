@@ -86,7 +86,7 @@ class ReplayChecker:
         statement = _NEWEST.format(letters=LETTERS, where=where, recipient=RECIPIENT.format(row="n"))
         with suppress(Unavailable):
             rows = await self.database.fetch(
-                statement, wanted.again, wanted.skip_expired, MAX_CHECKED, *values, limit=CHECK_TIMEOUT
+                statement, wanted.again, wanted.skip_expired, MAX_CHECKED, *values, timeout=CHECK_TIMEOUT
             )
             return [_Candidate(**row) for row in rows]
         return []
