@@ -37,12 +37,12 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, OpenDestination]]:
         """The destinations that can be reached, by their id, which stays the same if a group moves."""
-        opened = map(self._opened, contact.destinations)
+        opened = map(self._open_destination, contact.destinations)
         return [(str(one.id), one) for one in opened if isinstance(one, OpenDestination)]
 
     def unreachable_targets(self, contact: Contact) -> Mapping[str, Failed]:
         """The destinations that need an operator's help."""
-        opened = {str(one.id): self._opened(one) for one in contact.destinations}
+        opened = {str(one.id): self._open_destination(one) for one in contact.destinations}
         return {key: one for key, one in opened.items() if isinstance(one, Failed)}
 
     async def compose(
@@ -70,7 +70,7 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
             await self._given.users.remove_destination(user_id, target.id, refused.detail[:REASON_CHARACTERS])
             log.info("destination_removed", destination_id=str(target.id), provider=refused.provider)
 
-    def _opened(self, one: SealedDestination) -> OpenDestination | Failed:
+    def _open_destination(self, one: SealedDestination) -> OpenDestination | Failed:
         if one.provider not in self._kinds:
             remedy = ": set TIDINGS_CHAT_TELEGRAM_TOKEN" if one.provider == "telegram" else ""
             return Failed(

@@ -99,7 +99,7 @@ class DestinationPacer:
         max_wait = min(max_wait, MAX_SLEEP_SECONDS)
         try:
             decision = await self._queues.start_request(
-                key, outbound.message, self._paces(outbound), request, max_wait
+                key, outbound.message, self._list_paces(outbound), request, max_wait
             )
         except UNREACHABLE as error:
             log.warning("pace_not_shared", error=redis_reason(error))
@@ -120,11 +120,11 @@ class DestinationPacer:
             hold = await self._queues.end_request(key, request, ending, retry_after)
         except UNREACHABLE:
             hold = (retry_after or self._queues.hold) if ending in _WAITS else 0.0
-        even = max(pace.seconds / pace.messages for pace in self._paces(outbound))
+        even = max(pace.seconds / pace.messages for pace in self._list_paces(outbound))
         self._free_at[key] = monotonic() + max(hold, even)
         return hold
 
-    def _paces(self, outbound: OutboundChat) -> Sequence[Pace]:
+    def _list_paces(self, outbound: OutboundChat) -> Sequence[Pace]:
         return self._providers[outbound.target.provider].paces(outbound.target)
 
 

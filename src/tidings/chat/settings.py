@@ -68,9 +68,11 @@ class ChatSettings(ChannelSettings, frozen=True, kw_only=True):
     def providers(self, names: Iterable[str]) -> Providers:
         """The providers with these names, as a providers file would describe them."""
         telegram = TelegramConfig(url=self.telegram_url, per_second=TELEGRAM_PER_SECOND)
-        return providers_in_order({name: telegram if name == "telegram" else _config(name) for name in names})
+        return providers_in_order(
+            {name: telegram if name == "telegram" else _build_empty_config(name) for name in names}
+        )
 
 
-def _config(kind: str) -> ProviderConfig:
+def _build_empty_config(kind: str) -> ProviderConfig:
     config: ProviderConfig = msgspec.defstruct(kind, [], bases=(ProviderConfig,), tag=kind)()  # type: ignore[assignment] # by its base
     return config

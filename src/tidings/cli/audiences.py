@@ -63,7 +63,7 @@ async def put(
     *, audience_id: str, name: str, conditions: str | None, category: str | None, client: Tidings
 ) -> None:
     """Add or replace an audience."""
-    new = NewAudience(name=name, filter=None if conditions is None else _filter(conditions))
+    new = NewAudience(name=name, filter=None if conditions is None else _parse_filter(conditions))
     if category is not None:
         new = msgspec.structs.replace(new, category=category or None)
     show_list([await client.audiences.put(audience_id, new)])
@@ -122,7 +122,7 @@ async def delete(*, audience_id: str, client: Tidings) -> None:
     out(f"{audience_id} is deleted")
 
 
-def _filter(text: str) -> dict[str, Any]:
+def _parse_filter(text: str) -> dict[str, Any]:
     try:
         return msgspec.json.decode(text, type=dict[str, Any])
     except msgspec.DecodeError as error:
@@ -136,7 +136,7 @@ def show_list(audiences: Sequence[Audience]) -> None:
 
 def _describe_filter(audience: Audience) -> str:
     if audience.filter is not None:
-        return _json(audience.filter)
+        return _format_json(audience.filter)
     return f"- (a list in the category {audience.category})" if audience.category else "- (a list)"
 
 
@@ -151,8 +151,8 @@ def show_audience(preview: FilterPreview) -> None:
 def show_membership(membership: Membership) -> None:
     out(f"{membership.user_id} is {'' if membership.member else 'not '}in the audience")
     for one in membership.conditions:
-        out(f"  {'met    ' if one.met else 'not met'}  {one.path}  {_json(one.condition)}")
+        out(f"  {'met    ' if one.met else 'not met'}  {one.path}  {_format_json(one.condition)}")
 
 
-def _json(value: object) -> str:
+def _format_json(value: object) -> str:
     return msgspec.json.encode(value).decode()

@@ -28,7 +28,9 @@ def digests() -> None:
 @with_client(Tidings)
 async def list_(*, as_json: bool, client: Tidings) -> None:
     """List the categories that have a digest."""
-    print_result([one async for one in client.categories.find() if one.digest], _show, as_json=as_json)
+    print_result(
+        [one async for one in client.categories.find() if one.digest], _show_digests, as_json=as_json
+    )
 
 
 @digests.command()
@@ -45,7 +47,7 @@ async def list_(*, as_json: bool, client: Tidings) -> None:
 async def put(*, category_id: str, template_id: str, every: str, per_topic: bool, client: Tidings) -> None:
     """Add or replace the digest of an existing category."""
     digest = Digest(template_id=template_id, every=every, per_topic=per_topic)
-    _show([await _replace_digest(client, category_id, digest)])
+    _show_digests([await _replace_digest(client, category_id, digest)])
 
 
 @digests.command()
@@ -88,7 +90,7 @@ async def _replace_digest(client: Tidings, category_id: str, digest: Digest | No
     return await client.categories.put(category_id, msgspec.structs.replace(kept, digest=digest))
 
 
-def _show(categories: Sequence[Category]) -> None:
+def _show_digests(categories: Sequence[Category]) -> None:
     rows = [
         (one.id, one.digest.template_id, one.digest.every, "yes" if one.digest.per_topic else "no")
         for one in categories

@@ -73,7 +73,7 @@ async def health(*, service: str | None, ready: bool) -> None:
         click.echo("no service responds on this machine")
     for name, readiness in zip(services, results, strict=True):
         if readiness is not None or service is not None:
-            click.echo(f"{name}: {_words(readiness)}")
+            click.echo(f"{name}: {_describe_readiness(readiness)}")
     enough = len(found) == len(services) if service else bool(found)
     exit_unless(enough and all(readiness.status != "fail" for readiness in found))
 
@@ -85,7 +85,7 @@ async def _check_service(service: str, *, ready: bool) -> Readiness | None:
     return readiness if readiness is not None and readiness.service == service else None
 
 
-def _words(readiness: Readiness | None) -> str:
+def _describe_readiness(readiness: Readiness | None) -> str:
     if readiness is None:
         return "not responding"
     return f"{readiness.status} ({readiness.faults})" if readiness.faults else readiness.status

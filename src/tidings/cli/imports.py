@@ -131,7 +131,10 @@ async def import_(
     The file `-` is standard input. Exits with code 1 if a line is rejected. The other lines are stored
     anyway. You can run the command again, and no user is stored twice.
     """
-    options |= {"columns": dict(map(_correction, corrections)), "with_rejected": rejected is not None}
+    options |= {
+        "columns": dict(map(_parse_column_option, corrections)),
+        "with_rejected": rejected is not None,
+    }
     content = file.read()
     audience = options.get("audience")
     dry_run = options["dry_run"]
@@ -149,25 +152,25 @@ async def import_(
         else:
             await client.audiences.put(audience, NewAudience(name=audience))
     try:
-        result = await (_dry_run if dry_run else _import)(client, content, options)
+        result = await (_dry_run if dry_run else _import_table)(client, content, options)
     except RemoteProblem as error:
         if error.code == "unsupported_media_type":
             message = "A JSON file needs --means unsubscribes, bounces or complaints. Save users as CSV."
             raise CannotContinue(message) from error
         if error.code not in {"unreadable_import", "unknown_audience", "audience_has_filter"}:
             raise
-        raise CannotContinue(_refusal(error)) from error
+        raise CannotContinue(_describe_rejection(error)) from error
     # With an explicit --means subscribers and no list, a file of people who left is imported for its names.
     if audience or means is not ImportMeaning.SUBSCRIBERS:
         result = with_name_warning(result, Path(getattr(file, "name", "")).name, means)
     result = replace(result, effects=[*result.effects, *advice])
     print_result(result, partial(show_result, dry_run=dry_run), as_json=as_json)
     if rejected and result.rejected:
-        _write(rejected, result)
+        _write_rejected_lines(rejected, result)
     exit_unless(not result.failed and not result.ended_by)
 
 
-def _correction(written: str) -> tuple[str, str]:
+def _parse_column_option(written: str) -> tuple[str, str]:
     column, _, meaning = written.rpartition("=")
     if not column:
         raise CannotContinue(f"Write --column as NAME=MEANING, such as '{written}=ignore'.")
@@ -183,7 +186,7 @@ async def _is_missing(client: Tidings, audience: str) -> bool:
     return False
 
 
-def _refusal(error: RemoteProblem) -> str:
+def _describe_rejection(error: RemoteProblem) -> str:
     for fault in error.problem.errors:
         if fault.field != "$":
             return f"--{fault.field.removeprefix('$.').replace('_', '-')}: {as_options(fault.message)}"
@@ -194,17 +197,17 @@ async def _dry_run(client: Tidings, content: bytes, options: TableOptions) -> Im
     """Try the file. The default of `means` is stated to get the effects, which release 1.0 does not have."""
     if not options.get("means"):
         try:
-            return await _import(client, content, options | {"means": ImportMeaning.SUBSCRIBERS})
+            return await _import_table(client, content, options | {"means": ImportMeaning.SUBSCRIBERS})
         except RemoteProblem as error:
             if error.code != "unknown_parameter":
                 raise
-    return await _import(client, content, options)
+    return await _import_table(client, content, options)
 
 
-async def _import(client: Tidings, content: bytes, options: TableOptions) -> Imported:
+async def _import_table(client: Tidings, content: bytes, options: TableOptions) -> Imported:
     """Import the file. If it has no header, its column of addresses is found by the cells."""
     try:
-        return await _follow(client, content, options)
+        return await _follow_import(client, content, options)
     except RemoteProblem as error:
         if options["columns"] or NO_HEADER not in error.problem.detail:
             raise
@@ -214,10 +217,10 @@ async def _import(client: Tidings, content: bytes, options: TableOptions) -> Imp
         found = {f"#{place}": one.suggested for place, one in enumerate(outline.columns, 1) if one.suggested}
         if not found:
             raise
-    return await _follow(client, content, options | {"columns": found})
+    return await _follow_import(client, content, options | {"columns": found})
 
 
-async def _follow(client: Tidings, content: bytes, options: TableOptions) -> Imported:
+async def _follow_import(client: Tidings, content: bytes, options: TableOptions) -> Imported:
     shown_at = monotonic()
     result = Imported()
     lines = None
@@ -237,7 +240,7 @@ async def _follow(client: Tidings, content: bytes, options: TableOptions) -> Imp
     return result
 
 
-def _write(path: Path, result: Imported) -> None:
+def _write_rejected_lines(path: Path, result: Imported) -> None:
     try:
         path.write_bytes(table_text(result.rejected, result.rejected_separator).encode())
     except OSError as error:
@@ -255,7 +258,7 @@ def as_options(message: str) -> str:
 def show_result(result: Imported, *, dry_run: bool) -> None:
     """Print the columns of a dry run, the first problems, the effects and the counts."""
     if result.columns:
-        table([("COLUMN", "READ AS", "FIRST CELLS"), *map(_column, result.columns)])
+        table([("COLUMN", "READ AS", "FIRST CELLS"), *map(_format_column, result.columns)])
     ended = result.ended_by
     _show_warnings(result.warnings)
     _show_faults(result.errors[:-1] if ended else result.errors, "error", "red")
@@ -270,7 +273,7 @@ def show_result(result: Imported, *, dry_run: bool) -> None:
     out(f"{counted(result.lines, 'line')}: {', '.join(counts)}{end}")
 
 
-def _column(column: ImportColumn) -> tuple[str, str, str]:
+def _format_column(column: ImportColumn) -> tuple[str, str, str]:
     meaning = ", ".join(filter(None, [*column.fields, column.consent])) or "ignored"
     kind = ", ".join(filter(None, (column.kind, column.date_order)))
     return column.name, f"{meaning} ({kind})" if kind else meaning, ", ".join(map(repr, column.examples))

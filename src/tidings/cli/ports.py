@@ -80,11 +80,11 @@ def plan_ports(port_base: int | None, environ: Mapping[str, str]) -> Ports:
         smtp, intake = (port_base + offset for _, offset in _SMTP_PORTS.values())
     else:
         http = {
-            name: _number(environ, f"TIDINGS_{name.upper()}_PORT", port)
+            name: _read_port(environ, f"TIDINGS_{name.upper()}_PORT", port)
             for name, port in DEFAULT_PORTS.items()
         }
         smtp, intake = (
-            _number(environ, f"TIDINGS_{name.upper()}_SMTP_PORT", port)
+            _read_port(environ, f"TIDINGS_{name.upper()}_SMTP_PORT", port)
             for name, (port, _) in _SMTP_PORTS.items()
         )
     if not all(0 < port <= MAX_PORT for port in (*http.values(), smtp, intake)):
@@ -143,7 +143,7 @@ def _why_not(host: str, port: int) -> str | None:
     return None
 
 
-def _number(environ: Mapping[str, str], name: str, default: int) -> int:
+def _read_port(environ: Mapping[str, str], name: str, default: int) -> int:
     text = environ.get(name) or str(default)
     if not text.isdecimal() or not 0 < int(text) <= MAX_PORT:
         raise CannotContinue(

@@ -33,12 +33,12 @@ files in TIDINGS_SECRETS_FOLDER.
 @exit_on_wrong_settings()
 def run(*, service: str, if_enabled: bool) -> None:
     if if_enabled and service in TOGETHER and service not in enabled_services(os.environ):
-        _idle(service)
+        _idle_until_stopped(service)
     else:
         run_service(service)
 
 
-def _idle(service: str) -> None:
+def _idle_until_stopped(service: str) -> None:
     hold_stop_signals()
     log_turned_off(service)
     marker = Path(tempfile.gettempdir(), "tidings-turned-off")

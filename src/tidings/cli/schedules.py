@@ -86,7 +86,7 @@ async def end(*, schedule_id: UUID, client: Tidings) -> None:
 
 def show_list(schedules: Sequence[Schedule]) -> None:
     rows = [("ID", "STATUS", "NEXT", "MADE", "SKIPPED", "TEMPLATE", "RULE", "NAME")]
-    table(rows + [_row(one) for one in schedules])
+    table(rows + [_format_row(one) for one in schedules])
 
 
 def show_schedule(one: Schedule) -> None:
@@ -97,7 +97,7 @@ def show_schedule(one: Schedule) -> None:
     lines = {
         "name": one.name,
         "rule": f"{one.rrule}, from {one.start_at_local.isoformat()} ({clock})",
-        "sends": f"{sent.template_id or INLINE_ID} by {_ways(sent)} to {sent.user_id}",
+        "sends": f"{sent.template_id or INLINE_ID} by {_describe_channels(sent)} to {sent.user_id}",
         "variables": msgspec.json.encode(sent.variables).decode() if sent.variables else None,
         "next": "  ".join(moment(at) for at in one.next_at) or None,
         "made": str(one.made),
@@ -108,14 +108,14 @@ def show_schedule(one: Schedule) -> None:
     show_warnings(one.warnings)
 
 
-def _row(one: Schedule) -> tuple[str, ...]:
+def _format_row(one: Schedule) -> tuple[str, ...]:
     following = moment(one.next_at[0]) if one.next_at else "-"
     counts = (str(one.made), str(one.skipped))
     template = one.notification.template_id or INLINE_ID
     return (str(one.id), one.status, following, *counts, template, one.rrule, one.name or "-")
 
 
-def _ways(sent: RecurringNotification) -> str:
+def _describe_channels(sent: RecurringNotification) -> str:
     together = " and ".join([sent.channel or "the template's channels", *(sent.also or [])])
     then = sent.fallback
     if then is None:

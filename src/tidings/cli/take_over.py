@@ -51,7 +51,7 @@ async def take_over(root: Path) -> None:
         if cache_url:
             _require_unused(await _reporting_processes(cache_url))
         if broker_url:
-            _require_unused(await _consumers(broker_url))
+            _require_unused(await _describe_consumers(broker_url))
             async with open_broker_marks(broker_url) as marks:
                 await marks.remove()
             click.echo("The broker no longer belongs to the old installation.")
@@ -88,7 +88,7 @@ async def _reporting_processes(cache_url: str) -> list[str]:
         return [one.name for one in await process_reports(redis).read() if one.failed_start is None]
 
 
-async def _consumers(broker_url: str) -> list[str]:
+async def _describe_consumers(broker_url: str) -> list[str]:
     """Describe the consumers of the queues that every installation has."""
     queues = topology()
     required = [one.name for one in queues.queues if not one.optional]

@@ -117,12 +117,15 @@ async def mutes(*, user: str, as_json: bool, client: Tidings) -> None:
 
 
 def show_followers(followers: Sequence[Follower]) -> None:
-    rows = [(str(one.user_id), one.external_id or "-", one.name or "-", *_state(one)) for one in followers]
+    rows = [
+        (str(one.user_id), one.external_id or "-", one.name or "-", *_format_follow_state(one))
+        for one in followers
+    ]
     table([("ID", "EXTERNAL ID", "NAME", "SINCE", "MUTED"), *rows])
 
 
 def show_followed(topics: Sequence[FollowedTopic]) -> None:
-    table([("TOPIC", "SINCE", "MUTED"), *((one.topic, *_state(one)) for one in topics)])
+    table([("TOPIC", "SINCE", "MUTED"), *((one.topic, *_format_follow_state(one)) for one in topics)])
 
 
 def show_mutes(mutes: Sequence[StoredMute]) -> None:
@@ -130,5 +133,5 @@ def show_mutes(mutes: Sequence[StoredMute]) -> None:
     table([("MUTED", "CATEGORY", "CHANNEL"), *rows])
 
 
-def _state(one: Follower | FollowedTopic) -> tuple[str, str]:
+def _format_follow_state(one: Follower | FollowedTopic) -> tuple[str, str]:
     return moment(one.since), "yes" if one.muted else "no"

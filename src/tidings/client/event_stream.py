@@ -78,7 +78,7 @@ async def _server_events(
             headers = {} if after is None else {"Last-Event-ID": after}
             async with http.stream(path, params=params, headers=headers, silence=SILENCE_SECONDS) as lines:
                 opened = True
-                async for event in _events(lines):
+                async for event in _parse_events(lines):
                     after = event.id or after
                     if event.kind == "settled":
                         return
@@ -96,7 +96,7 @@ async def _server_events(
         pause = min(2 * pause, LONGEST_PAUSE)
 
 
-async def _events(lines: AsyncIterable[bytes]) -> AsyncGenerator[_ServerEvent, None]:
+async def _parse_events(lines: AsyncIterable[bytes]) -> AsyncGenerator[_ServerEvent, None]:
     """The complete events in these lines. Comments are skipped."""
     fields: dict[str, str] = {}
     async for line in lines:

@@ -181,7 +181,7 @@ class ServiceHttp:
         """
         body = sendable(body) if self._checks_numbers else body
         content = None if body is None else encode_json(given(body))
-        request = partial(self._request, method, path, content, params, headers, longer=longer)
+        request = partial(self._send_request, method, path, content, params, headers, longer=longer)
         slots = self._slots.get(longer > 1)
         breaker = self._breakers[longer > 1]
         is_worth_repeating = partial(self._is_worth_repeating, breaker)
@@ -259,10 +259,12 @@ class ServiceHttp:
             ) as response:
                 if response.status != HTTPStatus.OK:
                     answer = Answer(response.status, response.headers, await response.read())
-                    _checked(answer, self._base_url)
+                    _require_success(answer, self._base_url)
                 yield response.content
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise RemoteUnavailable(f"{self._base_url} is not responding: {_reason(error)}") from error
+            raise RemoteUnavailable(
+                f"{self._base_url} is not responding: {_describe_error(error)}"
+            ) from error
 
     async def _wait_for_slot(self, slots: FairSemaphore, until: float | None) -> None:
         kind = Backlogged if slots.has_backlog() else RemoteUnavailable
@@ -303,7 +305,7 @@ class ServiceHttp:
         breaker.succeeded()
         return answer
 
-    async def _request(
+    async def _send_request(
         self,
         method: str,
         path: str,
@@ -341,8 +343,10 @@ class ServiceHttp:
                 async with response:
                     answer = Answer(response.status, response.headers, await response.read())
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise RemoteUnavailable(f"{self._base_url} is not responding: {_reason(error)}") from error
-        return _checked(answer, self._base_url)
+            raise RemoteUnavailable(
+                f"{self._base_url} is not responding: {_describe_error(error)}"
+            ) from error
+        return _require_success(answer, self._base_url)
 
 
 class HttpClient:
@@ -364,11 +368,11 @@ def sendable(body: object) -> object:
         raise Unsendable(f"This cannot be sent: {error}") from error
 
 
-def _reason(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     return str(error) or type(error).__name__  # a timeout has no text
 
 
-def _checked(answer: Answer, url: str) -> Answer:
+def _require_success(answer: Answer, url: str) -> Answer:
     if answer.status < HTTPStatus.BAD_REQUEST:
         return answer
     problem = problem_of(answer)

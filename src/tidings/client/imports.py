@@ -189,7 +189,7 @@ async def follow_table(
                 if event.progress:
                     yield event.progress
     effects = [sentence for event in events for sentence in event.effects or ()]
-    yield msgspec.structs.replace(_added(Imported(), events), effects=effects)
+    yield msgspec.structs.replace(_add_to_total(Imported(), events), effects=effects)
 
 
 def _media_type(content: bytes, encoding: str | None) -> dict[str, str]:
@@ -210,16 +210,16 @@ async def import_each(
     """
     headers = {"Content-Type": "application/x-ndjson"}
     total = Imported()
-    for content in _requests(things):
+    for content in _encode_batches(things):
         # `Raw` is sent unchanged.
         answer = await http.call(
             "POST", path, body=msgspec.Raw(content), headers=headers, params=params, attempts=REPEATS
         )
-        total = _added(total, list(map(_EVENTS.decode, answer.body.splitlines())))
+        total = _add_to_total(total, list(map(_EVENTS.decode, answer.body.splitlines())))
     return total
 
 
-def _requests(things: Iterable[msgspec.Struct]) -> Iterator[bytes]:
+def _encode_batches(things: Iterable[msgspec.Struct]) -> Iterator[bytes]:
     waiting = iter(things)
     while some := list(islice(waiting, IMPORTED_AT_ONCE)):
         yield b"".join(msgspec.json.encode(_given_fields(thing)) + b"\n" for thing in some)
@@ -231,7 +231,7 @@ def _given_fields(thing: msgspec.Struct) -> dict[str, object]:
     return {name: value for name, value in fields.items() if value not in (None, {})}
 
 
-def _added(total: Imported, events: list[ImportEvent]) -> Imported:
+def _add_to_total(total: Imported, events: list[ImportEvent]) -> Imported:
     done = events[-1].summary if events else None
     if done is None:
         raise RemoteUnavailable("The import was interrupted. You can send it again")

@@ -25,14 +25,14 @@ def with_numbers(value: object, *, inside: bool = False) -> object:
         return _by_name(value, inside=inside)
     if isinstance(value, list | tuple | set | frozenset):
         return [with_numbers(one, inside=inside) for one in value]
-    return _number(value) if inside and isinstance(value, Decimal) else value
+    return _convert_decimal(value) if inside and isinstance(value, Decimal) else value
 
 
 def _by_name(values: dict[str, object], *, inside: bool) -> dict[str, object]:
     return {name: with_numbers(one, inside=inside or name in _FIELDS) for name, one in values.items()}
 
 
-def _number(value: Decimal) -> object:
+def _convert_decimal(value: Decimal) -> object:
     if not value.is_finite():
         raise ValueError(f"A variable or an attribute is {value}")
     if abs(value.adjusted()) >= _MAX_DIGITS:

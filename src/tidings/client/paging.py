@@ -77,13 +77,15 @@ def each(
 def query(**filters: Filter) -> Mapping[str, str | Sequence[str]]:
     """Query parameters. None is left out, and a filter with several values is repeated."""
     return {
-        name: _word(value) if isinstance(value, Word) else [_word(one) for one in value]
+        name: _format_query_value(value)
+        if isinstance(value, Word)
+        else [_format_query_value(one) for one in value]
         for name, value in filters.items()
         if value is not None
     }
 
 
-def _word(value: Word) -> str:
+def _format_query_value(value: Word) -> str:
     match value:
         case bool():
             return str(value).lower()

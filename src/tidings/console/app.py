@@ -124,7 +124,7 @@ async def open_app(settings: ConsoleSettings) -> AsyncIterator[Litestar]:
         yield app
 
 
-async def _begin(request: Request[Any, Any, Any]) -> None:
+async def _prepare_request(request: Request[Any, Any, Any]) -> None:
     await same_origin(request)
     await read_form(request)
 
@@ -133,7 +133,7 @@ _SIGNED_IN = Router(path="/", route_handlers=PAGES, dependencies={"context": Pro
 _ROUTER = Router(
     path="/",
     route_handlers=[*layout.routes, *sessions.routes, *openid_api.routes, _SIGNED_IN],
-    before_request=_begin,
+    before_request=_prepare_request,
     exception_handlers={Exception: show_fault},
     include_in_schema=False,
 )

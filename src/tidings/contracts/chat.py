@@ -149,7 +149,7 @@ def _is_link(text: str) -> bool:
     return len(text) <= _LONGEST_LINK and text.isprintable() and _LINK.fullmatch(text) is not None
 
 
-def _tidy(text: str | None) -> str:
+def _clean_link(text: str | None) -> str:
     link = (text or "").strip()
     # A secret link is rendered as dots when people read the content later.
     return f"https://{DOTS}" if link.startswith(DOTS) else link
@@ -157,8 +157,8 @@ def _tidy(text: str | None) -> str:
 
 def _from_fields(source: ChatContent | ChatForm, texts: Mapping[str, str]) -> dict[str, Any]:
     """A copy of `source` with these texts in its fields."""
-    actions = cards.buttons_with(source.actions, texts, _tidy)
-    link = _tidy(texts.get("link")) or None
+    actions = cards.buttons_with(source.actions, texts, _clean_link)
+    link = _clean_link(texts.get("link")) or None
     return {"title": texts["title"], "body": texts["body"], "link": link, "actions": actions}
 
 

@@ -160,17 +160,17 @@ class NotificationContent(Outgoing, ByChannel, frozen=True, kw_only=True):
     chat: RenderedChat | None = None
 
 
-def _types(struct: type[ByChannel]) -> Mapping[Channel, type[Any]]:
+def _map_channel_types(struct: type[ByChannel]) -> Mapping[Channel, type[Any]]:
     """The type of each channel's field."""
     hints = get_type_hints(struct)
     return {channel: get_args(hints[channel])[0] for channel in Channel}
 
 
-SOURCE: Final = _types(LocalContent)
+SOURCE: Final = _map_channel_types(LocalContent)
 """The type of a template's source on a channel."""
-INLINE: Final = _types(InlineContent)
+INLINE: Final = _map_channel_types(InlineContent)
 """The type of the content in a request on a channel."""
-RENDERED: Final = _types(MessageContent)
+RENDERED: Final = _map_channel_types(MessageContent)
 """The type of the rendered content on a channel."""
 SHORT: Final = tuple(channel for channel, kind in SOURCE.items() if not hasattr(kind, "html"))
 """The channels with a short text instead of an HTML page."""

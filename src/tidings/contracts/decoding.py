@@ -53,32 +53,39 @@ def known(word: str | None, kind: type[E]) -> E | None:
 
 
 def _convert_known(value: object, kind: type[T], error: msgspec.ValidationError) -> T:
-    known = _known(value, _type_info(kind))  # type: ignore[arg-type] # mypy doubts that types are hashable
+    known = _drop_unknown_parts(value, _type_info(kind))  # type: ignore[arg-type] # mypy doubts that types are hashable
     if known is _UNKNOWN:
         raise error
     return msgspec.convert(known, kind, str_keys=True)
 
 
-def _known(value: Any, kind: inspect.Type) -> Any:  # noqa: ANN401 - plain values of any type
+def _drop_unknown_parts(value: Any, kind: inspect.Type) -> Any:  # noqa: ANN401 - plain values of any type
     """The value without unknown parts in its lists and objects; `_UNKNOWN` if too little is left."""
     match kind:
         case inspect.UnionType():
             for one in kind.types:
-                value = _known(value, one)
+                value = _drop_unknown_parts(value, one)
         case inspect.EnumType(cls=enum) if isinstance(value, str) and value not in set[object](enum):
             return _STAND_INS.get(enum, _UNKNOWN)
         case inspect.LiteralType() if isinstance(value, str) and value not in kind.values:
             return _UNKNOWN
         case inspect.ListType() | inspect.VarTupleType() if isinstance(value, list):
-            kept = [one for one in (_known(item, kind.item_type) for item in value) if one is not _UNKNOWN]
+            kept = [
+                one
+                for one in (_drop_unknown_parts(item, kind.item_type) for item in value)
+                if one is not _UNKNOWN
+            ]
             # An empty list of channels often means all. A list with only a new channel must not become empty.
             chosen = isinstance(kind.item_type, inspect.EnumType)
             return _UNKNOWN if chosen and value and not kept else kept
         case inspect.DictType() if isinstance(value, dict):
-            pairs = ((_known(key, kind.key_type), _known(one, kind.value_type)) for key, one in value.items())
+            pairs = (
+                (_drop_unknown_parts(key, kind.key_type), _drop_unknown_parts(one, kind.value_type))
+                for key, one in value.items()
+            )
             return {key: one for key, one in pairs if _UNKNOWN not in (key, one)}
         case inspect.StructType(array_like=False) if isinstance(value, dict):
             types = {field.encode_name: field.type for field in kind.fields}
-            fields = {key: _known(one, types[key]) for key, one in value.items() if key in types}
+            fields = {key: _drop_unknown_parts(one, types[key]) for key, one in value.items() if key in types}
             return _UNKNOWN if any(one is _UNKNOWN for one in fields.values()) else fields
     return value

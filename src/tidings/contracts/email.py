@@ -85,7 +85,7 @@ class EmailContent(Incoming, frozen=True, kw_only=True):
 
     def fields(self) -> dict[str, str]:
         """The sources of the fields that are set."""
-        return _given(
+        return _drop_missing_fields(
             subject=self.subject,
             html=self.html,
             text=self.text,
@@ -145,7 +145,7 @@ class EmailForm(Outgoing, frozen=True, kw_only=True):
 
     def fields(self) -> dict[str, str]:
         """The sources of the fields that are set."""
-        return _given(subject=self.subject, html=self.html, text=self.text)
+        return _drop_missing_fields(subject=self.subject, html=self.html, text=self.text)
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedEmail":
         """The email with these texts in its fields.
@@ -360,7 +360,7 @@ class TestEmail(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     sandbox: bool = False
 
 
-def _given(**fields: str | None) -> dict[str, str]:
+def _drop_missing_fields(**fields: str | None) -> dict[str, str]:
     return {name: source for name, source in fields.items() if source is not None}
 
 

@@ -59,7 +59,7 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
 
     def fields(self) -> dict[str, str]:
         """The source of each field that is set."""
-        return _fields(self)
+        return _flatten_fields(self)
 
     def with_fields(self, sources: Mapping[str, str]) -> Self:
         """The same content with other sources in its fields."""
@@ -108,7 +108,7 @@ class InboxForm(Outgoing, frozen=True, kw_only=True):
 
     def fields(self) -> dict[str, str]:
         """The source of each field that is set."""
-        return _fields(self)
+        return _flatten_fields(self)
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedInbox":
         """The inbox message with these rendered texts.
@@ -203,7 +203,7 @@ def _too_large(size: int) -> str:
     return f"makes an inbox message of {size:,} bytes; the limit is {MAX_BYTES:,}"
 
 
-def _fields(source: InboxContent | InboxForm) -> dict[str, str]:
+def _flatten_fields(source: InboxContent | InboxForm) -> dict[str, str]:
     """Data is named `data.<key>`."""
     data = {_DATA + key: text for key, text in source.data.items()}
     return cards.card_fields(source, {"icon": source.icon or None, **data})

@@ -22,9 +22,9 @@ def key_order_of(variables: object, *, with_names: bool = False) -> str | None:
     """
     if not isinstance(variables, dict) or (not with_names and _is_flat(variables.values())):
         return None
-    counted = variables if with_names else {name: variables[name] for name in _sorted(variables)}
+    counted = variables if with_names else {name: variables[name] for name in _sort_like_jsonb(variables)}
     try:
-        record = _record(counted, {})
+        record = _record_order(counted, {})
         return record and msgspec.json.encode(record).decode()
     except RecursionError:  # no template reaches that deep
         return None
@@ -33,7 +33,7 @@ def key_order_of(variables: object, *, with_names: bool = False) -> str | None:
 def in_order(variables: dict[str, Any], key_order: str | None) -> dict[str, Any]:
     """Variables from `jsonb` in their first order. Parts that no longer fit the record stay as they are."""
     try:
-        return _restored(variables, msgspec.json.decode(key_order)) if key_order else variables
+        return _restore_order(variables, msgspec.json.decode(key_order)) if key_order else variables
     except (ValueError, LookupError, TypeError, RecursionError):
         return variables
 
@@ -55,36 +55,36 @@ def _is_table(items: list[Any]) -> bool:
     return are_alike and _is_flat(chain.from_iterable(map(dict.values, items)))
 
 
-def _sorted(keys: Iterable[str]) -> list[str]:
+def _sort_like_jsonb(keys: Iterable[str]) -> list[str]:
     """Keys as `jsonb` sorts them: by their length in bytes, and then alphabetically."""
     return sorted(keys, key=lambda key: (len(key.encode()), key))
 
 
-def _record(value: Any, known: dict[tuple[str, ...], Any]) -> Any:  # noqa: ANN401 - any JSON
+def _record_order(value: Any, known: dict[tuple[str, ...], Any]) -> Any:  # noqa: ANN401 - any JSON
     """`known` has the ranks of the keys that were seen, because the rows of a table repeat them."""
     if type(value) is dict:
         if (keys := tuple(value)) not in known:
-            rank_of = {key: rank for rank, key in enumerate(_sorted(keys))}
+            rank_of = {key: rank for rank, key in enumerate(_sort_like_jsonb(keys))}
             ranks = [rank_of[key] for key in keys]
             known[keys] = ranks, ({} if tuple(rank_of) == keys else {"": ranks})
         ranks, own = known[keys]
         if _is_flat(value.values()):
             return own or None
-        inner = zip(ranks, [_record(one, known) for one in value.values()], strict=True)
+        inner = zip(ranks, [_record_order(one, known) for one in value.values()], strict=True)
         return own | {str(rank): record for rank, record in inner if record} or None
     if type(value) is not list or _is_flat(value):
         return None
-    records = [_record(one, known) for one in (value[:1] if _is_table(value) else value)]
+    records = [_record_order(one, known) for one in (value[:1] if _is_table(value) else value)]
     while len(records) > 1 and records[-1] == records[-2]:
         records.pop()
     return records if any(records) else None
 
 
-def _restored(value: Any, record: Any) -> Any:  # noqa: ANN401 - any JSON
+def _restore_order(value: Any, record: Any) -> Any:  # noqa: ANN401 - any JSON
     if isinstance(value, list) and isinstance(record, list):
-        return [_restored(one, record[min(place, len(record) - 1)]) for place, one in enumerate(value)]
+        return [_restore_order(one, record[min(place, len(record) - 1)]) for place, one in enumerate(value)]
     if isinstance(value, dict) and isinstance(record, dict):
-        keys, places = _sorted(value), list(range(len(value)))
+        keys, places = _sort_like_jsonb(value), list(range(len(value)))
         if sorted(ranks := record.get("", places)) == places:
-            return {keys[rank]: _restored(value[keys[rank]], record.get(str(rank))) for rank in ranks}
+            return {keys[rank]: _restore_order(value[keys[rank]], record.get(str(rank))) for rank in ranks}
     return value

@@ -79,7 +79,7 @@ class PushContent(Incoming, frozen=True, kw_only=True):
 
     def fields(self) -> dict[str, str]:
         """The source of each field that is set."""
-        return _fields(self)
+        return _flatten_fields(self)
 
     def with_fields(self, sources: Mapping[str, str]) -> Self:
         """The same content with other sources in its fields."""
@@ -130,7 +130,7 @@ class PushForm(Outgoing, frozen=True, kw_only=True):
 
     def fields(self) -> dict[str, str]:
         """The source of each field that is set."""
-        return _fields(self)
+        return _flatten_fields(self)
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedPush":
         """The push notification with these rendered texts.
@@ -139,7 +139,7 @@ class PushForm(Outgoing, frozen=True, kw_only=True):
             UnfitText: the badge is not a whole number.
         """
         fields = _from_fields(self, texts) | {
-            "badge": _badge(texts.get("badge", "").strip()),
+            "badge": _parse_badge(texts.get("badge", "").strip()),
             "collapse_key": texts.get("collapse_key", "").strip() or None,
             "manner": self.manner,
         }
@@ -245,7 +245,7 @@ def reserved_data(names: Iterable[str]) -> list[str]:
     return [name for name in names if _RESERVED_DATA.fullmatch(name)]
 
 
-def _fields(source: PushContent | PushForm) -> dict[str, str]:
+def _flatten_fields(source: PushContent | PushForm) -> dict[str, str]:
     """Data is named `data.<key>`."""
     plain = {name: getattr(source, name) for name in _PLAIN}
     return card_fields(source, plain | {_DATA + key: text for key, text in source.data.items()})
@@ -259,7 +259,7 @@ def _from_fields(source: PushContent | PushForm, texts: Mapping[str, str]) -> di
     return {"title": texts["title"], "body": texts["body"], **plain, "actions": actions, "data": data}
 
 
-def _badge(text: str) -> int | None:
+def _parse_badge(text: str) -> int | None:
     if not text:
         return None
     if text.isascii() and text.isdigit() and len(text) <= _BADGE_DIGITS:

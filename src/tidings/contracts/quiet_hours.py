@@ -20,18 +20,18 @@ _WEEKDAYS = tuple(Weekday)
 def end_of_quiet(contact: Contact, channel: Channel, at: datetime) -> datetime | Literal["never"] | None:
     """The end of a user's quiet hours on a channel; None if `at` is not in quiet hours."""
     hours = [one for one in contact.preferences.quiet_hours if one.apply_to(channel)]
-    end = quiet_until(hours, _zone(contact), at) if hours else None
+    end = quiet_until(hours, _resolve_time_zone(contact), at) if hours else None
     return "never" if end and never_end(hours) else end
 
 
 def quiet_channels(contact: Contact, at: datetime) -> list[Channel]:
     """The channels that a user's quiet hours cover at a time."""
-    zone = _zone(contact)
+    zone = _resolve_time_zone(contact)
     current = [one for one in contact.preferences.quiet_hours if quiet_until([one], zone, at)]
     return [channel for channel in Channel if any(one.apply_to(channel) for one in current)]
 
 
-def _zone(contact: Contact) -> tzinfo:
+def _resolve_time_zone(contact: Contact) -> tzinfo:
     try:
         return zone_named(contact.time_zone) if contact.time_zone else UTC
     except ValueError:
@@ -45,7 +45,7 @@ def quiet_until(hours: Iterable[QuietHours], zone: tzinfo, at: datetime) -> date
     if it skips the end, they end then. If the start comes twice in autumn, the first one counts; if the end
     comes twice, the second one counts.
     """
-    spans = [span for one in hours for span in _spans(one, zone, at)]
+    spans = [span for one in hours for span in _list_quiet_spans(one, zone, at)]
     moment = at
     while (end := max((end for start, end in spans if start <= moment < end), default=None)) is not None:
         moment = end
@@ -54,7 +54,7 @@ def quiet_until(hours: Iterable[QuietHours], zone: tzinfo, at: datetime) -> date
     return None if moment == at else moment.astimezone(UTC)
 
 
-def _spans(hours: QuietHours, zone: tzinfo, at: datetime) -> Iterator[tuple[datetime, datetime]]:
+def _list_quiet_spans(hours: QuietHours, zone: tzinfo, at: datetime) -> Iterator[tuple[datetime, datetime]]:
     start, end = time.fromisoformat(hours.start), time.fromisoformat(hours.end)
     today = at.astimezone(zone).date()
     for days in range(-1, LONGEST.days + 1):

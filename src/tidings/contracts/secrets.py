@@ -166,13 +166,15 @@ def without_secrets(detail: str, message: DeliveryMessage) -> str:
     """A text from outside, such as a provider's response, with dots instead of quoted secrets."""
     if not message.secrets or not detail:
         return detail
-    secrets = {form for text in secret_texts(message) if len(text) >= _SHORTEST for form in _forms(text)}
+    secrets = {
+        form for text in secret_texts(message) if len(text) >= _SHORTEST for form in _list_escaped_forms(text)
+    }
     for text in sorted(secrets, key=len, reverse=True):
         detail = detail.replace(text, HIDDEN)
 
     def checked(found: re.Match[str]) -> str:
         word = found[0].rstrip(_PUNCTUATION)
-        hides = any(piece in text for piece in _pieces(word) for text in secrets)
+        hides = any(piece in text for piece in _split_into_pieces(word) for text in secrets)
         return HIDDEN + found[0][len(word) :] if hides else found[0]
 
     return _WORD.sub(checked, detail)
@@ -186,13 +188,13 @@ def without_quoted_values(error: str, message: DeliveryMessage) -> str:
     return without_secrets(_QUOTATION.sub(HIDDEN, error), message) if message.secrets else error
 
 
-def _forms(text: str) -> set[str]:
+def _list_escaped_forms(text: str) -> set[str]:
     """A text as a request can contain it: unchanged or escaped for HTML, and each of these in JSON."""
     forms = {text, html.escape(text), html.escape(text, quote=False)}
     return forms | {json.dumps(one, ensure_ascii=only)[1:-1] for one in forms for only in (True, False)}
 
 
-def _pieces(word: str) -> list[str]:
+def _split_into_pieces(word: str) -> list[str]:
     """The parts of a word that are not in a secret by chance."""
     if len(word) >= _PIECE:
         return [word[start : start + _PIECE] for start in range(len(word) - _PIECE + 1)]

@@ -88,7 +88,7 @@ class SmsForm(Outgoing, frozen=True, kw_only=True):
         Raises:
             UnfitText: it has more parts than allowed.
         """
-        rendered = _rendered(texts["text"], self.manner)
+        rendered = _build_rendered_sms(texts["text"], self.manner)
         # Characters that only variables contain are not named, because variables can be secret.
         own = "".join(one for one in rendered.costly_characters if one in self.text)
         if fault := _too_long(structs.replace(rendered, costly_characters=own)):
@@ -166,10 +166,10 @@ class InlineSms(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
     def rendered(self) -> RenderedSms:
         """The same content in the format for workers."""
-        return _rendered(self.text, self.manner)
+        return _build_rendered_sms(self.text, self.manner)
 
 
-def _rendered(text: str, manner: SmsManner) -> RenderedSms:
+def _build_rendered_sms(text: str, manner: SmsManner) -> RenderedSms:
     sent = with_cheap_characters(text) if manner.replace_characters else text
     length = length_of(sent)
     # Typographic characters are not to blame: without the others, they would be replaced.

@@ -67,13 +67,13 @@ def part_with_link(part: Any, url: str) -> Any:  # noqa: ANN401 - each channel h
 
 def has_tag(content: InlineContent, channel: Channel) -> bool:
     """Whether the content for this channel contains exactly the tag."""
-    return any(TAG in text for _, text in _texts(msgspec.to_builtins(content.on(channel)), ""))
+    return any(TAG in text for _, text in _walk_texts(msgspec.to_builtins(content.on(channel)), ""))
 
 
 def tag_warnings(content: InlineContent) -> Iterator[RequestWarning]:
     """A warning for each field in which a tag does not become a working link, or the link may not fit."""
-    for field, text in _texts(msgspec.to_builtins(content), "$.content"):
-        tags = list(_tags(text))
+    for field, text in _walk_texts(msgspec.to_builtins(content), "$.content"):
+        tags = list(_find_tags(text))
         if misspelt := next((tag for tag in tags if tag != TAG), None):
             message = f"`{misspelt}` does not become a working link. Write exactly `{TAG}`"
             message += "" if content.fill_unsubscribe_url else f", and {FILL}"
@@ -99,7 +99,7 @@ def _length_warnings(content: InlineContent) -> Iterator[RequestWarning]:
                 yield RequestWarning(code="unsubscribe_url_may_not_fit", field=field, message=message)
 
 
-def _tags(text: str) -> Iterator[str]:
+def _find_tags(text: str) -> Iterator[str]:
     """Each tag in a text, as it is spelt there."""
     if "unsubscribe" not in text.lower():  # This is much faster than the pattern.
         return
@@ -109,14 +109,14 @@ def _tags(text: str) -> Iterator[str]:
             yield text[opening.start() : closing.end()]
 
 
-def _texts(value: object, path: str) -> Iterator[tuple[str, str]]:
+def _walk_texts(value: object, path: str) -> Iterator[tuple[str, str]]:
     """Each text in a JSON value, after its JSONPath."""
     match value:
         case str():
             yield path, value
         case list():
             for number, one in enumerate(value):
-                yield from _texts(one, f"{path}[{number}]")
+                yield from _walk_texts(one, f"{path}[{number}]")
         case dict():
             for name, one in value.items():
-                yield from _texts(one, f"{path}.{name}")
+                yield from _walk_texts(one, f"{path}.{name}")

@@ -147,7 +147,7 @@ def read_providers(
     Raises:
         SettingsError: the file cannot be read or contains an invalid value. The error names the place.
     """
-    with _explained(path):
+    with _explain_file_errors(path):
         filled = _read_toml(path)
         _remove_settings(filled, settings)
         folder = open_folder(environ)
@@ -169,7 +169,7 @@ def read_file_setting(path: Path, name: str) -> object:
     Raises:
         SettingsError: the file cannot be read, or has the value in the wrong place.
     """
-    with _explained(path):
+    with _explain_file_errors(path):
         raw = _read_toml(path)
         value = raw.get(name)
         _remove_settings(raw, [name])
@@ -177,7 +177,7 @@ def read_file_setting(path: Path, name: str) -> object:
 
 
 @contextmanager
-def _explained(path: Path) -> Iterator[None]:
+def _explain_file_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except (OSError, UnreadableFile) as error:

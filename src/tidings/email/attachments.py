@@ -119,7 +119,7 @@ class Attachments:
         try:
             await email.admit()
         except MemoryFull as full:
-            return _parked(full)
+            return _park_email(full)
         indexes = range(len(parts.attachments))
         by_url = [index for index in indexes if parts.attachments[index].id is None]
         stored = [index for index in indexes if index not in by_url]
@@ -157,22 +157,22 @@ class Attachments:
                 async with downloads:
                     if email.is_abandoned:
                         return None
-                    loaded = await self._download(email, index)
+                    loaded = await self._download_file(email, index)
             if isinstance(loaded, AttachedFile):
                 await email.note_size(index, len(loaded.content), len(loaded.content))
                 return loaded
             email.note_failure(loaded)
         except (ForbiddenAddress, TooLarge) as error:
-            email.note_failure(_failed(attachment, str(error)))
+            email.note_failure(_build_failure(attachment, str(error)))
         except MemoryFull as full:
-            email.note_failure(_parked(full))
+            email.note_failure(_park_email(full))
         return None
 
     async def _read_stored(self, attachment: Attachment, file_id: UUID) -> AttachedFile | Failed | Retry:
         try:
-            return _file(attachment, await self._fetch_kept(file_id))
+            return _build_attached_file(attachment, await self._fetch_kept(file_id))
         except RemoteProblem as error:
-            return _failed(attachment, str(error))
+            return _build_failure(attachment, str(error))
         except RemoteUnavailable as error:
             # The gateway is down. The email is not the cause, so this uses up no attempt.
             detail = (
@@ -181,10 +181,10 @@ class Attachments:
             )
             return Retry(Reason.SERVICE_UNAVAILABLE, detail, counted=False)
 
-    async def _download(self, email: _EmailLoad, index: int) -> AttachedFile | Failed | Retry:
+    async def _download_file(self, email: _EmailLoad, index: int) -> AttachedFile | Failed | Retry:
         attachment = email.attachments[index]
         if attachment.url is None:
-            return _failed(attachment, "it has neither content nor a URL")
+            return _build_failure(attachment, "it has neither content nor a URL")
         on_size = partial(email.note_size, index)
         try:
             fetched = await self._outbound.request(
@@ -193,35 +193,35 @@ class Attachments:
         except Unreachable as error:
             if email.waited_seconds > LONG_WAIT_SECONDS:
                 raise MemoryFull(LONG_WAIT_SECONDS) from error
-            return _later(attachment, str(error))
-        return _judged(attachment, fetched)
+            return _build_retry(attachment, str(error))
+        return _interpret_download(attachment, fetched)
 
 
-def _judged(attachment: Attachment, fetched: Fetched) -> AttachedFile | Failed | Retry:
+def _interpret_download(attachment: Attachment, fetched: Fetched) -> AttachedFile | Failed | Retry:
     if HTTPStatus.OK <= fetched.status < HTTPStatus.MULTIPLE_CHOICES:
-        return _file(attachment, fetched.body)
+        return _build_attached_file(attachment, fetched.body)
     why = f"its server responded with {fetched.status}"
     if fetched.status >= HTTPStatus.INTERNAL_SERVER_ERROR or fetched.status in _PASSING:
-        return _later(attachment, why)
+        return _build_retry(attachment, why)
     if fetched.status < HTTPStatus.BAD_REQUEST:
-        return _failed(attachment, f"{why}, and redirects are not followed")
-    return _failed(attachment, why)
+        return _build_failure(attachment, f"{why}, and redirects are not followed")
+    return _build_failure(attachment, why)
 
 
-def _file(attachment: Attachment, content: bytes) -> AttachedFile:
+def _build_attached_file(attachment: Attachment, content: bytes) -> AttachedFile:
     return AttachedFile(attachment.filename, attachment.content_type, content, attachment.content_id)
 
 
-def _failed(attachment: Attachment, why: str) -> Failed:
+def _build_failure(attachment: Attachment, why: str) -> Failed:
     return Failed(Reason.ATTACHMENT_REFUSED, f"The attachment {attachment.filename!r} cannot be sent: {why}")
 
 
-def _later(attachment: Attachment, why: str) -> Retry:
+def _build_retry(attachment: Attachment, why: str) -> Retry:
     detail = f"The attachment {attachment.filename!r} could not be fetched: {why}"
     return Retry(Reason.ATTACHMENT_REFUSED, detail)
 
 
-def _parked(full: MemoryFull) -> Retry:
+def _park_email(full: MemoryFull) -> Retry:
     detail = "The worker is busy with the attachments of other emails"
     return Retry(Reason.PACED, detail, after=full.seconds, counted=False, is_turn=True)
 

@@ -46,16 +46,16 @@ class ReturnPath:
     """
 
     def __init__(self, secret: str, *, old_secrets: Sequence[str] = ()) -> None:
-        self._keys = [_key(one) for one in (secret, *old_secrets)]
+        self._keys = [_derive_key(one) for one in (secret, *old_secrets)]
 
     def of(
         self, notification_id: UUID, to: str, domain: str, *, copy: str | None = None, is_shared: bool = False
     ) -> str:
         """The envelope sender for the email to `to`, at the bounce domain `domain`."""
         key = self._keys[0]
-        content = notification_id.bytes + _tag(key, to)
+        content = notification_id.bytes + _compute_address_tag(key, to)
         suffix = tag_of_copy(copy) if copy else ""
-        token = b32encode(content + _signature(key, content, suffix)).decode("ascii").lower()
+        token = b32encode(content + _sign_token(key, content, suffix)).decode("ascii").lower()
         return f"{'B' if is_shared else 'b'}+{token}{suffix}@{domain}"
 
     def read(self, address: str) -> Bounced | None:
@@ -69,24 +69,24 @@ class ReturnPath:
         content = raw[:-_SIGNATURE_BYTES]
         signature = raw[-_SIGNATURE_BYTES:]
         signed = [
-            key for key in self._keys if hmac.compare_digest(signature, _signature(key, content, suffix))
+            key for key in self._keys if hmac.compare_digest(signature, _sign_token(key, content, suffix))
         ]
         if not signed:
             return None
         tag = content[_ID_BYTES:]
         return Bounced(
             UUID(bytes=content[:_ID_BYTES]),
-            lambda named: hmac.compare_digest(_tag(signed[0], named), tag),
+            lambda named: hmac.compare_digest(_compute_address_tag(signed[0], named), tag),
             copy_in(suffix),
             is_shared=local == local.capitalize(),
         )
 
     def tag(self, address: str) -> str:
         """8 characters that distinguish addresses without revealing them."""
-        return _tag(self._keys[0], address).hex()
+        return _compute_address_tag(self._keys[0], address).hex()
 
     def fits(self, address: str, tag: str) -> bool:
-        return any(_tag(key, address).hex() == tag for key in self._keys)
+        return any(_compute_address_tag(key, address).hex() == tag for key in self._keys)
 
 
 def tag_of_copy(key: str) -> str:
@@ -101,22 +101,22 @@ def copy_in(tag: str) -> str | None:
     return f"{found[1]}[{int(found[2])}]" if found else None
 
 
-def _key(secret: str) -> bytes:
+def _derive_key(secret: str) -> bytes:
     # The secret also signs service tokens. A derived key (RFC 5869) keeps the two uses apart.
     kdf = HKDF(algorithm=SHA256(), length=32, salt=None, info=b"tidings return path")
     return kdf.derive(secret.encode())
 
 
-def _tag(key: bytes, address: str) -> bytes:
-    named = b"address\0" + _comparable(address).encode("utf-8", "surrogateescape")
+def _compute_address_tag(key: bytes, address: str) -> bytes:
+    named = b"address\0" + _normalise_address(address).encode("utf-8", "surrogateescape")
     return hmac.digest(key, named, "sha256")[:_ADDRESS_TAG_BYTES]
 
 
-def _signature(key: bytes, content: bytes, suffix: str) -> bytes:
+def _sign_token(key: bytes, content: bytes, suffix: str) -> bytes:
     return hmac.digest(key, b"token\0" + content + suffix.encode(), "sha256")[:_SIGNATURE_BYTES]
 
 
-def _comparable(address: str) -> str:
+def _normalise_address(address: str) -> str:
     """An address in a form that is equal for all its spellings: reports write domains in ASCII."""
     local, at, domain = address.rpartition("@")
     return f"{local.casefold()}{at}{_ascii_domain(domain)}"

@@ -56,7 +56,9 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
         due = ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
         providers = providers_in_order({provider.name: InboxConfig()})
-        jobs = _jobs(settings, database, given, trimmer=trimmer, merger=merger, changes=changes, due=due)
+        jobs = _build_jobs(
+            settings, database, given, trimmer=trimmer, merger=merger, changes=changes, due=due
+        )
         production = settings.environment == "production"
         async with (
             open_runtime(InboxChannel(given.renderer, provider), providers, given) as runtime,
@@ -74,7 +76,7 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
             yield app
 
 
-def _jobs(
+def _build_jobs(
     settings: InboxSettings,
     database: Database,
     given: Collaborators,

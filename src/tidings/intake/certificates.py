@@ -28,7 +28,7 @@ class Certificates:
         self.unusable: str | None = None
         """The reason why the files cannot be loaded, while an earlier certificate is in use."""
         try:
-            self._load(self._state())
+            self._load_certificate(self._read_file_versions())
         except (OSError, ssl.SSLError) as error:
             raise SettingsError(
                 f"TIDINGS_INTAKE_CERTIFICATE_FILE or TIDINGS_INTAKE_KEY_FILE is not usable: {error}. "
@@ -40,11 +40,11 @@ class Certificates:
 
         Call this for each new connection. It only looks at the time of the files.
         """
-        state = self._state()
+        state = self._read_file_versions()
         if state == self._read and self.unusable is None:
             return
         try:
-            self._load(state)
+            self._load_certificate(state)
         except (OSError, ssl.SSLError) as error:
             if str(error) != self.unusable:
                 log.warning("certificate_not_renewed", error=str(error))
@@ -53,7 +53,7 @@ class Certificates:
         self.unusable = None
         log.info("certificate_renewed")
 
-    def _load(self, state: list[tuple[int, int, int] | None]) -> None:
+    def _load_certificate(self, state: list[tuple[int, int, int] | None]) -> None:
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         context.load_cert_chain(*self._files)
         self.chain = Path(self._files[0]).read_bytes()
@@ -64,8 +64,8 @@ class Certificates:
     def _use_newest(self, connection: ssl.SSLSocket | ssl.SSLObject, *_: object) -> None:
         connection.context = self._newest
 
-    def _state(self) -> list[tuple[int, int, int] | None]:
-        return [_version(Path(file)) for file in self._files]
+    def _read_file_versions(self) -> list[tuple[int, int, int] | None]:
+        return [_read_file_version(Path(file)) for file in self._files]
 
 
 def open_certificates(settings: IntakeSettings) -> Certificates | None:
@@ -79,7 +79,7 @@ def open_certificates(settings: IntakeSettings) -> Certificates | None:
     return Certificates(settings.certificate_file, settings.key_file)
 
 
-def _version(file: Path) -> tuple[int, int, int] | None:
+def _read_file_version(file: Path) -> tuple[int, int, int] | None:
     try:
         found = file.stat()
     except OSError:

@@ -84,7 +84,7 @@ class SmtpCommands:
         try:
             return await self._take(server.login.api_key, envelope.rcpt_tos, content)
         except Rejected as rejected:
-            _release(rejected)
+            _clear_tracebacks(rejected)
             return rejected.reply
 
     async def handle_exception(self, error: Exception) -> str:
@@ -161,11 +161,11 @@ class IntakeSmtp(BoundedSmtp):
 
     async def auth_PLAIN(self, mechanism: Any, args: list[str]) -> AuthResult:  # noqa: ANN401 - aiosmtpd's
         """The login in one step."""
-        return await self._checked(await super().auth_PLAIN(mechanism, args))
+        return await self._check_login(await super().auth_PLAIN(mechanism, args))
 
     async def auth_LOGIN(self, mechanism: Any, args: list[str]) -> AuthResult:  # noqa: ANN401 - the same
         """The login in two steps, which some programs prefer."""
-        return await self._checked(await super().auth_LOGIN(mechanism, args))
+        return await self._check_login(await super().auth_LOGIN(mechanism, args))
 
     async def smtp_AUTH(self, arg: str) -> None:
         """Mechanisms are written in upper or lower case."""
@@ -214,7 +214,7 @@ class IntakeSmtp(BoundedSmtp):
         if self._timeout_handle is None or self.login.api_key or duration:
             super()._reset_timeout(duration)
 
-    async def _checked(self, given: AuthResult) -> AuthResult:
+    async def _check_login(self, given: AuthResult) -> AuthResult:
         if not given.success or not isinstance(given.auth_data, LoginPassword):
             return AuthResult(success=False, handled=True)  # aiosmtpd has replied
         try:
@@ -227,7 +227,7 @@ class IntakeSmtp(BoundedSmtp):
         return AuthResult(success=True, auth_data=None)
 
 
-def _release(error: BaseException | None) -> None:
+def _clear_tracebacks(error: BaseException | None) -> None:
     """Free the copies of an email in the frames of an error, which reference cycles would keep for long."""
     while error is not None:
         error.__traceback__ = None

@@ -27,15 +27,15 @@ class CertificateCheck:
 
     def __init__(self, certificates: Certificates) -> None:
         self._certificates = certificates
-        self.diagnostic_check = DiagnosticCheck(_SUBJECT, self._diagnose, quick=True)
+        self.diagnostic_check = DiagnosticCheck(_SUBJECT, self._diagnose_certificate, quick=True)
 
     async def ping(self) -> None:
         """Raise the first problem, if there is one."""
-        for one in await self._diagnose():
+        for one in await self._diagnose_certificate():
             if one.severity is not Severity.OK:
                 raise ValueError(one.detail)
 
-    async def _diagnose(self) -> Iterable[Finding]:
+    async def _diagnose_certificate(self) -> Iterable[Finding]:
         certificates = self._certificates
         certificates.renew()
         chain = x509.load_pem_x509_certificates(certificates.chain)

@@ -48,7 +48,7 @@ class Logins:
             limits = await self._api(key).limits.read()
         except (RemoteProblem, ValueError) as error:
             LOGINS.labels("rejected").inc()
-            raise await self._refusal() from error
+            raise await self._penalize_failed_login() from error
         except RemoteUnavailable as error:
             LOGINS.labels("unavailable").inc()
             text = "Tidings cannot check the API key at the moment. Try again later"
@@ -60,7 +60,7 @@ class Logins:
         ]
         return Login(key, min([MAX_TOGETHER, *filter(None, quotas)]))
 
-    async def _refusal(self) -> Rejected:
+    async def _penalize_failed_login(self) -> Rejected:
         self._failed += 1
         await asyncio.sleep(FAILED_SECONDS)
         if self._failed >= MAX_FAILED:

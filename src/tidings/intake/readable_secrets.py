@@ -22,7 +22,7 @@ class ReadableSecrets:
 
     def __init__(self) -> None:
         self._by_key = Incidents()
-        self.diagnostic_check = DiagnosticCheck(_SUBJECT, self._examine, quick=True)
+        self.diagnostic_check = DiagnosticCheck(_SUBJECT, self._report_readable_secrets, quick=True)
 
     def review(
         self, warnings: Sequence[RequestWarning], key: ApiKey, *, is_chosen: bool
@@ -37,21 +37,23 @@ class ReadableSecrets:
         if unmarked is None or is_chosen:
             return others
         self._by_key.note(str(key.id), key.name)
-        message = f"This email seems to let someone sign in, and colleagues can read it. {_remedy(key.id)}"
+        message = (
+            f"This email seems to let someone sign in, and colleagues can read it. {_describe_remedy(key.id)}"
+        )
         return [*others, msgspec.structs.replace(unmarked, message=message)]
 
-    async def _examine(self) -> Iterable[Finding]:
+    async def _report_readable_secrets(self) -> Iterable[Finding]:
         return [
             _SUBJECT.warning(
                 f"The API key {one.detail} sends emails that seem to let someone sign in ({one.summary}). "
                 "Everyone who may read notifications can read their links and codes",
-                f"{_remedy(one.kind)}. {ENDS}",
+                f"{_describe_remedy(one.kind)}. {ENDS}",
             )
             for one in self._by_key.recent()
         ]
 
 
-def _remedy(key_id: object) -> str:
+def _describe_remedy(key_id: object) -> str:
     return (
         f'Send {{"smtp_confidential": true}} to PATCH /v1/api-keys/{key_id}, which applies within 10 '
         f"minutes. If the email contains no secret, give it the header `{CONFIDENTIAL_HEADER}: false`"

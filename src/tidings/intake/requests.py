@@ -85,15 +85,15 @@ class ReadEmail:
         return NewBatch(
             all_or_nothing=True,
             defaults=msgspec.structs.replace(
-                _confidential(self.defaults) if key and key.smtp_confidential else self.defaults,
+                _mark_confidential(self.defaults) if key and key.smtp_confidential else self.defaults,
                 email=email,
                 category=self.defaults.category or (key and key.smtp_category) or DEFAULT_CATEGORY,
                 priority=self.defaults.priority or (key and key.smtp_priority),
             ),
-            notifications=[self._notification(recipient) for recipient in recipients],
+            notifications=[self._build_notification(recipient) for recipient in recipients],
         )
 
-    def _notification(self, recipient: str) -> dict[str, Any]:
+    def _build_notification(self, recipient: str) -> dict[str, Any]:
         # The same address is the same recipient, however the program writes it.
         digest = sha256(self.digest + recipient.casefold().encode()).hexdigest()[:32]
         to = str(Mailbox(self.names.get(recipient.casefold(), ""), recipient))
@@ -113,7 +113,7 @@ def read_email(raw: bytes) -> ReadEmail:
     if len(subject) > MAX_SUBJECT_CHARS:
         files = (*files, text_file("subject.txt", subject))
     text = content.text or (None if content.html else "\n")  # some providers reject emails without any text
-    options = msgspec.structs.replace(options_of(email), attachments=_attachments(files))
+    options = msgspec.structs.replace(options_of(email), attachments=_build_attachments(files))
     subject = subject[:MAX_SUBJECT_CHARS] or NO_SUBJECT
     defaults = BatchDefaults(
         channel=Channel.EMAIL,
@@ -123,18 +123,18 @@ def read_email(raw: bytes) -> ReadEmail:
         email=options,
     )
     if is_confidential(email):
-        defaults = _confidential(defaults)
+        defaults = _mark_confidential(defaults)
     names = {one.address.casefold(): one.name for one in [*options.shown_cc, *options.shown_to]}
     with_crlf = {number: file.with_crlf for number, file in enumerate(files) if file.with_crlf}
-    return _identified(email, defaults, names, with_crlf)
+    return _identify_email(email, defaults, names, with_crlf)
 
 
-def _confidential(defaults: BatchDefaults) -> BatchDefaults:
+def _mark_confidential(defaults: BatchDefaults) -> BatchDefaults:
     # Other emails leave the field out, so that their digests and fingerprints match the stored ones.
     return msgspec.structs.replace(defaults, confidential=True)
 
 
-def _identified(
+def _identify_email(
     email: Part, defaults: BatchDefaults, names: Mapping[str, str], with_crlf: Mapping[int, bytes]
 ) -> ReadEmail:
     """The email with what identifies a repetition.
@@ -189,7 +189,7 @@ def _with_digests(defaults: BatchDefaults, with_crlf: Mapping[int, bytes]) -> Ba
     )
 
 
-def _attachments(files: Sequence[File]) -> list[NewAttachment]:
+def _build_attachments(files: Sequence[File]) -> list[NewAttachment]:
     if len(files) > MAX_FILES:
         raise EmailTooLarge(
             f"An email can have up to {MAX_FILES} attachments and images, and this one has {len(files)}"

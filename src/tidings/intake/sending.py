@@ -61,7 +61,7 @@ class EmailSubmitter:
             correlation_id, _ = continue_trace({})
             add_log_ids(recipients=len(recipients), size=len(raw))
             try:
-                email, own_key, items = await self._send(key, recipients, raw)
+                email, own_key, items = await self._read_and_send_email(key, recipients, raw)
             except Rejected as rejected:
                 EMAILS.labels("rejected" if rejected.code >= 500 else "later").inc()  # noqa: PLR2004 - SMTP's classes
                 log.info("email_not_accepted", code=rejected.code, reason=str(rejected.__cause__ or rejected))
@@ -77,7 +77,7 @@ class EmailSubmitter:
         texts = [f"Ok: accepted {accepted} ({correlation_id})", *email.warnings, *warnings]
         return reply(250, "2.0.0", ". Warning: ".join(texts))
 
-    async def _send(
+    async def _read_and_send_email(
         self, key: str, recipients: Sequence[str], raw: bytes
     ) -> tuple[ReadEmail, ApiKey, list[BatchItem]]:
         # API keys are served round robin. The priority is not known yet.

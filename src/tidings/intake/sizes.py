@@ -111,13 +111,13 @@ class EmailReader:
             try:
                 piece = await self._reader.readuntil(_ENDS)
             except asyncio.LimitOverrunError as error:
-                self._keep((await self._reader.readexactly(error.consumed))[start:])
+                self._buffer_piece((await self._reader.readexactly(error.consumed))[start:])
                 start = 0
                 continue
-            self._keep(piece[start : 2 - len(_ENDS)])
+            self._buffer_piece(piece[start : 2 - len(_ENDS)])
             return
 
-    def _keep(self, piece: bytes) -> None:
+    def _buffer_piece(self, piece: bytes) -> None:
         if self._reservation.admit(len(piece)):
             self._pieces.append(piece)
         else:

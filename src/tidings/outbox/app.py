@@ -37,7 +37,7 @@ async def open_app(settings: OutboxSettings, *, background: bool = True) -> Asyn
         store = OutboxStore(database, settings.table)
         client = RelayClient(session, settings.gateway_url, settings.api_key)
         checks = OutboxChecks(store, TableInspection(database, settings.table), client, settings.table)
-        jobs = Jobs("outbox", _jobs(settings, store, client))
+        jobs = Jobs("outbox", _build_jobs(settings, store, client))
         app = build_app(
             API,
             authenticator=Authenticator(ServiceTokens("outbox", *settings.service_secrets)),
@@ -52,7 +52,7 @@ async def open_app(settings: OutboxSettings, *, background: bool = True) -> Asyn
             yield app
 
 
-def _jobs(settings: OutboxSettings, store: OutboxStore, client: RelayClient) -> list[Job]:
+def _build_jobs(settings: OutboxSettings, store: OutboxStore, client: RelayClient) -> list[Job]:
     relay = OutboxRelay(store, client, timedelta(seconds=settings.lease_seconds))
     job = partial(Job, waits="outbox_waits", failed="outbox_failed", outages=(RemoteProblem,))
     jobs = [

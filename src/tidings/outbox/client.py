@@ -38,7 +38,7 @@ class RelayClient:
         """A time of our clock, as the gateway's clock showed it."""
         return datetime.fromtimestamp(max(ours + self._lead, 0), UTC)
 
-    async def _call(self, method: str, path: str, body: object = None) -> Answer:
+    async def _call_gateway(self, method: str, path: str, body: object = None) -> Answer:
         """Call the gateway, and compare the clocks. Its `Date` is rounded down, and renewed once a second."""
         asked = time()
         response = await self._http.call(method, path, body=body)
@@ -62,7 +62,7 @@ class RelayClient:
     async def missing_scopes(self) -> list[str]:
         """The scopes that the relay needs, and that its key does not have."""
         try:
-            key = (await self._call("GET", "/v1/api-keys/current")).read(ApiKey)
+            key = (await self._call_gateway("GET", "/v1/api-keys/current")).read(ApiKey)
         except CALL_FAILED as error:
             problem = error.problem
             if problem and (problem.code == _FOREIGN or problem.status == HTTPStatus.NOT_FOUND):
@@ -74,7 +74,7 @@ class RelayClient:
         """Send requests in JSON as one batch. Returns a result for each."""
         body = {"notifications": [msgspec.Raw(one) for one in requests]}
         asked = time()
-        items = (await self._call("POST", f"{PATH}/batch", body)).read(BatchAnswer).items
+        items = (await self._call_gateway("POST", f"{PATH}/batch", body)).read(BatchAnswer).items
         self._refine_lead(items, asked)
         for warning in (one for item in items for one in item.warnings):
             log_request_warning(warning.code, warning.message)
@@ -85,7 +85,7 @@ class RelayClient:
         if not names:
             return []
         try:
-            response = await self._call("POST", f"{PATH}/lookup", {by: names})
+            response = await self._call_gateway("POST", f"{PATH}/lookup", {by: names})
         except RemoteProblem as error:
             if error.code != "lookup_too_large" or len(names) == 1:
                 raise

@@ -37,8 +37,8 @@ class Refused(TableUnusable):
     """A statement failed, and may succeed with other rows. `cause` is safe to show without a login."""
 
     def __init__(self, error: asyncpg.PostgresError) -> None:
-        super().__init__(_describe(error))
-        self.cause = _cause(error)
+        super().__init__(_describe_error(error))
+        self.cause = _describe_sqlstate(error)
 
 
 class UnreadableData(Refused):
@@ -81,7 +81,7 @@ class ApplicationDatabase:
             # After a failover, the other connections may lead to a standby, or to nothing.
             await self._pool.expire_connections()
             cause = error.__cause__ if isinstance(error, Unavailable) else error
-            raise TableUnusable(_describe(cause)) from None
+            raise TableUnusable(_describe_error(cause)) from None
 
 
 def _may_depend_on_rows(error: asyncpg.PostgresError) -> bool:
@@ -90,14 +90,15 @@ def _may_depend_on_rows(error: asyncpg.PostgresError) -> bool:
     return not is_about_the_table or isinstance(error, asyncpg.InsufficientPrivilegeError)
 
 
-def _cause(error: asyncpg.PostgresError) -> str:
+def _describe_sqlstate(error: asyncpg.PostgresError) -> str:
     name = getattr(error, "constraint_name", None)
     return f"the error {error.sqlstate}" + (f" of the constraint {name}" if name else "")
 
 
-def _describe(error: BaseException | None) -> str:
+def _describe_error(error: BaseException | None) -> str:
     if isinstance(error, asyncpg.PostgresError) and (error.context or isinstance(error, _CAUSED_BY_DATA)):
-        return f"PostgreSQL reports {_cause(error)}"  # A trigger's message, or one about data, quotes values.
+        # A trigger's message, or one about data, quotes values.
+        return f"PostgreSQL reports {_describe_sqlstate(error)}"
     if isinstance(error, asyncpg.PostgresError | asyncpg.InterfaceError) and error.args:
         return str(error.args[0])
     return str(error) or "PostgreSQL is not responding"

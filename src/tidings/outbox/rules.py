@@ -207,7 +207,7 @@ def outcome_of(row: FollowedRow, found: LookedUp | None) -> Outcome:
         finished = True
         final = False
     else:
-        status, reason = _summary(found.counts, row.left_out)
+        status, reason = _summarize_states(found.counts, row.left_out)
         finished = all(one.status.settled for one in found.counts)
         final = all(one.status in _NEVER_CHANGE for one in found.counts)
     # Each look is a write in the application's database, so the intervals grow quickly.
@@ -226,7 +226,7 @@ def outcome_of(row: FollowedRow, found: LookedUp | None) -> Outcome:
     )
 
 
-def _summary(counts: Sequence[StateCount], left_out: str | None) -> tuple[str, str | None]:
+def _summarize_states(counts: Sequence[StateCount], left_out: str | None) -> tuple[str, str | None]:
     """One state for all notifications. It is only `sent` or `delivered` if none of them failed."""
     meant = [one for one in counts if not _is_spare(one)] or counts
     if waiting := [one for one in meant if not one.status.settled]:

@@ -251,12 +251,12 @@ class OutboxStore:
                 selection = select_rows(due, above, has_unread=len(due) < len(found))
                 sorting = [row.id for row in selection.to_sort if may_sort]
                 values = sorting, [row.priority for row in selection.to_sort]
-                has_sorted = bool(sorting and await connection.fetch(self._sql(_SORT), *values))
+                has_sorted = bool(sorting and await connection.fetch(self._fill_table_name(_SORT), *values))
                 if not selection.best or (selection.must_wait and has_sorted):
                     return Claim([], has_sorted=has_sorted)
                 sorting = []
                 return Claim(
-                    await self._claim(connection, selection.best, lease), selection.priority, has_sorted
+                    await self._claim_rows(connection, selection.best, lease), selection.priority, has_sorted
                 )
         except Refused as error:
             if selection is None:
@@ -267,14 +267,16 @@ class OutboxStore:
 
         async def claim_some(some: Sequence[UUID]) -> list[ClaimedRow]:
             async with self._database.transaction() as connection:
-                return await self._claim(connection, some, lease)
+                return await self._claim_rows(connection, some, lease)
 
         rows, _ = await self.refusals.in_halves("claim", claim_some, selection.best)
         return Claim(rows, selection.priority)
 
-    async def _claim(self, connection: Connection, ids: Sequence[UUID], lease: timedelta) -> list[ClaimedRow]:
+    async def _claim_rows(
+        self, connection: Connection, ids: Sequence[UUID], lease: timedelta
+    ) -> list[ClaimedRow]:
         asked = time()
-        found = {row["id"]: row for row in await connection.fetch(self._sql(_CLAIM), ids, lease)}
+        found = {row["id"]: row for row in await connection.fetch(self._fill_table_name(_CLAIM), ids, lease)}
         answered = time()
         self.refusals.forget("claim", found)
         rows = [dict(found[one]) for one in ids if one in found]
@@ -288,14 +290,14 @@ class OutboxStore:
         Raises:
             UnreadableData: PostgreSQL cannot write one of them as text.
         """
-        return {row["id"]: row for row in await self._fetch(_READ, ids)}
+        return {row["id"]: row for row in await self._fetch_rows(_READ, ids)}
 
     async def find_replaced(self, keys: Mapping[UUID, str]) -> set[UUID]:
         """Those rows for which a newer row waits with the same `replace_key` and recipient.
 
         `keys` maps the ids of claimed rows to their keys. Unless it is empty, this reads all unsent rows.
         """
-        rows = await self._fetch(_REPLACED, [*keys], [*keys.values()]) if keys else []
+        rows = await self._fetch_rows(_REPLACED, [*keys], [*keys.values()]) if keys else []
         return {row["id"] for row in rows}
 
     async def record(self, results: Sequence[AttemptResult]) -> None:
@@ -305,7 +307,7 @@ class OutboxStore:
         """
 
         async def store(some: Sequence[AttemptResult], *, removes_values: bool) -> list[asyncpg.Record]:
-            skipped = await self._fetch(_RECORD, _json(some), _MAY_BE_SECRET, removes_values)
+            skipped = await self._fetch_rows(_RECORD, _encode_json(some), _MAY_BE_SECRET, removes_values)
             stored = {result.id for result in some} - {row["id"] for row in skipped}
             self.refusals.forget("record", stored)
             self.refusals.forget("remove", stored if removes_values else ())
@@ -324,31 +326,33 @@ class OutboxStore:
 
     async def to_follow(self) -> list[FollowedRow]:
         """Accepted rows whose outcome should be read now."""
-        return [FollowedRow(*row) for row in await self._fetch(_TO_FOLLOW, self.refusals.aside("follow"))]
+        return [
+            FollowedRow(*row) for row in await self._fetch_rows(_TO_FOLLOW, self.refusals.aside("follow"))
+        ]
 
     async def record_outcomes(self, outcomes: Sequence[Outcome]) -> None:
         """Store the outcomes, except where another relay was faster."""
         await self.refusals.in_halves(
-            "follow", lambda some: self._fetch(_RECORD_OUTCOMES, _json(some)), outcomes
+            "follow", lambda some: self._fetch_rows(_RECORD_OUTCOMES, _encode_json(some)), outcomes
         )
 
     async def delete_finished(self, age: timedelta) -> bool:
         """Delete some rows that finished longer ago than `age`. Returns whether there may be more."""
-        ids = [row["id"] for row in await self._fetch(_FINISHED, self.refusals.aside("delete"), age)]
+        ids = [row["id"] for row in await self._fetch_rows(_FINISHED, self.refusals.aside("delete"), age)]
         deleted, _ = await self.refusals.in_halves(
-            "delete", lambda some: self._fetch(_DELETE, some, age), ids
+            "delete", lambda some: self._fetch_rows(_DELETE, some, age), ids
         )
         return len(ids) == ROWS and bool(deleted)
 
     async def oldest_due(self) -> OldestDue:
-        return next((OldestDue(*row) for row in await self._fetch(_OLDEST_DUE)), OldestDue())
+        return next((OldestDue(*row) for row in await self._fetch_rows(_OLDEST_DUE)), OldestDue())
 
-    async def _fetch(self, statement: str, *values: object) -> list[asyncpg.Record]:
-        return await self._database.fetch(self._sql(statement), *values)
+    async def _fetch_rows(self, statement: str, *values: object) -> list[asyncpg.Record]:
+        return await self._database.fetch(self._fill_table_name(statement), *values)
 
-    def _sql(self, statement: str) -> str:
+    def _fill_table_name(self, statement: str) -> str:
         return statement.format(table=self._table)
 
 
-def _json(values: object) -> str:
+def _encode_json(values: object) -> str:
     return msgspec.json.encode(values).decode()

@@ -46,7 +46,7 @@ INDEXES: Final[list[str]] = re.findall(r"on {table} (\([a-z_, ]+\))", _TABLE)
 
 def quoted(table: str) -> str:
     """The name of a table for SQL, with its schema if it has one. Upper and lower case are kept."""
-    return ".".join(map(_identifier, table.split(".")))
+    return ".".join(map(_quote_identifier, table.split(".")))
 
 
 def table_sql(table: str = DEFAULT_TABLE, role: str | None = None) -> str:
@@ -56,10 +56,10 @@ def table_sql(table: str = DEFAULT_TABLE, role: str | None = None) -> str:
     sql += "-- In Supabase, the public API must not use this table. Elsewhere, these lines have no effect.\n"
     sql += "".join(_REVOKE.format(table=quoted(table), role=one) for one in PUBLIC_API_ROLES)
     if role and schema:
-        sql += f"grant usage on schema {_identifier(schema)} to {_identifier(role)};\n"
+        sql += f"grant usage on schema {_quote_identifier(schema)} to {_quote_identifier(role)};\n"
     grant = f"grant select, update, delete on {quoted(table)} to"
-    return sql + (f"{grant} {_identifier(role)};\n" if role else f"-- {grant} <the relay's role>;\n")
+    return sql + (f"{grant} {_quote_identifier(role)};\n" if role else f"-- {grant} <the relay's role>;\n")
 
 
-def _identifier(name: str) -> str:
+def _quote_identifier(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'

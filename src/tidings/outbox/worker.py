@@ -123,16 +123,16 @@ class _Attempt:
         """Record a result for each row. If a call fails, the remaining rows are postponed."""
         try:
             reset = [claim for claim in self._unanswered.values() if claim.was_accepted]
-            await self._record([rules.rejected(claim, rules.already_accepted()) for claim in reset])
+            await self._record_results([rules.rejected(claim, rules.already_accepted()) for claim in reset])
             unsure = [claim for claim in self._unanswered.values() if claim.may_be_known]
-            await self._record(await self._look_up(unsure, rules.CLOCK_SECONDS))
-            for requests in _rounds(await self._read(list(self._unanswered.values()))):
-                for batch in _batches(requests):
-                    await self._send(batch)
+            await self._record_results(await self._look_up(unsure, rules.CLOCK_SECONDS))
+            for requests in _split_into_rounds(await self._read_requests(list(self._unanswered.values()))):
+                for batch in _split_into_batches(requests):
+                    await self._send_batch(batch)
         except CALL_FAILED as error:
             problem = problem_in(error)
             left = self._unanswered.values()
-            await self._record([rules.postponed(claim, problem, called=False) for claim in left])
+            await self._record_results([rules.postponed(claim, problem, called=False) for claim in left])
             raise
 
     async def _look_up(self, claims: Sequence[ClaimedRow], clock_seconds: float) -> list[AttemptResult]:
@@ -145,14 +145,14 @@ class _Attempt:
             if claim.could_have_caused(one, clock_seconds)
         ]
 
-    async def _read(self, claims: Sequence[ClaimedRow]) -> list[Request]:
+    async def _read_requests(self, claims: Sequence[ClaimedRow]) -> list[Request]:
         """The requests that can be sent. The others are rejected."""
         try:
             rows = await self._store.read([claim.id for claim in claims])
         except UnreadableData:
             if half := len(claims) // 2:
-                return await self._read(claims[:half]) + await self._read(claims[half:])
-            await self._record([rules.rejected(claim, rules.too_large()) for claim in claims])
+                return await self._read_requests(claims[:half]) + await self._read_requests(claims[half:])
+            await self._record_results([rules.rejected(claim, rules.too_large()) for claim in claims])
             return []
         # The gateway orders the rows that it has, but a newer one may wait in the table for its time.
         timed = {
@@ -181,23 +181,23 @@ class _Attempt:
                 body = row["body"].encode()
                 needs_time = bool(row["written_at"]) or has_key
                 requests.append(Request(claim, body, row["dedupe_key"], written_at, needs_time))
-        await self._record(results)
+        await self._record_results(results)
         return requests
 
-    async def _send(self, batch: Sequence[Request]) -> None:
+    async def _send_batch(self, batch: Sequence[Request]) -> None:
         claims = [one.claim for one in batch]
         try:
             items = await self._client.send([one.whole for one in batch])
         except CALL_FAILED as error:
             problem = problem_in(error)
             if problem.code != "malformed_request" and problem.status != HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
-                await self._record([rules.postponed(claim, problem) for claim in claims])
+                await self._record_results([rules.postponed(claim, problem) for claim in claims])
                 raise
             if half := len(batch) // 2:  # one of the rows may have made the whole batch unreadable
-                await self._send(batch[:half])
-                await self._send(batch[half:])
+                await self._send_batch(batch[:half])
+                await self._send_batch(batch[half:])
             else:
-                await self._record([rules.rejected(claims[0], problem)])
+                await self._record_results([rules.rejected(claims[0], problem)])
             return
         results = {}
         again = []
@@ -207,17 +207,17 @@ class _Attempt:
             else:
                 results[one.claim] = rules.attempt_result(one.claim, item)
         reused = [claim for claim, result in results.items() if result.reason == rules.KEY_REUSED]
-        await self._record([result for claim, result in results.items() if claim not in reused])
+        await self._record_results([result for claim, result in results.items() if claim not in reused])
         # These rows were edited after a failover made them `waiting` again, or have the id of another row.
-        await self._record(await self._look_up(reused, 0))
-        await self._record([results[claim] for claim in reused if claim.id in self._unanswered])
+        await self._record_results(await self._look_up(reused, 0))
+        await self._record_results([results[claim] for claim in reused if claim.id in self._unanswered])
         for item in items:
             if item.problem and item.problem.limit not in {None, "recipient"}:
                 raise RemoteUnavailable(item.problem.detail)  # further rows would be refused too
         if again:
-            await self._send(again)
+            await self._send_batch(again)
 
-    async def _record(self, results: Sequence[AttemptResult]) -> None:
+    async def _record_results(self, results: Sequence[AttemptResult]) -> None:
         await self._store.record(results)
         for result in results:
             del self._unanswered[result.id]
@@ -230,7 +230,7 @@ class _Attempt:
             _ROWS.succeeded()
 
 
-def _rounds(requests: Sequence[Request]) -> list[list[Request]]:
+def _split_into_rounds(requests: Sequence[Request]) -> list[list[Request]]:
     """The requests in rounds that have each `dedupe_key` once. A batch would apply it to each recipient."""
     by_key: defaultdict[object, list[Request]] = defaultdict(list)
     for request in requests:
@@ -238,7 +238,7 @@ def _rounds(requests: Sequence[Request]) -> list[list[Request]]:
     return [[one for one in column if one] for column in zip_longest(*by_key.values())]
 
 
-def _batches(requests: Sequence[Request]) -> Iterator[list[Request]]:
+def _split_into_batches(requests: Sequence[Request]) -> Iterator[list[Request]]:
     """The requests in batches of up to `BATCH_BYTES`. Larger requests come last, each alone."""
     batch: list[Request] = []
     size = 0

@@ -51,7 +51,7 @@ async def open_app(settings: PushSettings) -> AsyncIterator[Litestar]:
         async with (
             open_runtime(channel, providers, given) as runtime,
             consuming_tickets(with_receipts, tickets, runtime),
-            open_channel_app(runtime, _api(public_key(providers))) as app,
+            open_channel_app(runtime, _build_api(public_key(providers))) as app,
         ):
             yield app
 
@@ -65,7 +65,7 @@ def public_key(providers: Providers) -> str | None:
 
 
 @cache
-def _api(key: str | None) -> HttpApi:
+def _build_api(key: str | None) -> HttpApi:
     return channel_api("push", routes(key))
 
 

@@ -55,8 +55,8 @@ def nearest_locale(wanted: str, available: Sequence[str]) -> str | None:
         found = known.get(candidate) or known.get(_standardize_language(candidate))
         if found is not None:
             return found
-    language = _macrolanguage(wanted)
-    related = [locale for locale in available if _macrolanguage(locale) == language]
+    language = _find_macrolanguage(wanted)
+    related = [locale for locale in available if _find_macrolanguage(locale) == language]
     if language in _NO_LANGUAGE or not related:
         return None
     reader = _canonical_subtags(wanted)
@@ -128,7 +128,7 @@ def _standardize_language(tag: str) -> str:
     return f"{SAME_LANGUAGE.get(language, language)}{hyphen}{rest}"
 
 
-def _macrolanguage(tag: str) -> str:
+def _find_macrolanguage(tag: str) -> str:
     """The language, or the one that it is a form of: `no` for `nn`, `zh` for `yue`, `ar` for `arz`."""
     language = _standardize_language(tag.lower()).partition("-")[0]
     return MACROLANGUAGES.get(language, language)

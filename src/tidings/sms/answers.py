@@ -13,7 +13,7 @@ from tidings.kit.formats.phone_numbers import candidate_numbers, country_of
 from tidings.kit.ids import now
 
 
-def _words(text: str) -> list[str]:
+def _split_into_words(text: str) -> list[str]:
     """The words of a text, without accents and apostrophes, so that "Arrêt!" is the same as "ARRET"."""
     plain = unicodedata.normalize("NFKD", text.strip()[:REPLY_CHARACTERS].casefold())
     kept = "".join(one for one in plain if not unicodedata.combining(one) and one not in "'\u2019\0")
@@ -22,7 +22,7 @@ def _words(text: str) -> list[str]:
 
 def keyword_of(answer: str) -> str:
     """The letters and digits of a text."""
-    return "".join(_words(answer))
+    return "".join(_split_into_words(answer))
 
 
 # These include the words that providers recognise themselves:
@@ -48,7 +48,7 @@ _CONFIRMATIONS: Final = {keyword_of(word): text for words, text in _STOP.items()
 _START: Final = frozenset({"start", "unstop"})
 _SHORT_CODE_DIGITS: Final = 8
 _POLITE: Final = frozenset(
-    _words(
+    _split_into_words(
         "please pls plz thanks thank you thx now just ok bitte danke sofort svp stp merci s'il vous plaît "
         "por favor gracias ya obrigado obrigada пожалуйста спасибо"
     )
@@ -89,7 +89,9 @@ _BARE: Final = re.compile(r"\s*(stop|start)[.!\s]*", re.IGNORECASE)
 
 def confirmation_of(text: str) -> str | None:
     """The confirmation for a text that plainly asks to stop, in its language; None for other texts."""
-    return _CONFIRMATIONS.get(_stop_word(text) or "") or (_CONFIRMATIONS["stop"] if _asks(text) else None)
+    return _CONFIRMATIONS.get(_stop_word(text) or "") or (
+        _CONFIRMATIONS["stop"] if _asks_to_stop(text) else None
+    )
 
 
 def _stop_word(text: str) -> str | None:
@@ -103,7 +105,7 @@ def _stop_word(text: str) -> str | None:
     return keywords[0] if keywords and all(map(_FILLER.fullmatch, others)) else None
 
 
-def _asks(text: str) -> bool:
+def _asks_to_stop(text: str) -> bool:
     """Whether a longer text contains a request to stop, or has STOP as its first sentence."""
     text = text.strip()[:REPLY_CHARACTERS]
     first = re.split(r"[.!\n]", text, maxsplit=1)[0]
@@ -115,13 +117,13 @@ def _asks(text: str) -> bool:
 
 
 def _plain_words(text: str) -> list[str]:
-    return [word for word in _words(text) if word not in _POLITE]
+    return [word for word in _split_into_words(text) if word not in _POLITE]
 
 
 def _meaning_of(text: str) -> ReplyKeyword | None:
     if "".join(_plain_words(text)) in _START:
         return ReplyKeyword.START
-    return ReplyKeyword.STOP if _stop_word(text) or _asks(text) else None
+    return ReplyKeyword.STOP if _stop_word(text) or _asks_to_stop(text) else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,16 +192,16 @@ class ReplyReader:
             event_id=event_id,
             at=now(),
             provider=self.provider,
-            phone=_storable(next(iter(numbers), phone), NUMBER_CHARACTERS),
-            to=to and _storable(self._ours(to.strip()), NUMBER_CHARACTERS),
-            text=_storable(text, REPLY_CHARACTERS),
-            media=[_storable(url, REPLY_CHARACTERS) for url in media[:MAX_MEDIA]],
+            phone=_clean_for_storage(next(iter(numbers), phone), NUMBER_CHARACTERS),
+            to=to and _clean_for_storage(self._normalise_own_number(to.strip()), NUMBER_CHARACTERS),
+            text=_clean_for_storage(text, REPLY_CHARACTERS),
+            media=[_clean_for_storage(url, REPLY_CHARACTERS) for url in media[:MAX_MEDIA]],
             treated_as=keyword if changes and numbers and not only_unblocks else None,
             advertising_sender=scope or None,
         )
         return [*changes, reply]
 
-    def _ours(self, to: str) -> str:
+    def _normalise_own_number(self, to: str) -> str:
         """Our number in its normal form. Names and short codes do not change."""
         if len(to) > _SHORT_CODE_DIGITS and len(readings := self.numbers(to)) == 1:
             return readings[0]
@@ -211,7 +213,7 @@ class ReplyReader:
         return (ours and candidate_numbers(phone, ours)) or candidate_numbers(phone, self.countries)
 
 
-def _storable(text: str, maximum: int) -> str:
+def _clean_for_storage(text: str, maximum: int) -> str:
     return text.replace("\0", "").strip()[:maximum]
 
 

@@ -29,7 +29,9 @@ class UnlistedCountries:
         self._listed_in = listed_in
         self._every = Incidents()
         self._critical = Incidents()
-        self.check = DiagnosticCheck(Subject(Area.SETTINGS, "SMS countries"), self._examine, quick=True)
+        self.check = DiagnosticCheck(
+            Subject(Area.SETTINGS, "SMS countries"), self._examine_countries, quick=True
+        )
 
     def turned_away(self, country: str | None, priority: Priority) -> None:
         """Count a suppressed text message. Satellite phones have no country that could be listed."""
@@ -38,7 +40,7 @@ class UnlistedCountries:
             if priority is Priority.CRITICAL:
                 self._critical.note(country)
 
-    async def _examine(self) -> Iterable[Finding]:
+    async def _examine_countries(self) -> Iterable[Finding]:
         countries = self._every.recent()[:MAX_NAMED]
         if not countries:
             return []

@@ -129,26 +129,27 @@ class SmsGuard:
         A permitted message is counted once, unless this is a dry run.
         """
         country = country_of(outbound.target)
-        refusal = await self._refusal(outbound, country, at=at, counts=counts)
+        refusal = await self._check_limits(outbound, country, at=at, counts=counts)
         if counts and isinstance(refusal, Suppressed) and refusal.reason is not Reason.NUMBER_LIMIT:
             self.turned_away(country, outbound.message.priority)
         return refusal
 
-    async def _refusal(
+    async def _check_limits(
         self, outbound: OutboundSms, country: str | None, *, at: datetime, counts: bool
     ) -> Suppressed | Retry | None:
         phone = outbound.target
         limits = self.limits
         is_listed = country in limits.countries
         if not is_listed and not limits.other_countries_per_day:
-            detail = f"Text messages are not sent to {country or 'satellite phones'}. {self._remedy(country)}"
+            remedy = self._describe_remedy(country)
+            detail = f"Text messages are not sent to {country or 'satellite phones'}. {remedy}"
             return Suppressed(Reason.COUNTRY_NOT_ALLOWED, detail)
         message = outbound.message
         priority = message.priority
         watched = priority is not Priority.BULK
         try:
             answer = await self._script(
-                keys=[*self._counts_of(phone), f"{self._prefix}:block:{_digest(phone[:-BLOCK_DIGITS])}"],
+                keys=[*self._counts_of(phone), f"{self._prefix}:block:{_hash_phone(phone[:-BLOCK_DIGITS])}"],
                 args=[
                     at.timestamp(),
                     str(message.notification_id),
@@ -170,7 +171,7 @@ class SmsGuard:
         detail = (
             f"The countries that {limits.listed_in} does not list have together used up their "
             f"{maximum} text messages within a day{reserve_note(maximum, share_of(maximum, priority))}. "
-            f"{self._remedy(country)}"
+            f"{self._describe_remedy(country)}"
         )
         return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
 
@@ -197,7 +198,9 @@ class SmsGuard:
         else:
             code = "country_not_allowed"
             detail += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
-        return [RequestWarning(code=code, field=AUDIENCE, message=f"{detail} {self._remedy(ranked[0])}")]
+        return [
+            RequestWarning(code=code, field=AUDIENCE, message=f"{detail} {self._describe_remedy(ranked[0])}")
+        ]
 
     async def release(self, outbound: OutboundSms) -> None:
         """Forget a message that was permitted, but not sent. Its next attempt is checked again."""
@@ -211,7 +214,7 @@ class SmsGuard:
 
     def _counts_of(self, phone: str) -> tuple[str, str]:
         """The keys of the messages to this number, and of those to all countries that are not listed."""
-        return f"{self._prefix}:number:{_digest(phone)}", self._other_countries
+        return f"{self._prefix}:number:{_hash_phone(phone)}", self._other_countries
 
     def _without_redis(
         self, outbound: OutboundSms, at: float, *, is_listed: bool, counts: bool
@@ -237,7 +240,7 @@ class SmsGuard:
             sent.append((at, notification_id, outbound.target))
         return None
 
-    def _remedy(self, country: str | None) -> str:
+    def _describe_remedy(self, country: str | None) -> str:
         listing = f"add {country} to {self.limits.listed_in}, or " if country else ""
         return f"To allow it, {listing}raise TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY"
 
@@ -258,5 +261,5 @@ def _at_limit(reason: Reason, detail: str, priority: Priority, seconds: float) -
     return Retry(reason, detail, after=min(max(seconds, SHORTEST_WAIT), LONGEST_WAIT), counted=False)
 
 
-def _digest(phone: str) -> str:
+def _hash_phone(phone: str) -> str:
     return sha256(phone.encode()).hexdigest()[:32]

@@ -51,7 +51,8 @@ def secret_variables_check(store: TemplateStore, processes: TemplateProcesses) -
         found = [template_id for template_id, version in suspects if verdicts[template_id, version]]
         if not found:
             return [subject.ok("Templates mark their codes and links as secret")]
-        message = f"Everyone who may read notifications can read the codes or links of {_listed(found)}"
+        template_ids = _format_template_ids(found)
+        message = f"Everyone who may read notifications can read the codes or links of {template_ids}"
         return [subject.warning(message, _REMEDY)]
 
     return DiagnosticCheck(subject, examine)
@@ -65,12 +66,14 @@ def expiry_check(store: TemplateStore) -> DiagnosticCheck:
         found = await store.without_expiry()
         if not found:
             return [subject.ok("Templates with secret variables have an expiry")]
-        message = f"After a delay, codes or links that no longer work can be sent by {_listed(found)}"
+        message = (
+            f"After a delay, codes or links that no longer work can be sent by {_format_template_ids(found)}"
+        )
         return [subject.warning(message, _EXPIRY_REMEDY)]
 
     return DiagnosticCheck(subject, examine)
 
 
-def _listed(template_ids: Sequence[str]) -> str:
+def _format_template_ids(template_ids: Sequence[str]) -> str:
     more = len(template_ids) - MAX_NAMED
     return ", ".join(template_ids[:MAX_NAMED]) + (f" and {more} more" if more > 0 else "")

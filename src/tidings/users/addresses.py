@@ -108,7 +108,7 @@ def naming_columns(people: Sequence[NewUser]) -> list[list[object]]:
 _NO_CAUSE: Final = "null::text as allows, null::text as category, null::timestamptz as next_try_at"
 
 
-def _entries(table: str) -> str:
+def _select_suppressions(table: str) -> str:
     own = [kind.name for kind in ADDRESS_KINDS if kind.suppression_table == table]
     names = ", ".join(
         kind.name if kind.name in own else f"null::text as {kind.name}" for kind in ADDRESS_KINDS
@@ -120,5 +120,5 @@ def _entries(table: str) -> str:
     return f"select {columns} from {table}"  # noqa: S608 - constants of ours
 
 
-SUPPRESSIONS: Final = f"({' union all '.join(map(_entries, SUPPRESSION_TABLES))}) as entries"
+SUPPRESSIONS: Final = f"({' union all '.join(map(_select_suppressions, SUPPRESSION_TABLES))}) as entries"
 """The whole suppression list, for a `from` clause."""

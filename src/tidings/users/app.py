@@ -123,7 +123,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                 ),
             ],
         )
-        jobs = _jobs(settings, database, opt_outs, replies, destinations, eraser=eraser)
+        jobs = _build_jobs(settings, database, opt_outs, replies, destinations, eraser=eraser)
         async with jobs.running(loops=background):
             app = build_app(
                 API,
@@ -182,7 +182,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
             yield app
 
 
-def _jobs(
+def _build_jobs(
     settings: UsersSettings,
     database: Database,
     opt_outs: OptOuts,

@@ -34,7 +34,7 @@ class PhoneNumbers:
 
     def beginnings(self, text: str) -> list[str]:
         """The stored forms of the beginning of a number; none if the text is something else."""
-        digits = _digits(text)
+        digits = _extract_digits(text)
         if not digits or digits.startswith(("+", "00")):
             return [re.sub("^00", "+", digits)] if digits else []
         codes = [country_code_for_region(self.country)] if self.country else []
@@ -45,13 +45,13 @@ class PhoneNumbers:
 
 def endings(text: str) -> list[str]:
     """The digits with which the stored number may end, whatever its country is."""
-    digits = _digits(text)
+    digits = _extract_digits(text)
     if digits.startswith("+") or len(digits) < _MIN_LAST:
         return []
     return sorted({digits, _TRUNK.sub("", digits) if len(digits) >= _MIN_NATIONAL else digits})
 
 
-def _digits(text: str) -> str:
+def _extract_digits(text: str) -> str:
     """The digits of a part of a number, with its plus sign. It is empty if the text is something else."""
     found = _PART.fullmatch("".join(normalize("NFKC", bare_phone(text)).split()).replace("(0)", ""))
     digits = "".join(filter(str.isdigit, found[0])) if found else ""

@@ -51,7 +51,7 @@ class DiscordProvider(ChatProvider):
         """As Discord's staff describe them (https://github.com/discord/discord-api-docs/issues/367)."""
         return [Pace(5, 2), Pace(30, 60)]
 
-    def _url(self, target: OpenDestination) -> str:
+    def _build_url(self, target: OpenDestination) -> str:
         # Without `wait`, a message that is not saved gives no error. Without `with_components`, the buttons
         # of a webhook that no application owns are ignored.
         path, _, query = target.address.partition("#")[0].partition("?")
@@ -59,16 +59,18 @@ class DiscordProvider(ChatProvider):
         kept = [one for one in query.split("&") if one and not _OWN_PARAMETER.match(one)]
         return f"{path}?{'&'.join([*kept, 'wait=true', 'with_components=true'])}"
 
-    def _payload(self, draft: Draft, _outbound: OutboundChat) -> object:
-        embed = {"title": draft.escaped("title", draft.title, TITLE_CHARS, _markdown)}
+    def _build_payload(self, draft: Draft, _outbound: OutboundChat) -> object:
+        embed = {"title": draft.escaped("title", draft.title, TITLE_CHARS, _escape_markdown)}
         if draft.link and draft.opens(draft.link, TITLE_URL_CHARS):
             embed["url"] = draft.link
         buttons = [one for one in draft.actions if draft.opens(one.link, BUTTON_URL_CHARS)]
         others = [] if "url" in embed else draft.untitled_link()
         others += [one for one in draft.actions if one not in buttons]
-        lines = draft.link_lines(others, lambda label, url: f"{_markdown(label)}<{url}>")
+        lines = draft.link_lines(others, lambda label, url: f"{_escape_markdown(label)}<{url}>")
         room = DESCRIPTION_CHARS - sum(len(line) + 1 for line in lines)
-        if description := "\n".join([draft.escaped("body", draft.body, room, _markdown), *lines]).strip():
+        if description := "\n".join(
+            [draft.escaped("body", draft.body, room, _escape_markdown), *lines]
+        ).strip():
             embed["description"] = description
         row = [
             {
@@ -99,7 +101,7 @@ class DiscordProvider(ChatProvider):
         return None
 
 
-def _markdown(text: str) -> str:
+def _escape_markdown(text: str) -> str:
     """Text that Discord shows unchanged. Without `<>`, a link would only end at the next space."""
 
     def inert(found: re.Match[str]) -> str:

@@ -61,17 +61,17 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         """The limits of this destination, which all apply."""
 
     @abstractmethod
-    def _payload(self, draft: Draft, outbound: OutboundChat, /) -> object:
+    def _build_payload(self, draft: Draft, outbound: OutboundChat, /) -> object:
         """The body of the request, as JSON."""
 
     @abstractmethod
     def _interpret_reply(self, reply: ApiReply, url: str, /) -> Verdict:
         """The meaning of a response from this URL."""
 
-    def _url(self, target: OpenDestination, /) -> str:
+    def _build_url(self, target: OpenDestination, /) -> str:
         return target.address
 
-    def _headers(self, _outbound: OutboundChat, _body: bytes, /) -> Mapping[str, str]:
+    def _build_headers(self, _outbound: OutboundChat, _body: bytes, /) -> Mapping[str, str]:
         return {}
 
     def _rejects_button(self, _reply: ApiReply, /) -> bool:
@@ -87,7 +87,7 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
 
     def fits(self, outbound: OutboundChat) -> bool:
         """Only the main text counts: the body, or the title of a message without a body."""
-        self._payload(draft := Draft(outbound.content), outbound)
+        self._build_payload(draft := Draft(outbound.content), outbound)
         return f"the {'body' if draft.body.strip() else 'title'} was shortened" not in draft.changes
 
     async def probe(self) -> ProbeResult | Refused:
@@ -96,37 +96,39 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
 
     async def send(self, outbound: OutboundChat, before_body: BeforeBody) -> ProviderResponse:
         draft = Draft(outbound.content)
-        body = self._body(draft, outbound)
+        body = self._encode_body(draft, outbound)
         await before_body()
-        reply = await self._post(outbound, body)
+        reply = await self._post_message(outbound, body)
         if isinstance(reply, ApiReply) and (moved := await self._new_address(reply, outbound)):
             outbound = moved
             draft.changes["the chat has moved to a new id"] = None
-            reply = await self._post(outbound, self._body(draft, outbound))
+            reply = await self._post_message(outbound, self._encode_body(draft, outbound))
         if isinstance(reply, ApiReply) and self._rejects_button(reply):
             draft = Draft(outbound.content, with_buttons=False)
             draft.changes["a link was rejected, so all links were sent as text"] = None
-            reply = await self._post(outbound, self._body(draft, outbound))
+            reply = await self._post_message(outbound, self._encode_body(draft, outbound))
         target = outbound.target
         if isinstance(reply, Refused):
-            return _naming(target, reply)
-        url = self._url(target)
+            return _name_destination(target, reply)
+        url = self._build_url(target)
         has_secrets = bool(outbound.message.secrets)
         verdict = self._interpret_reply(reply, url)
         if not isinstance(verdict, AcceptedMessage):
-            refused = self._rejected(reply, verdict, url, target.secret or "", has_secrets=has_secrets)
-            return _naming(target, refused)
+            refused = self._build_refusal(reply, verdict, url, target.secret or "", has_secrets=has_secrets)
+            return _name_destination(target, refused)
         detail = "; ".join([f"{target.shown}: HTTP {reply.status}{verdict.detail}", *draft.changes])
-        ref = _cleaned(verdict.ref, url) if verdict.ref and not has_secrets else None
+        ref = _redact_text(verdict.ref, url) if verdict.ref and not has_secrets else None
         return ProviderAccepted(provider=self.name, provider_ref=ref, detail=detail, at=now())
 
-    def _body(self, draft: Draft, outbound: OutboundChat) -> bytes:
-        return msgspec.json.encode(self._payload(draft, outbound))
+    def _encode_body(self, draft: Draft, outbound: OutboundChat) -> bytes:
+        return msgspec.json.encode(self._build_payload(draft, outbound))
 
-    async def _post(self, outbound: OutboundChat, body: bytes) -> ApiReply | Refused:
-        return await self._ask(self._url(outbound.target), body, self._headers(outbound, body))
+    async def _post_message(self, outbound: OutboundChat, body: bytes) -> ApiReply | Refused:
+        return await self._send_request(
+            self._build_url(outbound.target), body, self._build_headers(outbound, body)
+        )
 
-    async def _ask(self, url: str, body: bytes, headers: Mapping[str, str]) -> ApiReply | Refused:
+    async def _send_request(self, url: str, body: bytes, headers: Mapping[str, str]) -> ApiReply | Refused:
         headers = {**_HEADERS, **headers}
         try:
             fetched = await self._outbound.request(
@@ -136,17 +138,17 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
             return ApiReply(HTTPStatus.OK, {}, b"<too large to be read>")  # it counts as a web page
         except ForbiddenAddress as error:
             detail = f"{error}. An operator can allow a host in TIDINGS_CHAT_HOSTS"
-            return self._unanswered(ErrorOwner.RECIPIENT, detail)
+            return self._refuse_without_response(ErrorOwner.RECIPIENT, detail)
         except NotConnected as error:
-            return self._unanswered(ErrorOwner.OUTAGE, str(error))
+            return self._refuse_without_response(ErrorOwner.OUTAGE, str(error))
         except Unreachable as error:
-            return self._unanswered(ErrorOwner.AMBIGUOUS, str(error))
+            return self._refuse_without_response(ErrorOwner.AMBIGUOUS, str(error))
         return ApiReply(fetched.status, fetched.headers, fetched.body)
 
-    def _unanswered(self, owner: ErrorOwner, detail: str) -> Refused:
+    def _refuse_without_response(self, owner: ErrorOwner, detail: str) -> Refused:
         return Refused(self.name, owner, detail, evidence=Evidence.RECIPIENT)
 
-    def _rejected(
+    def _build_refusal(
         self, reply: ApiReply, verdict: RejectedMessage | None, *secrets: str, has_secrets: bool = False
     ) -> Refused:
         verdict = verdict or rejection(owner_of_status(reply.status), reply.text)
@@ -156,7 +158,7 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
             # A server may quote the request, in which secrets are escaped and shortened beyond recognition.
             words = max((one for one in self.documented if one in verdict.detail), key=len, default=_NOT_KEPT)
         else:
-            words = _cleaned(verdict.detail, *secrets)
+            words = _redact_text(verdict.detail, *secrets)
         return Refused(
             self.name,
             verdict.owner,
@@ -183,7 +185,7 @@ def gone(words: str) -> RejectedMessage:
     return RejectedMessage(ErrorOwner.RECIPIENT, words, dead=True, evidence=Evidence.RECIPIENT)
 
 
-def _naming(target: OpenDestination, refused: Refused) -> Refused:
+def _name_destination(target: OpenDestination, refused: Refused) -> Refused:
     """The rejection with its destination, unless it concerns all of them."""
     if refused.provider_wide:
         return refused
@@ -193,7 +195,7 @@ def _naming(target: OpenDestination, refused: Refused) -> Refused:
     return replace(refused, detail=f"{target.shown}: {detail}")
 
 
-def _cleaned(text: str, *secrets: str) -> str:
+def _redact_text(text: str, *secrets: str) -> str:
     """A server's text on one line, without URLs and without words that contain a piece of a secret.
 
     Error pages quote a path encoded, in parts or cut off, so replacing the whole secret is not enough.

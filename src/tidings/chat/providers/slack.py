@@ -47,10 +47,13 @@ class SlackProvider(ChatProvider):
         """One a second (https://docs.slack.dev/apis/web-api/rate-limits/)."""
         return [Pace(1, 1)]
 
-    def _payload(self, draft: Draft, outbound: OutboundChat) -> object:
+    def _build_payload(self, draft: Draft, outbound: OutboundChat) -> object:
         form = form_at(outbound.target.address)
         if not form.reads_blocks:
-            return {"text": _text(draft, form), "parseUrls": False}  # Rocket.Chat would load previews
+            return {
+                "text": _format_without_blocks(draft, form),
+                "parseUrls": False,
+            }  # Rocket.Chat would load previews
 
         def plain(part: str, text: str, limit: int) -> object:
             escaped = draft.escaped(part, text, limit, SLACK.escaped)
@@ -69,7 +72,7 @@ class SlackProvider(ChatProvider):
         ]:
             blocks.append({"type": "actions", "elements": buttons})
         # In Slack, this is only a preview, so its changes are not named.
-        text = _text(Draft(outbound.content) if form is SLACK else draft, form)
+        text = _format_without_blocks(Draft(outbound.content) if form is SLACK else draft, form)
         # A preview would open the link, which may only work once.
         return {"text": text, "blocks": blocks, "unfurl_links": False, "unfurl_media": False}
 
@@ -84,7 +87,7 @@ class SlackProvider(ChatProvider):
         return rejection(ErrorOwner.RECIPIENT, reply.text) if no_hook or reply.text in _FORBIDDEN else None
 
 
-def _text(draft: Draft, form: Slack) -> str:
+def _format_without_blocks(draft: Draft, form: Slack) -> str:
     """The whole message without blocks."""
     links = draft.link_lines(
         [*draft.untitled_link(), *draft.actions],

@@ -38,8 +38,8 @@ class TeamsProvider(ChatProvider):
         """The limit of the Teams connector for the Flow bot."""
         return [Pace(25, 300)]
 
-    def _payload(self, draft: Draft, _outbound: OutboundChat) -> object:
-        title = _paragraph(draft.fit("title", draft.title, TITLE_CHARS), size="Medium", weight="Bolder")
+    def _build_payload(self, draft: Draft, _outbound: OutboundChat) -> object:
+        title = _build_paragraph(draft.fit("title", draft.title, TITLE_CHARS), size="Medium", weight="Bolder")
         links = [(host_of(draft.link), draft.link)] if draft.link else []
         links += [
             (draft.fit("title of a button", one.title, BUTTON_CHARS), one.link) for one in draft.actions
@@ -50,16 +50,16 @@ class TeamsProvider(ChatProvider):
                 "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
                 "type": "AdaptiveCard",
                 "version": "1.4",
-                "body": [title, _paragraph(body)] if body.strip() else [title],
+                "body": [title, _build_paragraph(body)] if body.strip() else [title],
                 "actions": [{"type": "Action.OpenUrl", "title": label, "url": url} for label, url in links],
             }
             attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
             return {"type": "message", "attachments": [attachment]}
 
-        while _bytes(message("…")) > MESSAGE_BYTES:
+        while _count_bytes(message("…")) > MESSAGE_BYTES:
             links.pop()
             draft.changes["a long link was left out"] = None
-        return message(draft.fit("body", draft.body, MESSAGE_BYTES, lambda body: _bytes(message(body))))
+        return message(draft.fit("body", draft.body, MESSAGE_BYTES, lambda body: _count_bytes(message(body))))
 
     def _interpret_reply(self, reply: ApiReply, url: str) -> Verdict:
         run = reply.headers.get("x-ms-workflow-run-id")
@@ -76,13 +76,13 @@ class TeamsProvider(ChatProvider):
         return None
 
 
-def _paragraph(text: str, **style: str) -> object:
+def _build_paragraph(text: str, **style: str) -> object:
     # A run would replace `{{DATE(…)}}` with a date, but not across two runs.
     runs = [{"type": "TextRun", "text": part, **style} for part in _BETWEEN_BRACES.split(text)]
     return {"type": "RichTextBlock", "inlines": runs}
 
 
-def _bytes(message: object) -> int:
+def _count_bytes(message: object) -> int:
     """The size in UTF-8 or in UTF-16, whichever is larger: Microsoft does not say which one counts here."""
     encoded = msgspec.json.encode(message)
     return max(len(encoded), 2 * utf16_units(encoded.decode()))

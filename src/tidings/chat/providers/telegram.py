@@ -83,18 +83,18 @@ class TelegramProvider(ChatProvider):
 
     async def probe(self) -> ProbeResult | Refused:
         """Ask for the name of the bot."""
-        reply = await self._ask(f"{self._bot}/getMe", b"{}", {})
+        reply = await self._send_request(f"{self._bot}/getMe", b"{}", {})
         if isinstance(reply, Refused):
             return reply
         verdict = self._interpret_reply(reply, self._bot)
         if isinstance(verdict, AcceptedMessage):
             return ProbeResult("The token is valid")
-        return self._rejected(reply, verdict, self._bot)
+        return self._build_refusal(reply, verdict, self._bot)
 
-    def _url(self, _target: OpenDestination) -> str:
+    def _build_url(self, _target: OpenDestination) -> str:
         return f"{self._bot}/sendMessage"
 
-    def _payload(self, draft: Draft, outbound: OutboundChat) -> object:
+    def _build_payload(self, draft: Draft, outbound: OutboundChat) -> object:
         buttons = [one for one in draft.actions if draft.opens(one.link, BUTTON_URL_CHARS)]
         others = [*draft.untitled_link(), *(one for one in draft.actions if one not in buttons)]
         links = "\n".join(draft.link_lines(others, _link_line))
@@ -111,7 +111,7 @@ class TelegramProvider(ChatProvider):
         return {
             "chat_id": outbound.target.address,
             "text": whole,
-            "entities": _entities(whole, title),
+            "entities": _build_entities(whole, title),
             # A preview would open the link, which may only work once.
             "link_preview_options": {"is_disabled": True},
             **({"reply_markup": {"inline_keyboard": keyboard}} if keyboard else {}),
@@ -130,7 +130,7 @@ class TelegramProvider(ChatProvider):
     def _rejects_button(self, reply: ApiReply) -> bool:
         return reply.status == HTTPStatus.BAD_REQUEST and bool(_BAD_BUTTON.search(reply.text))
 
-    def _unanswered(self, owner: ErrorOwner, detail: str) -> Refused:
+    def _refuse_without_response(self, owner: ErrorOwner, detail: str) -> Refused:
         """All destinations have the same server, which the operator has chosen."""
         if owner is ErrorOwner.RECIPIENT:
             return Refused(self.name, ErrorOwner.CREDENTIAL, detail)
@@ -158,7 +158,7 @@ def _link_line(label: str, url: str) -> str:
     return label + _NAME_IN_LINK.sub("%40", encoded(url, "()*"))
 
 
-def _entities(text: str, title: str) -> list[object]:
+def _build_entities(text: str, title: str) -> list[object]:
     """Makes the title bold, and each `@name` code: anywhere else, Telegram would notify that user."""
     names = [found.span() for found in _MENTION.finditer(text) if found["mention"]]
     if len(names) > MAX_MENTIONS:

@@ -29,7 +29,7 @@ class WebhookProvider(ChatProvider):
     def paces(self, _target: OpenDestination) -> list[Pace]:
         return [self._pace]
 
-    def _payload(self, draft: Draft, outbound: OutboundChat) -> object:
+    def _build_payload(self, draft: Draft, outbound: OutboundChat) -> object:
         data = {
             "notification_id": outbound.message.notification_id,
             "user_id": outbound.contact.user_id,
@@ -42,7 +42,7 @@ class WebhookProvider(ChatProvider):
         }
         return {"type": EVENT_TYPE, "timestamp": outbound.message.begins_at, "data": data}
 
-    def _headers(self, outbound: OutboundChat, body: bytes) -> Mapping[str, str]:
+    def _build_headers(self, outbound: OutboundChat, body: bytes) -> Mapping[str, str]:
         target = outbound.target
         # The id is the same on every attempt, so that the server can ignore a duplicate.
         event_id = f"{outbound.message.notification_id}_{target.id}"

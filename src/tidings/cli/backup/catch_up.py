@@ -72,23 +72,23 @@ async def catch_up(admin_url: str, *, old_admin_url: str | None, backup_time: da
     """
     async with _open_schema(admin_url, "gateway") as gateway:
         if old_admin_url is None:
-            await _hold(gateway, backup_time)
-            await _requeue(gateway)
+            await _hold_restored_work(gateway, backup_time)
+            await _requeue_held(gateway)
             _show_losses(backup_time)
             return
         try:
             async with open_both(admin_url, old_admin_url) as (old, new):
-                unreadable = await _copy(old, admin_url, gateway)
+                unreadable = await _run_copy_steps(old, admin_url, gateway)
                 await _show_rest(old, new, gateway)
         except CannotContinue as error:
-            await _hold(gateway, backup_time)
+            await _hold_restored_work(gateway, backup_time)
             raise CannotContinue(
                 f"{error}\nThe data is restored. Do not start the services yet. Run this command again with "
                 "the right --old-database, or without it."
             ) from error
-        await _hold(gateway, backup_time)
+        await _hold_restored_work(gateway, backup_time)
         _check_complete(unreadable, "run it without --old-database")
-        await _requeue(gateway)
+        await _requeue_held(gateway)
     out(NEXT_STEP)
 
 
@@ -102,18 +102,18 @@ async def catch_up_later(admin_url: str, old_admin_url: str) -> None:
         open_both(admin_url, old_admin_url) as (old, new),
         _open_schema(admin_url, "gateway") as gateway,
     ):
-        unreadable = await _copy(old, admin_url, gateway)
+        unreadable = await _run_copy_steps(old, admin_url, gateway)
         await _show_rest(old, new, gateway)
         is_held = False
         with suppress(UnreadableDatabase):  # Pausing twice does less harm than not pausing.
             is_held = await was_held(old, gateway)
         if not is_held:
-            held = await _hold(gateway, None)
+            held = await _hold_restored_work(gateway, None)
             if not held.gateway_runs:  # Running services would lose their Redis and their broker.
                 async with connected(admin_url) as connection:
                     await renew_installation_ids(connection)
         _check_complete(unreadable, "run `tidings requeue`")
-        await _requeue(gateway)
+        await _requeue_held(gateway)
     out(f"{NEXT_STEP} Services that run already apply the copied changes within a minute.")
 
 
@@ -136,7 +136,7 @@ async def _open_schema(admin_url: str, schema: str) -> AsyncIterator[Database]:
         ) from error
 
 
-async def _copy(old: DatabaseReader, admin_url: str, gateway: Database) -> list[str]:
+async def _run_copy_steps(old: DatabaseReader, admin_url: str, gateway: Database) -> list[str]:
     """Run all steps, and print the result of each; returns the names of those that could not read."""
     out("Copying from the old database:")
     counts: dict[str, int] = {}
@@ -168,7 +168,7 @@ async def _show_rest(old: DatabaseReader, new: DatabaseReader, gateway: Database
         out(f"Lost: {counted(lost, 'notification')} accepted after the backup, {unfinished:,} not yet sent.")
 
 
-async def _hold(gateway: Database, backup_time: datetime | None) -> HeldWork:
+async def _hold_restored_work(gateway: Database, backup_time: datetime | None) -> HeldWork:
     held = await hold_work(gateway)
     await record_restore(gateway, backup_time)
     show_held_work(held)
@@ -185,7 +185,7 @@ def _check_complete(unreadable: list[str], alternative: str) -> None:
         )
 
 
-async def _requeue(gateway: Database) -> None:
+async def _requeue_held(gateway: Database) -> None:
     out(f"{counted(await release_held(gateway), 'waiting notification')} requeued.")
 
 

@@ -63,7 +63,7 @@ class Dump:
         """Read the whole dump, and return the number of the newest migration in each of our schemas."""
         newest = {}
         with step("Reading the dump", self.backup.dump_bytes) as advance:
-            async with self._script("--data-only", advance=advance) as script:
+            async with self._open_script("--data-only", advance=advance) as script:
                 while line := await _read_line(script):
                     if not (copy := _COPY.fullmatch(line)):
                         continue
@@ -78,7 +78,7 @@ class Dump:
         for schema, role in roles.items():
             await connection.execute("select set_config('role', $1, true)", role or "none")
             with step(f"Restoring the schema {schema}", self.backup.dump_bytes) as advance:
-                async with self._script(f"--schema={schema}", advance=advance) as script:
+                async with self._open_script(f"--schema={schema}", advance=advance) as script:
                     last_statements = await _run_up_to_last_rows(connection, script)
                 # These build the indexes. Only now is it certain that the script is complete.
                 await connection.execute(last_statements + await connection.fetchval(_ANALYZE, schema))
@@ -88,11 +88,11 @@ class Dump:
         """Create and fill only some tables, without their indexes and constraints."""
         selection = [f"--schema={schema}", *(f"--table={table}" for table in tables)]
         with step(f"Checking the schema {schema}", self.backup.dump_bytes) as advance:
-            async with self._script(*selection, advance=advance) as script:
+            async with self._open_script(*selection, advance=advance) as script:
                 await _run_up_to_last_rows(connection, script)
 
     @asynccontextmanager
-    async def _script(self, *selection: str, advance: Advance) -> AsyncIterator[asyncio.StreamReader]:
+    async def _open_script(self, *selection: str, advance: Advance) -> AsyncIterator[asyncio.StreamReader]:
         arguments = [
             *selection,
             "--no-owner",
@@ -115,8 +115,8 @@ async def _run_up_to_last_rows(connection: asyncpg.Connection, script: asyncio.S
             await connection.execute(b"".join(statements).decode() + "select")
             statements.clear()
             schema = copy[1].decode()
-            table = _unquote(copy[2])
-            columns = [_unquote(column) for column in _NAME.findall(copy[3])]
+            table = _unquote_identifier(copy[2])
+            columns = [_unquote_identifier(column) for column in _NAME.findall(copy[3])]
             rows = _read_rows(script)
             # Event streams must not see another server's transaction numbers. Clearing them after the load
             # would write each event twice.
@@ -128,7 +128,7 @@ async def _run_up_to_last_rows(connection: asyncpg.Connection, script: asyncio.S
     return b"".join(statements).decode()
 
 
-def _unquote(name: bytes) -> str:
+def _unquote_identifier(name: bytes) -> str:
     return name.decode().removeprefix('"').removesuffix('"').replace('""', '"')
 
 

@@ -54,11 +54,11 @@ class FilePlacer:
         for schema, login in logins.items():
             if login.is_in_folder:
                 continue
-            self._write(SECRETS + url_file(schema), login.url.encode())
+            self._place_file(SECRETS + url_file(schema), login.url.encode())
             direct = direct_url_file(schema)
             if self._saved.secret(direct) or self._present.secret(direct):
                 # Units and Compose files may name this file, so it has to exist.
-                self._write(SECRETS + direct, login.url.encode())
+                self._place_file(SECRETS + direct, login.url.encode())
                 out(f"{self._folder / url_file(schema)} now leads to PostgreSQL itself, not to a pooler.")
         roles = ", ".join(login.role for login in logins.values())
         out(f"The database URLs are in {self._folder}, for the roles {roles}.")
@@ -71,7 +71,7 @@ class FilePlacer:
             if _is_own_database(name, self._saved.secret(name) or ""):
                 continue
             if self._present.secret(name) is None or (name in _GENERATED and not is_same):
-                self._write(SECRETS + name, self._saved.contents[SECRETS + name])
+                self._place_file(SECRETS + name, self._saved.contents[SECRETS + name])
             elif self._present.secret(name) != self._saved.secret(name):
                 kept.append(name)
         if kept:
@@ -82,7 +82,7 @@ class FilePlacer:
             return
         content = _without_database_urls(self._saved.contents[SETTINGS])
         if SETTINGS not in self._present.contents or _is_example(self._present.variables()):
-            self._write(SETTINGS, content)
+            self._place_file(SETTINGS, content)
             out(f"Restored {path_of(SETTINGS, self._folder)}.")
         else:
             self._place_beside(SETTINGS, content)
@@ -93,20 +93,20 @@ class FilePlacer:
         if SWITCHES in self._present.contents:
             self._place_beside(SWITCHES, self._saved.contents[SWITCHES])
         else:
-            self._write(SWITCHES, self._saved.contents[SWITCHES])
+            self._place_file(SWITCHES, self._saved.contents[SWITCHES])
             out(f"Restored {path_of(SWITCHES, self._folder)}.")
 
     def _place_beside(self, name: str, content: bytes) -> None:
         if self._present.contents[name] == content:
             return
         copy = f"{name}.from-backup"
-        self._write(copy, content)
+        self._place_file(copy, content)
         out(f"Kept {path_of(name, self._folder)}. The backup's is in {path_of(copy, self._folder)}.")
         pairs = self._present.variables(name).items() ^ self._saved.variables(name).items()
         if differing := sorted({variable for variable, _ in pairs} - _OF_THIS_SERVER):
             out(f"  Compare these before you start: {', '.join(differing)}.", style="yellow")
 
-    def _write(self, name: str, content: bytes) -> None:
+    def _place_file(self, name: str, content: bytes) -> None:
         before = self._present.contents.get(name)
         if before == content:
             return

@@ -74,7 +74,7 @@ async def running(
         process_group=0,  # Ctrl-C only reaches this command, which then ends the program
     )
     assert process.stdin and process.stdout and process.stderr  # noqa: S101, PT018 - for the type checker
-    feeding = asyncio.create_task(_feed(process.stdin, source, advance))
+    feeding = asyncio.create_task(_feed_stdin(process.stdin, source, advance))
     errors = asyncio.create_task(process.stderr.read())
     try:
         with suppress(asyncio.IncompleteReadError):  # the exit code tells why
@@ -92,7 +92,7 @@ async def running(
         await process.wait()
 
 
-async def _feed(pipe: asyncio.StreamWriter, source: IO[bytes] | None, advance: Advance) -> None:
+async def _feed_stdin(pipe: asyncio.StreamWriter, source: IO[bytes] | None, advance: Advance) -> None:
     try:
         with suppress(ConnectionError):  # the program needs no more
             while source and (chunk := source.read(CHUNK_BYTES)):

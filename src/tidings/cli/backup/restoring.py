@@ -86,7 +86,7 @@ async def restore_backup(
         if is_loaded:
             out("The data is already restored. Continuing with the remaining steps.")
         else:
-            await _load(checked, admin_url, logins)
+            await _load_dump(checked, admin_url, logins)
         FilePlacer(folder, present, backup.files).place(logins, is_same=is_same)
         shutil.rmtree(folder / DRAFTS)
         out("Updating the schemas …")
@@ -101,10 +101,10 @@ async def restore_backup(
 
 async def _is_unfinished(connection: asyncpg.Connection, backup: Backup) -> bool:
     mark = await connection.fetchval(_READ_MARK) or ""
-    return mark.startswith(_UNFINISHED) and mark == await _mark(connection, backup)
+    return mark.startswith(_UNFINISHED) and mark == await _build_unfinished_mark(connection, backup)
 
 
-async def _mark(connection: asyncpg.Connection, backup: Backup) -> str:
+async def _build_unfinished_mark(connection: asyncpg.Connection, backup: Backup) -> str:
     """The mark of an unfinished restore. It no longer fits once the services have accepted a notification."""
     newest = await connection.fetchval("select id from gateway.notifications order by id desc limit 1")
     return f"{_UNFINISHED} of the dump {backup.dump_sha256}, up to the notification {newest}"
@@ -134,7 +134,7 @@ async def _create_roles(
     await setup.apply(plain=False)
 
 
-async def _load(checked: CheckedBackup, admin_url: str, logins: Mapping[str, RestoredLogin]) -> None:
+async def _load_dump(checked: CheckedBackup, admin_url: str, logins: Mapping[str, RestoredLogin]) -> None:
     # The dump changes the settings of its session, so it gets its own.
     async with connected(admin_url) as connection:
         await connection.execute(NO_TIME_LIMITS)
@@ -142,5 +142,5 @@ async def _load(checked: CheckedBackup, admin_url: str, logins: Mapping[str, Res
             await checked.load(connection, {schema: login.role for schema, login in logins.items()})
             await renew_installation_ids(connection)
             await connection.execute(
-                f"comment on schema gateway is '{await _mark(connection, checked.backup)}'"
+                f"comment on schema gateway is '{await _build_unfinished_mark(connection, checked.backup)}'"
             )

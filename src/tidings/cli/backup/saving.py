@@ -52,7 +52,7 @@ async def save_backup(
                 archive.write_secrets(stack.enter_context(private_file(secrets_file)), files)
             manifest = await saver.save(path, included)
     saved = "not saved" if without_secrets else f"{len(files.contents)} files, in {secrets_file or path}"
-    _show(path, manifest, saved)
+    _show_saved_backup(path, manifest, saved)
     out("\nThe backup is not encrypted. Copy it to a safe place on another machine.")
     if not without_secrets:
         out("Back up again after you change a secret.")
@@ -96,7 +96,7 @@ class _Saver:
             writer = archive.BackupWriter(members)
             async with self._connection.transaction(isolation="repeatable_read", readonly=True):
                 snapshot = await self._connection.fetchval("select pg_export_snapshot()")
-                manifest = await self._describe()
+                manifest = await self._build_manifest()
                 arguments = ["--format=custom", "--encoding=UTF8", "--no-password", f"--snapshot={snapshot}"]
                 arguments += [f"--schema={schema}" for schema in self._schemas]
                 with libpq_login(self._url) as (url, variables), writer.member(archive.DUMP) as write:
@@ -109,7 +109,7 @@ class _Saver:
             writer.finish(files, manifest)
         return manifest
 
-    async def _describe(self) -> archive.Manifest:
+    async def _build_manifest(self) -> archive.Manifest:
         connection = self._connection
         return archive.Manifest(
             format=archive.FORMAT,
@@ -124,7 +124,7 @@ class _Saver:
         )
 
 
-def _show(path: Path, manifest: archive.Manifest, secrets: str) -> None:
+def _show_saved_backup(path: Path, manifest: archive.Manifest, secrets: str) -> None:
     out(f"Saved {path} ({decimal(path.stat().st_size)}).")
     table([("time", moment(manifest.taken_at)), *manifest.counts.rows(), ("secrets and settings", secrets)])
 

@@ -65,7 +65,7 @@ async def check_source(connection: asyncpg.Connection, admin_url: str, files: In
     if not here.schemas:
         raise CannotContinue(f"{place} contains no tables of Tidings. Correct --database.")
     if lacking := [schema for schema in REQUIRED_SCHEMAS if schema not in here.schemas]:
-        raise CannotContinue(_incomplete(place, lacking[0]))
+        raise CannotContinue(_describe_missing_schema(place, lacking[0]))
     if schema := await connection.fetchval(_UNREADABLE, here.schemas):
         raise CannotContinue(
             f"The user of --database may not read the schema {schema}. Use the administrator who ran "
@@ -104,14 +104,14 @@ async def _check_schema(
     if schema not in here.schemas:
         if there and schema not in there.schemas:
             return False  # an optional service that has never run
-        raise CannotContinue(_incomplete(place, schema))
+        raise CannotContinue(_describe_missing_schema(place, schema))
     raise CannotContinue(
         f"{place} is not the database of this installation: {name} leads to {without_login(url)}, as the "
         f"role {role_of(url)}. Correct --database or --folder."
     )
 
 
-def _incomplete(place: str, schema: str) -> str:
+def _describe_missing_schema(place: str, schema: str) -> str:
     return (
         f"{place} lacks the tables of the service {schema}, so the backup would be incomplete. If they are "
         "in another database, back up each database with PostgreSQL's own tools (docs/backup.md)."

@@ -68,10 +68,10 @@ async def _temporary_database(admin_url: str) -> AsyncIterator[str]:
             await create_database(connection, name)
         yield f"{parts.scheme}://{parts.netloc}/{name}?{query}"
     finally:
-        await _drop(admin_url, name)
+        await _drop_database(admin_url, name)
 
 
-async def _drop(admin_url: str, name: str) -> None:
+async def _drop_database(admin_url: str, name: str) -> None:
     try:
         async with connected(admin_url) as connection:
             await connection.execute(NO_TIME_LIMITS)

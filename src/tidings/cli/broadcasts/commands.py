@@ -143,7 +143,7 @@ async def show(*, broadcast_id: UUID, wait: bool, as_json: bool, client: Tidings
     """Show a broadcast with its progress by outcome."""
     found = await client.broadcasts.read(broadcast_id)
     if wait:
-        found = await _follow(client.broadcasts, found)
+        found = await _follow_broadcast(client.broadcasts, found)
     print_result(found, show_broadcast, as_json=as_json)
 
 
@@ -203,7 +203,7 @@ async def _count_all(client: BroadcastsClient, broadcast: NewBroadcast) -> Broad
     return dry_run.plan
 
 
-async def _follow(client: BroadcastsClient, broadcast: Broadcast) -> Broadcast:
+async def _follow_broadcast(client: BroadcastsClient, broadcast: Broadcast) -> Broadcast:
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
         task = bar.add_task(broadcast.status)
@@ -234,7 +234,7 @@ _EDIT_OPTIONS: Final = [
 ]
 
 
-def _changes(**asked: Any) -> tuple[BroadcastPatch, dict[str, Any]]:  # noqa: ANN401 - click's options
+def _parse_changes(**asked: Any) -> tuple[BroadcastPatch, dict[str, Any]]:  # noqa: ANN401 - click's options
     """The changes of the broadcast itself, and the options that change a part of a stored value."""
     ends_warm_up, version, rate = map(asked.pop, ("no_warm_up", "template_version", "per_second"))
     if ends_warm_up and any(asked[name] is not None for name in OF_WARM_UP):
@@ -256,7 +256,7 @@ def _changes(**asked: Any) -> tuple[BroadcastPatch, dict[str, Any]]:  # noqa: AN
 
 @broadcasts.command()
 @broadcast_argument
-@wanted_options(_EDIT_OPTIONS, _changes)
+@wanted_options(_EDIT_OPTIONS, _parse_changes)
 @json_option
 @with_client(Tidings)
 async def edit(
@@ -274,12 +274,12 @@ async def edit(
             patch = replace(patch, warm_up=warm_up_of(parts, found.warm_up))
         if parts.keys() - OF_WARM_UP.keys():
             patch = replace(
-                patch, notification=_corrected(found.notification, parts), revision=found.revision
+                patch, notification=_edit_notification(found.notification, parts), revision=found.revision
             )
     print_result(await client.broadcasts.edit(broadcast_id, patch), show_broadcast, as_json=as_json)
 
 
-def _corrected(old: BroadcastNotification, parts: dict[str, Any]) -> BroadcastNotification:
+def _edit_notification(old: BroadcastNotification, parts: dict[str, Any]) -> BroadcastNotification:
     values = parse_variables(parts.get("variables", ()), parts.get("json_variables"))
     new = replace(old, variables=old.variables | values)
     if "template_id" in parts:

@@ -18,7 +18,7 @@ from tidings.contracts.broadcasts import (
 from tidings.contracts.warm_up import MAX_GROWTH, MAX_LIMIT, WarmUp, WarmUpPeriod
 
 
-def _broadcast(**asked: Any) -> NewBroadcast:  # noqa: ANN401 - click's options
+def _build_broadcast(**asked: Any) -> NewBroadcast:  # noqa: ANN401 - click's options
     own = {name: asked.pop(name) for name in _OF_BROADCAST}
     if own["send_at"] is not None and own["send_at_local"] is not None:
         raise click.UsageError("Use either --send-at or --send-at-local.")
@@ -130,5 +130,5 @@ _OF_BROADCAST: Final = (
     *("audience", "name", "send_at", "send_at_local", "late", "per_second"),
     *("time_zone", "once_per", "skip_one_off", "confirm_required", "request_id"),
 )
-broadcast_options = wanted_options(_OPTIONS, _broadcast)
+broadcast_options = wanted_options(_OPTIONS, _build_broadcast)
 """Gives a command `wanted`, the `NewBroadcast` from its options."""

@@ -37,7 +37,7 @@ def retry_words(retry: BroadcastRetry, verb: str) -> str:
 
 def show_list(broadcasts: Sequence[Broadcast]) -> None:
     rows = [("ID", "STATUS", "CREATED", "USERS", "LEFT", "FAILED", "AUDIENCE", "NAME")]
-    table(rows + [_row(one) for one in broadcasts])
+    table(rows + [_format_row(one) for one in broadcasts])
 
 
 def show_broadcast(one: Broadcast) -> None:
@@ -54,7 +54,7 @@ def show_broadcast(one: Broadcast) -> None:
         "start": local or (one.send_at and moment(one.send_at)),
         "time zone": one.time_zone and f"{one.time_zone} for users without one",
         "users": f"{progress.people:,}" + ("" if progress.complete else " so far"),
-        **{outcome.replace("_", " "): _count(one, outcome) for outcome in BroadcastOutcome},
+        **{outcome.replace("_", " "): _format_outcome_count(one, outcome) for outcome in BroadcastOutcome},
         "speed": progress.per_second and f"{progress.per_second:,} a second",
         "warm-up": one.warm_up and _warm_up_words(one.warm_up),
         "delayed": one.waiting_because and f"because {one.waiting_because}",
@@ -71,13 +71,13 @@ def _warm_up_words(warm_up: WarmUp) -> str:
     return f"{warm_up.limit:,} per {warm_up.per}{growing}{most}"
 
 
-def _count(one: Broadcast, outcome: BroadcastOutcome) -> str | None:
+def _format_outcome_count(one: Broadcast, outcome: BroadcastOutcome) -> str | None:
     count = getattr(one.progress, outcome)
     reasons = [f"{part.count:,} {part.reason}" for part in one.progress.reasons if part.outcome is outcome]
     return f"{count:,}" + (f" ({', '.join(reasons)})" if reasons else "") if count else None
 
 
-def _row(one: Broadcast) -> tuple[str, ...]:
+def _format_row(one: Broadcast) -> tuple[str, ...]:
     progress = one.progress
     counts = (progress.people, progress.waiting + progress.on_hold, progress.failed)
     shown = (f"{count:,}" for count in counts)

@@ -194,7 +194,7 @@ def replay(
             show_warnings([one for one in started.warnings or () if one not in asked])
         if no_wait:
             return started
-        return replace(await _follow(client, started), warnings=started.warnings)
+        return replace(await _follow_replay(client, started), warnings=started.warnings)
 
     print_result(target.call(DeadLettersClient.open, run), tables.show_job, as_json=as_json)
 
@@ -247,7 +247,7 @@ def discard(
     out(f"{counted(target.call(DeadLettersClient.open, delete), 'dead letter')} deleted")
 
 
-async def _follow(client: DeadLettersClient, job: ReplayJob) -> ReplayJob:
+async def _follow_replay(client: DeadLettersClient, job: ReplayJob) -> ReplayJob:
     """Show the progress of a replay job until it is finished. Ctrl-C cancels the job permanently."""
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     try:

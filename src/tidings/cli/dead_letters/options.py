@@ -52,7 +52,7 @@ _FILTERS = [
 ]
 
 
-def _filter(**asked: Any) -> DeadLetterFilter:  # noqa: ANN401 - click's options
+def _build_filter(**asked: Any) -> DeadLetterFilter:  # noqa: ANN401 - click's options
     for name in ("since", "until"):
         asked[name] = asked[name] and parse_moment(asked[name])
     try:
@@ -61,7 +61,7 @@ def _filter(**asked: Any) -> DeadLetterFilter:  # noqa: ANN401 - click's options
         raise CannotContinue(f"Invalid filter: {error}.") from None
 
 
-filter_options = wanted_options(_FILTERS, _filter)
+filter_options = wanted_options(_FILTERS, _build_filter)
 """Gives a command `wanted`, the `DeadLetterFilter` from its options."""
 
 

@@ -30,7 +30,7 @@ def show_list(letters: Sequence[DeadLetter], *, more: bool) -> None:
             one.reason,
             one.template_id or "-",
             one.user_id or "-",
-            _short(f"{_marks(one)}{one.detail}"),
+            _shorten_text(f"{_format_marks(one)}{one.detail}"),
         )
         for one in letters
     ]
@@ -51,7 +51,7 @@ def show_groups(groups: Sequence[DeadLetterGroup], *, more: bool) -> None:
             one.reason,
             one.provider or "-",
             one.template_id or "-",
-            _short(one.cause),
+            _shorten_text(one.cause),
         )
         for one in groups
     ]
@@ -75,15 +75,15 @@ def show_letter(letter: DeadLetterDetail) -> None:
     if letter.message is not None:
         wanted = ("channel", "user_id", "template_id", "template_version", "locale", "variables", "content")
         pairs += [(name, getattr(letter.message, name)) for name in wanted]
-    table([(f"  {name}", _text(value)) for name, value in pairs if value is not None])
+    table([(f"  {name}", _format_value(value)) for name, value in pairs if value is not None])
     if letter.body is not None:
         out(f"This is not a Tidings message:\n{letter.body}")
     if letter.edits is not None:
         edits = msgspec.structs.asdict(letter.edits)
         out("edits for a replay")
-        table([(f"  {name}", _text(value)) for name, value in edits.items() if value is not UNSET])
+        table([(f"  {name}", _format_value(value)) for name, value in edits.items() if value is not UNSET])
     out("attempts")
-    table([_attempt(one) for one in letter.attempts])
+    table([_format_attempt(one) for one in letter.attempts])
     if letter.replays:
         out("replayed as")
         table(
@@ -93,7 +93,7 @@ def show_letter(letter: DeadLetterDetail) -> None:
 
 def show_plan(plan: ReplayPlan) -> None:
     matched = counted(plan.matched, "dead letter")
-    out(f"{matched} found, {plan.replayable} would be replayed{_skipped(plan.skipped)}")
+    out(f"{matched} found, {plan.replayable} would be replayed{_describe_skipped(plan.skipped)}")
     for one in plan.broadcast_ids:
         out(f"Those of the broadcast {one} follow its current content and speed.")
     show_warnings(plan.warnings)
@@ -102,32 +102,32 @@ def show_plan(plan: ReplayPlan) -> None:
 def show_job(job: ReplayJob) -> None:
     """Print the progress of a replay in one line."""
     rest = f", {job.remaining} remaining" if job.remaining else ""
-    out(f"{job.state}: {job.replayed} of {job.matched} replayed{_skipped(job.skipped)}{rest}")
+    out(f"{job.state}: {job.replayed} of {job.matched} replayed{_describe_skipped(job.skipped)}{rest}")
 
 
-def _skipped(skipped: dict[str, int]) -> str:
+def _describe_skipped(skipped: dict[str, int]) -> str:
     if not skipped:
         return ""
     named = ", ".join(f"{count} {reason}" for reason, count in skipped.items())
     return f", {sum(skipped.values())} skipped ({named})"
 
 
-def _marks(letter: DeadLetter) -> str:
+def _format_marks(letter: DeadLetter) -> str:
     return ("[replayed] " if letter.replayed_as else "") + ("[edited] " if letter.edited else "")
 
 
-def _attempt(event: TimelineEvent) -> tuple[str, ...]:
+def _format_attempt(event: TimelineEvent) -> tuple[str, ...]:
     details = " ".join(str(part) for part in (event.provider, event.reason, event.detail) if part)
     attempt = f"attempt {event.attempt}" if event.attempt else ""
     return (f"  {moment(event.at)}", event.status, attempt, details)
 
 
-def _text(value: object) -> str:
+def _format_value(value: object) -> str:
     if isinstance(value, datetime):
         return moment(value)
     return msgspec.json.encode(value).decode() if isinstance(value, dict | msgspec.Struct) else str(value)
 
 
-def _short(text: str) -> str:
+def _shorten_text(text: str) -> str:
     line = " ".join(text.split())
     return line if len(line) <= DETAIL_CHARS else f"{line[: DETAIL_CHARS - 1]}…"

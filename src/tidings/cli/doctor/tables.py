@@ -30,13 +30,13 @@ def show_diagnosis(diagnosis: Diagnosis) -> None:
         out("DNS" if area is Area.DNS else area.capitalize())
         for one in findings:
             whose = one.processes or (one.services if times[area, one.subject] > 1 else ())
-            _show(one, whose=f" ({', '.join(whose)})" if whose else "")
+            _show_finding(one, whose=f" ({', '.join(whose)})" if whose else "")
         out("")
     numbers = Counter(one.severity for one in diagnosis.findings)
     out(", ".join(f"{numbers[severity]} {severity}" for severity in reversed(Severity) if numbers[severity]))
 
 
-def _show(one: Finding, *, whose: str) -> None:
+def _show_finding(one: Finding, *, whose: str) -> None:
     out(f"  {one.severity:<{_WIDTH}}  {one.subject}{whose}: {one.detail}", style=_STYLES[one.severity])
     if one.remedy:
         out(f"  {'':<{_WIDTH}}  {one.remedy}. See {one.docs}")

@@ -44,7 +44,7 @@ def server_account(*, reads: Sequence[Path], works_in: Path) -> ServerAccount:
     paths = [*reads, works_in]
     targets = [path.resolve() for path in paths]  # a link may lead into another private folder
     for folder in sorted({parent for path in paths + targets for parent in path.parents}):
-        if _grant(folder, os.X_OK, entry):
+        if _grant_user_access(folder, os.X_OK, entry):
             warn(f"Added an ACL entry to {folder}, so that PostgreSQL's user {USER} can pass through it.")
     for root in reads:
         for path in (root, *root.rglob("*")):
@@ -94,10 +94,10 @@ def _let_read(path: Path, user: pwd.struct_passwd) -> None:
     # If root has unpacked wheels under a strict umask, others cannot read them.
     mode = path.lstat().st_mode
     if not stat.S_ISLNK(mode):
-        _grant(path, os.R_OK | (os.X_OK if mode & stat.S_IXUSR else 0), user)
+        _grant_user_access(path, os.R_OK | (os.X_OK if mode & stat.S_IXUSR else 0), user)
 
 
-def _grant(path: Path, wanted: int, user: pwd.struct_passwd) -> bool:
+def _grant_user_access(path: Path, wanted: int, user: pwd.struct_passwd) -> bool:
     try:
         return grant_access(path, wanted, uid=user.pw_uid, gid=user.pw_gid)
     except OSError as error:

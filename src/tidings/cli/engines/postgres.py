@@ -100,7 +100,7 @@ class Postgres:
         )
         options = [part for name, value in self._settings.items() for part in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(self._data), "-p", str(self.port), *options]
-        process = await self._spawn(command, account, tie=self.stop_signal)
+        process = await self._spawn_program(command, account, tie=self.stop_signal)
         self._pid = process.pid
         return process
 
@@ -129,7 +129,7 @@ class Postgres:
         # PostgreSQL's own C.UTF-8 sorts in the same way on every machine, whatever locales are installed.
         locale = ["--locale=C", "--locale-provider=builtin", "--builtin-locale=C.UTF-8"]
         try:
-            process = await self._spawn(
+            process = await self._spawn_program(
                 [*command, "--auth=scram-sha-256", "--encoding=UTF8", *locale], account, tie=signal.SIGTERM
             )
             if await process.wait() != 0:
@@ -140,7 +140,7 @@ class Postgres:
             password_file.unlink()
         draft.rename(self._data)
 
-    async def _spawn(
+    async def _spawn_program(
         self, command: Sequence[str], account: ServerAccount, *, tie: signal.Signals, **variables: str
     ) -> asyncio.subprocess.Process:
         return await spawn(
@@ -173,6 +173,6 @@ class PostgresStandby(Postgres):
             "--write-recovery-conf",
             "--checkpoint=fast",
         ]
-        process = await self._spawn(command, account, tie=signal.SIGTERM, PGPASSWORD=self.password)
+        process = await self._spawn_program(command, account, tie=signal.SIGTERM, PGPASSWORD=self.password)
         if await process.wait() != 0:
             raise CannotContinue(f"PostgreSQL cannot copy its primary:\n{last_lines(self._log)}")

@@ -63,10 +63,10 @@ class RabbitMQ:
         if self._directory is None or self._directory.returncode is not None:
             # Otherwise Erlang would start a directory that keeps running after the node has ended.
             port = str(self._ports.directory)
-            self._directory = await self._spawn("epmd", "-port", port, "-address", LOOPBACK)
+            self._directory = await self._spawn_program("epmd", "-port", port, "-address", LOOPBACK)
         # With this variable, the script is replaced by the Erlang process, so that the pid belongs to the
         # node.
-        return await self._spawn(str(SERVER), RUNNING_UNDER_SYSTEMD="1")
+        return await self._spawn_program(str(SERVER), RUNNING_UNDER_SYSTEMD="1")
 
     async def is_ready(self) -> bool:
         return bool(await reply_to(_AMQP, self._ports.clients, size=1))
@@ -77,7 +77,7 @@ class RabbitMQ:
             self._directory.kill()
             await self._directory.wait()
 
-    async def _spawn(self, *command: str, **extra: str) -> asyncio.subprocess.Process:
+    async def _spawn_program(self, *command: str, **extra: str) -> asyncio.subprocess.Process:
         folder = str(self._data)
         env = {
             "PATH": os.environ.get("PATH", os.defpath),

@@ -60,7 +60,7 @@ async def stop_leftover(pid_file: Path, data: Path, signals: Sequence[tuple[sign
     Raises:
         CannotContinue: the server does not end.
     """
-    process = _server(pid_file, data)
+    process = _find_server_process(pid_file, data)
     if process is None:
         return
     for number, seconds in signals:
@@ -74,7 +74,7 @@ async def stop_leftover(pid_file: Path, data: Path, signals: Sequence[tuple[sign
     )
 
 
-def _server(pid_file: Path, data: Path) -> psutil.Process | None:
+def _find_server_process(pid_file: Path, data: Path) -> psutil.Process | None:
     try:
         process = psutil.Process(int(pid_file.read_text().split()[0]))
         return process if Path(process.cwd()) == data else None

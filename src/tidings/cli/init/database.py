@@ -133,7 +133,7 @@ class DatabaseInit:
         # compose.small.yaml asks for the broker at each start, also after a move to RabbitMQ.
         self._has_moved = broker and (folder.read(BROKER_FILE) or "").startswith(("amqp://", "amqps://"))
         self._logins = [
-            self._login(schema, f"{prefix}_{schema}", new=new_passwords)
+            self._prepare_login(schema, f"{prefix}_{schema}", new=new_passwords)
             for schema in (*STORING, *((BROKER,) if broker and not self._has_moved else ()))
         ]
 
@@ -144,21 +144,21 @@ class DatabaseInit:
         """
         async with connected(self._url) as connection:
             try:
-                await self._create(connection, plain=plain)
+                await self._create_roles(connection, plain=plain)
             except asyncpg.InsufficientPrivilegeError as error:
                 raise CannotContinue(self._without_rights(error)) from error
             except asyncpg.PostgresError as error:
                 raise CannotContinue(str(error)) from error
         for login in self._logins:
-            await self._check(login)
+            await self._check_password(login)
 
-    async def _create(self, connection: asyncpg.Connection, *, plain: bool) -> None:
-        setup = self._setup(plain=plain)
+    async def _create_roles(self, connection: asyncpg.Connection, *, plain: bool) -> None:
+        setup = self._encode_setup(plain=plain)
         try:
             async with connection.transaction():
                 await connection.execute("select set_config('tidings.setup', $1, true)", setup)
-                await connection.execute(_script())
-                self._write()  # before the commit: every password in use is in its file
+                await connection.execute(_read_roles_script())
+                self._write_url_files()  # before the commit: every password in use is in its file
         except asyncpg.PostgresError as error:
             if plain or NEEDS_PLAIN_PASSWORDS not in str(error):
                 raise
@@ -168,16 +168,16 @@ class DatabaseInit:
                     "same command with sslmode=verify-full in the URL, or with --plain-passwords if you "
                     "trust the network."
                 ) from error
-            await self._create(connection, plain=True)
+            await self._create_roles(connection, plain=True)
 
     def print_sql(self, *, plain: bool) -> None:
         """Write the URLs, and print the statements for an administrator."""
-        self._write()
-        setup = self._setup(plain=plain).replace("'", "''")
+        self._write_url_files()
+        setup = self._encode_setup(plain=plain).replace("'", "''")
         form = "in plain text: keep them secret" if plain else "their SCRAM verifiers"
         click.echo(
             f"-- For the database {self._database!r}. The passwords are in {self._folder.root}; these are "
-            f"{form}.\nbegin;\nset local tidings.setup = '{setup}';\n\n{_script()}\ncommit;"
+            f"{form}.\nbegin;\nset local tidings.setup = '{setup}';\n\n{_read_roles_script()}\ncommit;"
         )
 
     def show(self) -> None:
@@ -215,7 +215,7 @@ class DatabaseInit:
             f"{broker}. If it is a pooler for the same database, this is fine."
         )
 
-    def _login(self, schema: str, role: str, *, new: bool) -> _Login:
+    def _prepare_login(self, schema: str, role: str, *, new: bool) -> _Login:
         file = url_file(schema)
         kept = self._folder.read(file)
         url = kept or with_login(self._url, role + self._project, generate_secret(PASSWORD_LETTERS))
@@ -248,7 +248,7 @@ class DatabaseInit:
             url=url,
         )
 
-    def _setup(self, *, plain: bool) -> str:
+    def _encode_setup(self, *, plain: bool) -> str:
         logins = [
             {name: getattr(login, name) for name in ("schema", "role", "is_known", "is_new", "file")}
             | {"password": login.password if plain else login.verifier}
@@ -256,7 +256,7 @@ class DatabaseInit:
         ]
         return msgspec.json.encode({"database": self._database, "logins": logins}).decode()
 
-    def _write(self) -> None:
+    def _write_url_files(self) -> None:
         for login in self._logins:
             if login.is_new:
                 self._folder.replace(login.file, login.url)
@@ -265,7 +265,7 @@ class DatabaseInit:
                     f"Another process has just written {self._folder.root / login.file}. Run this again."
                 )
 
-    async def _check(self, login: _Login) -> None:
+    async def _check_password(self, login: _Login) -> None:
         """Check that the role still has the password in the folder."""
         if login.password is None:
             return
@@ -306,7 +306,7 @@ def project_suffix(url: str) -> str:
     return dot + project
 
 
-def _script() -> str:
+def _read_roles_script() -> str:
     return files(__package__).joinpath("roles.sql").read_text(encoding="utf-8")
 
 

@@ -30,7 +30,7 @@ class SecretsFolder:
 
     def make(self) -> None:
         """Create the folder for this user alone. An existing folder does not change."""
-        with self._explained("be created"):
+        with self._explain_os_errors("be created"):
             self.root.parent.mkdir(parents=True, exist_ok=True)
             with suppress(FileExistsError):
                 self.root.mkdir(mode=0o700)
@@ -40,7 +40,7 @@ class SecretsFolder:
     def read(self, name: str) -> str | None:
         """A file's content, without the line break that an editor added; None if there is no such file."""
         path = self.root / name
-        with self._explained(f"be read ({name})"):
+        with self._explain_os_errors(f"be read ({name})"):
             try:
                 text = path.read_text(encoding="utf-8")
             except FileNotFoundError:
@@ -53,7 +53,7 @@ class SecretsFolder:
 
     def add(self, name: str, text: str) -> bool:
         """Write a new file; returns False if another process has created it meanwhile."""
-        with self._draft(text) as draft:
+        with self._write_draft(text) as draft:
             try:
                 (self.root / name).hardlink_to(draft)
             except FileExistsError:
@@ -62,12 +62,12 @@ class SecretsFolder:
 
     def replace(self, name: str, text: str) -> None:
         """Write a file, even if it exists."""
-        with self._draft(text) as draft:
+        with self._write_draft(text) as draft:
             draft.replace(self.root / name)
 
     @contextmanager
-    def _draft(self, text: str) -> Iterator[Path]:
-        with self._explained("be written"):
+    def _write_draft(self, text: str) -> Iterator[Path]:
+        with self._explain_os_errors("be written"):
             # The file has mode 600 from the beginning.
             number, name = tempfile.mkstemp(prefix=".draft-", dir=self.root)
             try:
@@ -80,7 +80,7 @@ class SecretsFolder:
                 Path(name).unlink(missing_ok=True)
 
     @contextmanager
-    def _explained(self, what: str) -> Iterator[None]:
+    def _explain_os_errors(self, what: str) -> Iterator[None]:
         try:
             yield
         except OSError as error:

@@ -44,7 +44,7 @@ class GeneratedSecret:
     """
 
 
-def _hex() -> str:
+def _generate_hex_secret() -> str:
     return token_hex(32)
 
 
@@ -81,8 +81,10 @@ def _dkim_publication(text: str) -> str:
 
 
 GENERATED = (
-    GeneratedSecret("service_secret", "all services: signs their requests to each other", _hex),
-    GeneratedSecret("metrics_token", "all services and Prometheus: opens /metrics", _hex),
+    GeneratedSecret(
+        "service_secret", "all services: signs their requests to each other", _generate_hex_secret
+    ),
+    GeneratedSecret("metrics_token", "all services and Prometheus: opens /metrics", _generate_hex_secret),
     GeneratedSecret(
         FIRST_KEY,
         "the gateway: the first API key, with every scope",
@@ -113,7 +115,7 @@ def secrets(*, root: Path) -> None:
         created = folder.read(one.name) is None and folder.add(one.name, one.generate())
         variable = f"TIDINGS_{one.name.upper()}_FILE"
         rows.append((str(folder.root / one.name), "created" if created else "kept", variable, one.use))
-        publications.extend(_publication(folder, one))
+        publications.extend(_describe_public_key(folder, one))
     table(rows)
     for text in publications:
         out(f"\n{text}")
@@ -125,7 +127,7 @@ def secrets(*, root: Path) -> None:
         )
 
 
-def _publication(folder: SecretsFolder, one: GeneratedSecret) -> Iterator[str]:
+def _describe_public_key(folder: SecretsFolder, one: GeneratedSecret) -> Iterator[str]:
     text = folder.read(one.name)
     if one.publication is None or text is None:
         return

@@ -49,13 +49,15 @@ async def templates(
         templates_url = templates_url or own_url("templates", os.environ)
         service_secret = service_secret or read_setting("service_secret", os.environ, is_secret=True)
     if templates_url and service_secret and not (url or api_key):
-        await _store(templates_url, "", partial(ServiceTokens("cli", service_secret).sign, "templates"))
+        await _store_templates(
+            templates_url, "", partial(ServiceTokens("cli", service_secret).sign, "templates")
+        )
     else:
         target = find_target(Home(home), url, api_key)
-        await _store(target.url, "/v1", lambda: target.api_key)
+        await _store_templates(target.url, "/v1", lambda: target.api_key)
 
 
-async def _store(url: str, prefix: str, credential: Callable[[], str]) -> None:
+async def _store_templates(url: str, prefix: str, credential: Callable[[], str]) -> None:
     with explained(url):
         async with open_repeating_session() as session:
             http = ServiceHttp(session, url, credential, seconds=CALL_SECONDS)

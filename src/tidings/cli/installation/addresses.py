@@ -45,7 +45,7 @@ def addresses_apart(environ: Mapping[str, str]) -> dict[str, str]:
 
 def addresses_together(environ: Mapping[str, str]) -> dict[str, str]:
     """The variables to add for `tidings run all`. An empty value takes an address away."""
-    urls = {one: _url(*local_address(one, environ)) for one in services_together(environ)}
+    urls = {one: _build_url(*local_address(one, environ)) for one in services_together(environ)}
     if listed(environ) is None:
         # An optional service is then offered exactly if its address is set. Another process may run it.
         return _as_variables({one: url for one, url in urls.items() if one not in ENABLED_BY}, environ)
@@ -72,14 +72,14 @@ def own_url(service: str, environ: Mapping[str, str]) -> str:
         return given
     if environ.get(HOST_VARIABLE):
         return _url_apart(service, environ)
-    return _url(*local_address(service, environ))
+    return _build_url(*local_address(service, environ))
 
 
 def _as_variables(urls: Mapping[str, str], environ: Mapping[str, str]) -> dict[str, str]:
     variables = {
-        f"TIDINGS_{_setting(service)}".upper(): url
+        f"TIDINGS_{_name_url_setting(service)}".upper(): url
         for service, url in urls.items()
-        if not read_setting(_setting(service), environ)
+        if not read_setting(_name_url_setting(service), environ)
     }
     for service in removed(environ):
         variables |= _without_address(service)
@@ -87,17 +87,19 @@ def _as_variables(urls: Mapping[str, str], environ: Mapping[str, str]) -> dict[s
 
 
 def _without_address(service: str) -> dict[str, str]:
-    names = [f"TIDINGS_{reader}{_setting(service)}".upper() for reader in ("", "gateway_", "users_")]
+    names = [f"TIDINGS_{reader}{_name_url_setting(service)}".upper() for reader in ("", "gateway_", "users_")]
     return {name + end: "" for name in names for end in ("", "_FILE")}
 
 
-def _setting(service: str) -> str:
+def _name_url_setting(service: str) -> str:
     # `console_url` is the address that browsers use.
     return "console_service_url" if service == "console" else f"{service}_url"
 
 
 def _given_url(service: str, environ: Mapping[str, str]) -> str | None:
-    return read_setting(f"gateway_{_setting(service)}", environ) or read_setting(_setting(service), environ)
+    return read_setting(f"gateway_{_name_url_setting(service)}", environ) or read_setting(
+        _name_url_setting(service), environ
+    )
 
 
 def _url_apart(service: str, environ: Mapping[str, str]) -> str:
@@ -110,10 +112,10 @@ def _url_apart(service: str, environ: Mapping[str, str]) -> str:
         )
     # TIDINGS_PORT is only the port of the service in this process.
     others = {name: value for name, value in environ.items() if name != "TIDINGS_PORT"}
-    return _url(host, local_address(service, others)[1])
+    return _build_url(host, local_address(service, others)[1])
 
 
-def _url(host: str, port: int) -> str:
+def _build_url(host: str, port: int) -> str:
     return f"http://[{host}]:{port}" if ":" in host else f"http://{host}:{port}"
 
 

@@ -26,12 +26,12 @@ def copy_secrets(source: Path, target: Path, service: str | None) -> list[str]:
         CannotContinue: a file cannot be read or written. Nothing changes until all files are read.
     """
     try:
-        folders = _subfolders(target) if service is None else {service: target}
+        folders = _find_service_folders(target) if service is None else {service: target}
         secrets = SecretFiles(source)
         for folder in folders.values():
             _refuse_mistake(source, folder, has_files=bool(secrets.paths))
         wanted = {folder: files_for(reader, secrets) for reader, folder in folders.items()}
-        changes = {folder: _fill(folder, files) for folder, files in wanted.items()}
+        changes = {folder: _sync_folder(folder, files) for folder, files in wanted.items()}
     except UnreadableFile as error:
         raise CannotContinue(f"Nothing was copied: {error}.") from error
     except OSError as error:
@@ -39,7 +39,7 @@ def copy_secrets(source: Path, target: Path, service: str | None) -> list[str]:
     return [f"{folder}: {', '.join(changed)}" for folder, changed in changes.items() if changed]
 
 
-def _subfolders(target: Path) -> dict[str, Path]:
+def _find_service_folders(target: Path) -> dict[str, Path]:
     found = {path.name: path for path in target.iterdir() if path.name in {ALL, *TOGETHER} and path.is_dir()}
     if not found:
         raise CannotContinue(f"{target} has no subfolder with the name of a service. Name a service instead.")
@@ -61,17 +61,17 @@ def _refuse_mistake(source: Path, folder: Path, *, has_files: bool) -> None:
         )
 
 
-def _fill(folder: Path, files: Mapping[str, bytes]) -> list[str]:
+def _sync_folder(folder: Path, files: Mapping[str, bytes]) -> list[str]:
     """Make the folder hold exactly these files. Returns the changes."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     status = folder.stat()
     owner = (status.st_uid, status.st_gid) if os.geteuid() == 0 else None
     if not (folder / _MARK).exists():
-        _replace(folder / _MARK, b"", owner)
+        _replace_file(folder / _MARK, b"", owner)
     changes = []
     for name, content in files.items():
         if not _is_current(folder / name, content, owner):
-            _replace(folder / name, content, owner)
+            _replace_file(folder / name, content, owner)
             changes.append(f"copied {name}")
     for path in sorted(folder.iterdir()):
         if path.name not in files and (path.is_symlink() or not _may_be_mount_point(path)):
@@ -98,7 +98,7 @@ def _is_current(path: Path, content: bytes, owner: tuple[int, int] | None) -> bo
     return False
 
 
-def _replace(path: Path, content: bytes, owner: tuple[int, int] | None) -> None:
+def _replace_file(path: Path, content: bytes, owner: tuple[int, int] | None) -> None:
     draft = path.with_name(f".draft-{token_hex(8)}")
     try:
         with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _OWNER_ONLY), "wb") as file:

@@ -78,7 +78,7 @@ async def send(
     elif wait:
         accepted = await client.notifications.send(wanted)
         tables.show_remarks(accepted)
-        settled = await _follow(client, accepted.id, seconds)
+        settled = await _follow_notification(client, accepted.id, seconds)
         print_result(settled, tables.show_notification, as_json=as_json)
         exit_unless(settled.status in SUCCEEDED)
     else:
@@ -161,7 +161,7 @@ async def _find_address_change(client: Tidings, notification_id: UUID) -> tuple[
     return None
 
 
-async def _follow(client: Tidings, notification_id: UUID, seconds: float) -> Notification:
+async def _follow_notification(client: Tidings, notification_id: UUID, seconds: float) -> Notification:
     """The finished notification, or its digest. The cause of a delay is printed immediately."""
     console = Console(stderr=True, soft_wrap=True)
     started = monotonic()

@@ -50,8 +50,8 @@ def inline_content(
     body: str | None,
 ) -> InlineContent | None:
     """The content in the options for these channels, or None if there is none."""
-    titled = [channel for channel in SHORT if _has(channel, "title")]
-    plain = [channel for channel in SHORT if channel in channels and not _has(channel, "title")]
+    titled = [channel for channel in SHORT if _has_field(channel, "title")]
+    plain = [channel for channel in SHORT if channel in channels and not _has_field(channel, "title")]
     if subject is None and (html is not None or (text is not None and not plain)):
         raise click.UsageError("An email also needs a --subject.")
     if title is None and body is not None:
@@ -68,5 +68,5 @@ def inline_content(
     return InlineContent(**given) if given else None
 
 
-def _has(channel: Channel, field: str) -> bool:
+def _has_field(channel: Channel, field: str) -> bool:
     return field in INLINE[channel].__struct_fields__

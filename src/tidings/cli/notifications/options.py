@@ -91,7 +91,7 @@ def notification_fields(
     }
 
 
-def _notification(*, followers: bool, **asked: Any) -> NewNotification:  # noqa: ANN401 - click's options
+def _build_notification(*, followers: bool, **asked: Any) -> NewNotification:  # noqa: ANN401 - click's options
     if asked["send_at"] is not None and asked["send_at_local"] is not None:
         raise click.UsageError("Use either --send-at or --send-at-local.")
     if asked["dedupe_seconds"] is not None and asked["dedupe_key"] is None:
@@ -103,7 +103,7 @@ def _notification(*, followers: bool, **asked: Any) -> NewNotification:  # noqa:
     return NewNotification(**{name: value for name, value in fields.items() if value is not None})
 
 
-def _schedule(**asked: Any) -> NewSchedule:  # noqa: ANN401 - click's options
+def _build_schedule(**asked: Any) -> NewSchedule:  # noqa: ANN401 - click's options
     own = {name: asked.pop(name) for name in ("rrule", "start_at_local", "time_zone", "name")}
     fields = _addressed_fields(**asked)
     if isinstance(fields["to"], list) or (fields["to"] is None and fields["user_id"] is None):
@@ -141,11 +141,11 @@ def _addressed_fields(
         )
     return fields | {
         "also": list(also) or None,
-        "fallback": _fallback(fallback, fallback_after, fallback_unless),
+        "fallback": _build_fallback(fallback, fallback_after, fallback_unless),
     }
 
 
-def _fallback(channel: Channel | None, after: int | None, unless: Reached | None) -> Fallback | None:
+def _build_fallback(channel: Channel | None, after: int | None, unless: Reached | None) -> Fallback | None:
     terms: dict[str, Any] = {"after_seconds": after, "unless": unless}
     given = {name: term for name, term in terms.items() if term is not None}
     if channel is not None:
@@ -157,7 +157,7 @@ def _fallback(channel: Channel | None, after: int | None, unless: Reached | None
 
 def parse_moment(_context: click.Context, _option: click.Parameter, text: str | None) -> datetime | None:
     """An option's time with a UTC offset."""
-    moment = _time(text, MOMENT)
+    moment = _parse_time(text, MOMENT)
     if moment is not None and moment.tzinfo is None:
         raise click.BadParameter(f"{text!r} has no UTC offset. Write it as {MOMENT}.")
     return moment
@@ -165,14 +165,14 @@ def parse_moment(_context: click.Context, _option: click.Parameter, text: str | 
 
 def parse_wall(_context: click.Context, option: click.Parameter, text: str | None) -> datetime | None:
     """An option's time without a UTC offset."""
-    wall = _time(text, WALL)
+    wall = _parse_time(text, WALL)
     if wall is not None and wall.tzinfo is not None:
         advice = "and set --time-zone" if option.name == "start_at_local" else "or use --send-at"
         raise click.BadParameter(f"{text!r} has a UTC offset. Write it as {WALL}, {advice}.")
     return wall
 
 
-def _time(text: str | None, form: str) -> datetime | None:
+def _parse_time(text: str | None, form: str) -> datetime | None:
     try:
         return None if text is None else datetime.fromisoformat(text)
     except ValueError:
@@ -318,7 +318,7 @@ _RECURRENCE = [
 ]
 
 
-notification_options = wanted_options([*field_options(broadcast=False), *_ONCE], _notification)
+notification_options = wanted_options([*field_options(broadcast=False), *_ONCE], _build_notification)
 """Gives a command `wanted`, the `NewNotification` from its options."""
-schedule_options = wanted_options([*_RECURRENCE, *field_options(broadcast=False)], _schedule)
+schedule_options = wanted_options([*_RECURRENCE, *field_options(broadcast=False)], _build_schedule)
 """Gives a command `wanted`, the `NewSchedule` from its options."""

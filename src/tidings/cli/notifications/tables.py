@@ -69,7 +69,8 @@ def show_warnings(warnings: Sequence[RequestWarning]) -> None:
 
 def show_notification(notification: Notification) -> None:
     """Print the state and timeline of a notification."""
-    out(f"{notification.id}  {notification.channel}  {_state(notification.status, notification.reason)}")
+    state = _format_state(notification.status, notification.reason)
+    out(f"{notification.id}  {notification.channel}  {state}")
     if notification.recipient and notification.recipient.address:
         out(f"to {notification.recipient.address}")
     for label, value in (
@@ -80,12 +81,14 @@ def show_notification(notification: Notification) -> None:
     ):
         if value:
             out(f"{label} {value}")
-    table([_event(event) for event in notification.timeline])
+    table([_format_event(event) for event in notification.timeline])
 
 
 def show_list(notifications: Sequence[Notification]) -> None:
     """Print a line for each notification."""
-    table([("ID", "ACCEPTED", "CHANNEL", "TO", "TEMPLATE", "TOPIC", "STATE"), *map(_row, notifications)])
+    table(
+        [("ID", "ACCEPTED", "CHANNEL", "TO", "TEMPLATE", "TOPIC", "STATE"), *map(_format_row, notifications)]
+    )
 
 
 def state(notification: Notification) -> str:
@@ -96,21 +99,21 @@ def state(notification: Notification) -> str:
 
 def show_explanation(explanation: Explanation) -> None:
     """Print the state in a sentence, then each decision, grouped by attempt."""
-    out(f"{explanation.id}  {_state(explanation.status, explanation.reason)}")
+    out(f"{explanation.id}  {_format_state(explanation.status, explanation.reason)}")
     out(explanation.summary)
     if explanation.advice:
         out(f"What to do: {explanation.advice}")
     for attempt, steps in groupby(explanation.steps, lambda step: step.attempt):
         out(f"\nattempt {attempt}" if attempt else "")
         made = list(steps)
-        rows = [(f"  {_at(step):{AT_WIDTH}}", *_decision(step)) for step in made]
+        rows = [(f"  {_format_step_time(step):{AT_WIDTH}}", *_format_decision(step)) for step in made]
         table(rows, styles=[_STYLES.get(step.verdict) for step in made])
 
 
 def show_dry_run(outlook: DryRun) -> None:
     """Print the expected outcome on each channel, with every decision."""
     code = f" ({outlook.code})" if outlook.code else ""
-    out(f"{_outlook(outlook)}{code}")
+    out(f"{_describe_outlook(outlook)}{code}")
     if outlook.recipients is not None:
         note = ". The channels are those of the first" if outlook.recipients > 1 else ""
         out(counted(outlook.recipients, "recipient") + note)
@@ -118,20 +121,20 @@ def show_dry_run(outlook: DryRun) -> None:
     _show_decisions(outlook.steps)
     for one in outlook.channels:
         fallback = ", as fallback" if one.fallback else ""
-        out(f"\n{one.channel}{fallback}: {_outlook(one)}")
+        out(f"\n{one.channel}{fallback}: {_describe_outlook(one)}")
         _show_decisions(one.steps)
     show_warnings(outlook.warnings)
 
 
-def _state(status: Status, reason: Reason | None) -> str:
+def _format_state(status: Status, reason: Reason | None) -> str:
     if reason is Reason.DIGESTED:  # it is stored as `suppressed`, but the person gets it
         return reason
     return f"{status} ({reason})" if reason else status
 
 
-def _row(one: Notification) -> tuple[str, ...]:
+def _format_row(one: Notification) -> tuple[str, ...]:
     to = (one.recipient and (one.recipient.external_id or one.recipient.address)) or one.user_id or "-"
-    outcome = _state(one.status, one.reason) + (f" in {one.digest_id}" if one.digest_id else "")
+    outcome = _format_state(one.status, one.reason) + (f" in {one.digest_id}" if one.digest_id else "")
     return (str(one.id), moment(one.accepted_at), one.channel, to, one.template_id, one.topic or "-", outcome)
 
 
@@ -145,7 +148,7 @@ def _show_left_out(people: Sequence[LeftOut], count: int) -> None:
         click.echo(f"Left out: {count - len(shown):,} more. --json lists up to 1,000", err=True)
 
 
-def _event(event: TimelineEvent) -> tuple[str, ...]:
+def _format_event(event: TimelineEvent) -> tuple[str, ...]:
     attempt = f"attempt {event.attempt}" if event.attempt else ""
     until = f"until {moment(event.next_attempt_at)}" if event.next_attempt_at else None
     status, reason = (event.reason, None) if event.reason is Reason.DIGESTED else (event.status, event.reason)
@@ -156,15 +159,15 @@ def _event(event: TimelineEvent) -> tuple[str, ...]:
 
 def _show_decisions(steps: Sequence[ExplainedStep]) -> None:
     """Print the decisions of a dry run, which have no times."""
-    if rows := [(" ", *_decision(step)) for step in steps]:
+    if rows := [(" ", *_format_decision(step)) for step in steps]:
         table(rows, styles=[_STYLES.get(step.verdict) for step in steps])
 
 
-def _at(step: ExplainedStep) -> str:
+def _format_step_time(step: ExplainedStep) -> str:
     return moment(step.at, exact=True) if step.at else ""
 
 
-def _decision(step: ExplainedStep) -> tuple[str, ...]:
+def _format_decision(step: ExplainedStep) -> tuple[str, ...]:
     status = None if step.reason is Reason.DIGESTED else step.status
     parts = (status, step.provider, step.reason, step.target, step.detail)
     details = " ".join(str(part) for part in parts if part)
@@ -173,7 +176,7 @@ def _decision(step: ExplainedStep) -> tuple[str, ...]:
     return (step.step.ljust(NAME_WIDTH), step.verdict.ljust(VERDICT_WIDTH), details)
 
 
-def _outlook(outlook: DryRun | ChannelOutlook) -> str:
+def _describe_outlook(outlook: DryRun | ChannelOutlook) -> str:
     until = f" until {moment(outlook.until)}" if outlook.until else ""
     reason = f" ({outlook.reason})" if outlook.reason else ""
     return f"{_WOULD[outlook.would]}{until}{reason}" + (f": {outlook.detail}" if outlook.detail else "")

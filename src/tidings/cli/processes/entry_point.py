@@ -34,13 +34,13 @@ def run_service(name: str) -> None:
     with exit_on_wrong_settings():
         try:
             if name == ALL:
-                services = [_service(one) for one in services_together(os.environ)]
+                services = [_import_service(one) for one in services_together(os.environ)]
                 unserved = channels_without_service(os.environ)
                 os.environ.update(addresses_together(os.environ))
                 warn_of_settings(name, services, unserved)
                 run_together(ALL, services, metrics_of="gateway")
             else:
-                service = _service(name)
+                service = _import_service(name)
                 os.environ.update(addresses_apart(os.environ))
                 warn_of_settings(name, [service])
                 run_process(service)
@@ -49,7 +49,7 @@ def run_service(name: str) -> None:
             sys.exit(EXIT_FAILED)
 
 
-def _service(name: str) -> "Service[Any]":
+def _import_service(name: str) -> "Service[Any]":
     package = "lab.simulator" if name == "simulator" else name
     service: Service[Any] = importlib.import_module(f"tidings.{package}.app").SERVICE
     return service

@@ -67,7 +67,7 @@ class Forks:
                     start_new_session=True,
                     preexec_fn=dies_with_parent(signal.SIGKILL),
                 )
-                self._listener = asyncio.create_task(self._listen(self._zygote))
+                self._listener = asyncio.create_task(self._read_events(self._zygote))
             return self._zygote
 
     async def start(self, service: str, environment: Mapping[str, str], log: Path) -> Fork:
@@ -107,16 +107,16 @@ class Forks:
             zygote.stdin.write(msgspec.json.encode(request) + b"\n")
         return fork
 
-    async def _listen(self, zygote: asyncio.subprocess.Process) -> None:
+    async def _read_events(self, zygote: asyncio.subprocess.Process) -> None:
         if zygote.stdout:
             async for line in zygote.stdout:
-                self._apply(_decode_event(line))
+                self._apply_event(_decode_event(line))
         # When the zygote ends, the kernel ends its forks.
         for number in tuple(self._forks):
-            self._apply(Forked(id=number, pid=NEVER_FORKED))
-            self._apply(Ended(id=number, code=-signal.SIGKILL))
+            self._apply_event(Forked(id=number, pid=NEVER_FORKED))
+            self._apply_event(Ended(id=number, code=-signal.SIGKILL))
 
-    def _apply(self, event: Event) -> None:
+    def _apply_event(self, event: Event) -> None:
         fork = self._forks[event.id]
         if isinstance(event, Forked):
             if not fork.started.done():

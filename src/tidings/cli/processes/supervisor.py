@@ -88,10 +88,10 @@ class Supervised:
             child = await self._child if self._child else None
             if child:
                 child.send_signal(number)
-                await _end(child, timeout, hurry)
+                await _wait_or_kill(child, timeout, hurry)
 
 
-async def _end(child: Child, timeout: float, hurry: asyncio.Event) -> None:
+async def _wait_or_kill(child: Child, timeout: float, hurry: asyncio.Event) -> None:
     ended = asyncio.ensure_future(child.wait())
     hurried = asyncio.ensure_future(hurry.wait())
     await asyncio.wait((ended, hurried), timeout=timeout, return_when=asyncio.FIRST_COMPLETED)

@@ -97,21 +97,21 @@ class Zygote:
     def serve(self) -> None:
         """Process requests until stdin is closed."""
         # The signal handler interrupts the wait for the next line, and Python then continues to wait.
-        signal.signal(signal.SIGCHLD, lambda *_: self._reap())
+        signal.signal(signal.SIGCHLD, lambda *_: self._reap_forks())
         for line in sys.stdin.buffer:
-            self._fork(_decode_request(line))
+            self._start_fork(_decode_request(line))
 
-    def _fork(self, request: Request) -> None:
+    def _start_fork(self, request: Request) -> None:
         # The start of a fork must be reported before its end.
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
         pid = os.fork()
         if pid == 0:
-            os._exit(self._become(request))
+            os._exit(self._run_in_fork(request))
         self._ids[pid] = request.id
-        _report(Forked(id=request.id, pid=pid))
+        _report_event(Forked(id=request.id, pid=pid))
         signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGCHLD})
 
-    def _become(self, request: Request) -> int:
+    def _run_in_fork(self, request: Request) -> int:
         """Run the work of a fork; returns its exit code."""
         # Ctrl-C in a terminal is for the supervisor, which stops its processes in order.
         os.setsid()
@@ -121,7 +121,7 @@ class Zygote:
         os.dup2(_open_log(request.log), STDERR)
         os.dup2(os.open(os.devnull, os.O_RDONLY), STDIN)
         try:
-            _work(request)
+            _run_request(request)
         except SystemExit as end:
             return end.code if isinstance(end.code, int) else int(end.code is not None)
         except BaseException:  # noqa: BLE001 - as at the end of any process
@@ -133,7 +133,7 @@ class Zygote:
                     output.flush()
         return 0
 
-    def _reap(self) -> None:
+    def _reap_forks(self) -> None:
         # A further SIGCHLD interrupts this method with another call, which leaves the work to the first one.
         # Otherwise, many signals at the same time would exceed the limit for recursion.
         self._signalled = True
@@ -149,7 +149,7 @@ class Zygote:
                 pid, status = os.waitpid(-1, os.WNOHANG)
                 if pid == 0:
                     return
-                _report(Ended(id=self._ids.pop(pid), code=os.waitstatus_to_exitcode(status)))
+                _report_event(Ended(id=self._ids.pop(pid), code=os.waitstatus_to_exitcode(status)))
 
 
 def _open_log(path: str) -> int:
@@ -159,7 +159,7 @@ def _open_log(path: str) -> int:
         return os.open(os.devnull, os.O_WRONLY)
 
 
-def _work(request: Request) -> None:
+def _run_request(request: Request) -> None:
     if isinstance(request, RunJob):
         show_as("tidings-job")
         _run_job(request)
@@ -183,7 +183,7 @@ def _run_job(request: RunJob) -> None:
     os.write(answers, _encode(result) + b"\n")
 
 
-def _report(event: Event) -> None:
+def _report_event(event: Event) -> None:
     # Lines of several processes do not mix, because each is one write of less than PIPE_BUF bytes.
     os.write(STDOUT, _encode(event) + b"\n")
 

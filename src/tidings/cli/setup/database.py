@@ -27,19 +27,19 @@ _AT_WORK = """
 
 def describe_creation(name: str) -> str:
     """The statement that creates a database in UTF8, as the end of an error message."""
-    return f"{_creation(name)}; If PostgreSQL rejects the server's locale, add LOCALE 'C'."
+    return f"{_build_create_statement(name)}; If PostgreSQL rejects the server's locale, add LOCALE 'C'."
 
 
 async def create_database(connection: asyncpg.Connection, name: str) -> None:
     """Create a database in UTF8, whatever the server's default is."""
     try:
-        await connection.execute(_creation(name))
+        await connection.execute(_build_create_statement(name))
     except asyncpg.InvalidParameterValueError:
         # The server's locale is for another encoding. C fits each, but knows only the letters of ASCII.
-        await connection.execute(f"{_creation(name)} LOCALE 'C'")
+        await connection.execute(f"{_build_create_statement(name)} LOCALE 'C'")
 
 
-def _creation(name: str) -> str:
+def _build_create_statement(name: str) -> str:
     return f"CREATE DATABASE \"{name}\" TEMPLATE template0 ENCODING 'UTF8'"
 
 

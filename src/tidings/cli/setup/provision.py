@@ -108,39 +108,43 @@ async def provision(connection: asyncpg.Connection, logins: Mapping[str, tuple[s
                     "Let an administrator of the server run:\n  " + "\n  ".join(lacking)
                 )
         for place in places:
-            await _settle(connection, user, place, logins[place.schema][1])
+            await _provision_schema(connection, user, place, logins[place.schema][1])
 
 
 def _lacking_rights(user: _User, place: _SchemaState) -> Iterator[str]:
     """The commands with which an administrator grants the missing permissions."""
-    me = _quoted(user.name)
+    me = _quote_identifier(user.name)
     if not user.creates_roles:
         yield f"ALTER ROLE {me} CREATEROLE;"
     if place.owner is None and not user.creates_schemas:
-        yield f"GRANT CREATE ON DATABASE {_quoted(user.database)} TO {me};"
+        yield f"GRANT CREATE ON DATABASE {_quote_identifier(user.database)} TO {me};"
     if user.version >= ADMIN_OPTION_SINCE:
         if place.is_to_be_joined and not place.grants_owner:
-            yield f"GRANT {_quoted(place.owner or '')} TO {me} WITH ADMIN OPTION;"
+            yield f"GRANT {_quote_identifier(place.owner or '')} TO {me} WITH ADMIN OPTION;"
         if not place.grants_role:
-            yield f"GRANT {_quoted(place.role)} TO {me} WITH ADMIN OPTION;"
+            yield f"GRANT {_quote_identifier(place.role)} TO {me} WITH ADMIN OPTION;"
 
 
-async def _settle(connection: asyncpg.Connection, user: _User, place: _SchemaState, password: str) -> None:
-    role = _quoted(place.role)
-    schema = _quoted(place.schema)
+async def _provision_schema(
+    connection: asyncpg.Connection, user: _User, place: _SchemaState, password: str
+) -> None:
+    role = _quote_identifier(place.role)
+    schema = _quote_identifier(place.schema)
     if not place.has_role:
         # This statement takes no parameters. Our password only contains letters, digits, - and _.
         await connection.execute(f"create role {role} with login password '{password}'")
     if place.is_to_be_joined:
-        owner = _quoted(place.owner or "")
+        owner = _quote_identifier(place.owner or "")
         if not user.superuser:
-            await connection.execute(f"grant {owner} to {_quoted(user.name)}")
+            await connection.execute(f"grant {owner} to {_quote_identifier(user.name)}")
         await connection.execute(f"grant {owner} to {role}")
         # New objects belong to the owner's role, so that all roles in this schema can use them.
-        await connection.execute(f"alter role {role} in database {_quoted(user.database)} set role = {owner}")
+        await connection.execute(
+            f"alter role {role} in database {_quote_identifier(user.database)} set role = {owner}"
+        )
         return
     if not user.superuser:  # only members of a role can give it an object
-        await connection.execute(f"grant {role} to {_quoted(user.name)}")
+        await connection.execute(f"grant {role} to {_quote_identifier(user.name)}")
     if place.owner is None:
         await connection.execute(f"create schema {schema} authorization {role}")
         await connection.execute(f"revoke all on schema {schema} from public")
@@ -149,5 +153,5 @@ async def _settle(connection: asyncpg.Connection, user: _User, place: _SchemaSta
             await connection.execute(statement)
 
 
-def _quoted(name: str) -> str:
+def _quote_identifier(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'

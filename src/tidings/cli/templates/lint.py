@@ -43,7 +43,9 @@ def lint(*, only: tuple[str, ...], folder: Path) -> None:
             try:
                 template = LocalTemplate.compile(template_id, contents)
                 requirements[template_id] = requirements_of(template.compiled)
-                warnings += dict.fromkeys([*_missing(template), *_tried(template)])
+                warnings += dict.fromkeys(
+                    [*_find_missing_languages(template), *_find_render_warnings(template)]
+                )
             except InvalidFiles as found:
                 # A broken partial is one error, however many templates use the partial.
                 faults |= dict.fromkeys(fault for fault in found.faults if fault.path not in broken)
@@ -75,7 +77,7 @@ def _broken_partials(contents: Contents) -> Iterator[FileFault]:
                 yield FileFault(contents.partial_files[name], text, line)
 
 
-def _tried(template: LocalTemplate) -> Iterator[FileFault]:
+def _find_render_warnings(template: LocalTemplate) -> Iterator[FileFault]:
     """Warnings from rendering every language with the sample."""
     for warning in (
         *variable_warnings(template.compiled, template.content.sample),
@@ -98,7 +100,7 @@ def _tried(template: LocalTemplate) -> Iterator[FileFault]:
             yield fault_of(template, path, f"{warning.message} ({warning.code})")
 
 
-def _missing(template: LocalTemplate) -> Iterator[FileFault]:
+def _find_missing_languages(template: LocalTemplate) -> Iterator[FileFault]:
     """Languages that one channel has and another lacks. Their readers get the default language."""
     languages = template.content.content
     for channel in Channel:

@@ -37,7 +37,7 @@ class LocalTemplate:
         try:
             compiled = compile_checked(content, contents.partials)
         except Unprocessable as error:
-            raise _faulty(template_id, contents, error.errors) from error
+            raise _build_files_error(template_id, contents, error.errors) from error
         return cls(template_id, contents, content, compiled.template(template_id, NEXT, content))
 
     def render(self, locale: str | None, variables: Mapping[str, Any] | None = None) -> Rendered:
@@ -50,10 +50,10 @@ class LocalTemplate:
         try:
             return preview(self.compiled, values, locale)
         except Unprocessable as error:
-            raise _faulty(self.id, self.folder, error.errors) from error
+            raise _build_files_error(self.id, self.folder, error.errors) from error
 
 
-def _faulty(template_id: str, folder: Contents, errors: Sequence[FieldFault]) -> InvalidFiles:
+def _build_files_error(template_id: str, folder: Contents, errors: Sequence[FieldFault]) -> InvalidFiles:
     places = ((error.field.replace("$.variables", "$.sample", 1), error.message) for error in errors)
     return InvalidFiles(*(fault_at(folder, template_id, path, message) for path, message in places))
 

@@ -33,11 +33,11 @@ class Printer:
     def faults(self, faults: Iterable[FileFault]) -> None:
         """Print each error on its own line, in a format that editors recognise."""
         for fault in faults:
-            self._err.print(Text(_CONTROLS.sub("\ufffd", self._placed(fault)), "red"))
+            self._err.print(Text(_CONTROLS.sub("\ufffd", self._format_fault(fault)), "red"))
 
     def warning(self, fault: FileFault) -> None:
         """Print a probable mistake, with its file and line."""
-        self.remark(self._placed(fault))
+        self.remark(self._format_fault(fault))
 
     def remark(self, line: str) -> None:
         """Print a line to stderr."""
@@ -58,5 +58,5 @@ class Printer:
             task = bar.add_task(label, total=total)
             yield lambda: bar.advance(task)
 
-    def _placed(self, fault: FileFault) -> str:
+    def _format_fault(self, fault: FileFault) -> str:
         return str(fault.within(str(self._folder)) if self._folder else fault)

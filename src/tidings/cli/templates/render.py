@@ -101,18 +101,18 @@ def _print_or_write(rendered: Rendered, *, show: str, output: Path | None) -> No
     for warning in rendered.warnings:
         printer.remark(f"{warning.field}: {warning.message} ({warning.code})")
     if output is not None:
-        for path, text in _files(rendered).items():
+        for path, text in _build_output_files(rendered).items():
             Folder(output).write(path, text)
             printer.print(str(output / path))
         return
-    parts = _parts(rendered)
+    parts = _extract_parts(rendered)
     wanted = {"subject", "text", *SHORT} & parts.keys() if show == "all" else {show}
     if not wanted <= parts.keys():
         raise CannotContinue(f"{rendered.template_id} has no {show} in this language.")
     click.echo("\n\n".join(text.rstrip("\n") for name, text in parts.items() if name in wanted))
 
 
-def _parts(rendered: Rendered) -> dict[str, str]:
+def _extract_parts(rendered: Rendered) -> dict[str, str]:
     parts: dict[str, str | None] = {}
     if rendered.email:
         parts = {"subject": rendered.email.subject, "text": rendered.email.text, "html": rendered.email.html}
@@ -122,13 +122,13 @@ def _parts(rendered: Rendered) -> dict[str, str]:
     return {name: text for name, text in parts.items() if text is not None}
 
 
-def _files(rendered: Rendered) -> dict[str, str]:
+def _build_output_files(rendered: Rendered) -> dict[str, str]:
     """The files to write, by name."""
     names = {"html": ("email", "html"), "text": ("email", "txt")}
     names |= {str(channel): (str(channel), f"{channel}.json") for channel in SHORT}
     locales = {str(channel): locale for channel, locale in rendered.locales.items()}
     files = {}
-    for part, text in _parts(rendered).items():
+    for part, text in _extract_parts(rendered).items():
         if part in names:
             channel, ending = names[part]
             files[f"{rendered.template_id}.{locales[channel]}.{ending}"] = text

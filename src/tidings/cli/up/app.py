@@ -86,12 +86,12 @@ def up(**given: Any) -> None:  # noqa: ANN401 - click's options
         ports = plan_ports(options.port_base, os.environ)
         refuse_taken(ports, services_of(os.environ))
         try:
-            asyncio.run(_run(options, home, ports))
+            asyncio.run(_run_stack(options, home, ports))
         except BaseExceptionGroup as group:  # processes that start at the same time can fail at the same time
             raise first_of(group) from None
 
 
-async def _run(options: UpOptions, home: Home, ports: Ports) -> None:
+async def _run_stack(options: UpOptions, home: Home, ports: Ports) -> None:
     console = Console(file=failsafe_stdout())  # the reader of the output may end, as `| head` does
     state = home.load_state()
     plan = plan_engines(home, state, database=options.database, cache=options.cache, broker=options.broker)

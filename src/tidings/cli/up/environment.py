@@ -52,7 +52,7 @@ def service_environment(
     Variables that the user has set take precedence, except for the services' ports and database roles. The
     simulator is added to the user's hosts for chat.
     """
-    sender = _sender(environ)
+    sender = _choose_sender(environ)
     ours = {
         "TIDINGS_HOST": ports.listen,
         "TIDINGS_ENVIRONMENT": "development",
@@ -69,7 +69,7 @@ def service_environment(
         "TIDINGS_PUSH_FCM_URL": f"{ports.url('simulator')}/fcm",
         "TIDINGS_PUSH_VAPID_PRIVATE_KEY": _vapid_key(state),
         "TIDINGS_PUSH_VAPID_SUBJECT": "mailto:hello@tidings.example",
-        "TIDINGS_PUSH_WEBPUSH_HOSTS": ",".join(_hosts(ports.url("simulator"))),
+        "TIDINGS_PUSH_WEBPUSH_HOSTS": ",".join(_list_local_hosts(ports.url("simulator"))),
         "SIMULATOR_URL": ports.url("simulator"),
         "TIDINGS_SMS_PROVIDERS_FILE": str(Path(__file__).with_name("sms-providers.toml")),
         "TIDINGS_CONSOLE_URL": ports.url("console"),
@@ -97,7 +97,7 @@ def service_environment(
     if "outbox" in services_of(environ):
         ours["TIDINGS_OUTBOX_URL"] = ports.url("outbox")
     theirs = {key: value for key, value in environ.items() if key not in _OURS}
-    hosts = [environ.get("TIDINGS_CHAT_HOSTS", "").strip("\"', "), *_hosts(ports.url("simulator"))]
+    hosts = [environ.get("TIDINGS_CHAT_HOSTS", "").strip("\"', "), *_list_local_hosts(ports.url("simulator"))]
     added = {"TIDINGS_CHAT_HOSTS": ",".join(filter(None, hosts))}
     fixed = {f"TIDINGS_{service.upper()}_PORT": str(port) for service, port in ports.http.items()}
     fixed["TIDINGS_SIMULATOR_SMTP_PORT"] = str(ports.smtp)
@@ -123,7 +123,7 @@ def _top_level_names(providers_file: str | None) -> set[str]:
         return set()  # the channel's service explains the error
 
 
-def _sender(environ: Mapping[str, str]) -> str:
+def _choose_sender(environ: Mapping[str, str]) -> str:
     """The sender that the user has set, or the login of their mail server if that is an address."""
     login = environ.get("TIDINGS_EMAIL_SMTP_USERNAME", "")
     own = login if email_server(environ) and "@" in parseaddr(login)[1] else _SENDER
@@ -149,7 +149,7 @@ def _vapid_key(state: HomeState) -> str:
     return state.vapid_private_key
 
 
-def _hosts(url: str) -> tuple[str, str]:
+def _list_local_hosts(url: str) -> tuple[str, str]:
     """Both addresses of a local URL: browsers only offer Web Push on `localhost`, not on 127.0.0.1."""
     parts = urlsplit(url)
     return parts.netloc, f"localhost:{parts.port}"

@@ -35,7 +35,7 @@ class Progress:
         """Show a step while the block runs. It succeeded if the block raises no error."""
         started = monotonic()
         self._open.append(name)
-        self._show()
+        self._show_open_steps()
         try:
             yield
             self._console.print(
@@ -43,9 +43,9 @@ class Progress:
             )
         finally:
             self._open.remove(name)
-            self._show()
+            self._show_open_steps()
 
-    def _show(self) -> None:
+    def _show_open_steps(self) -> None:
         if self._status:
             self._status.update(", ".join(self._open))
 
@@ -56,7 +56,7 @@ def show_ready(console: Console, home: Home, ready: Ready, seconds: float) -> No
     rows = [
         ("console", f"{ready.console.url}   (sign in with the API key)"),
         ("API key", ready.api_key),
-        *_destinations(ready),
+        *_describe_destinations(ready),
         ("bell", f"{ready.simulator.url}/bell/   (a bell for your application: press the button)"),
         ("API", f"{ready.services['gateway'].url}/schema"),
     ]
@@ -80,7 +80,7 @@ def show_ready(console: Console, home: Home, ready: Ready, seconds: float) -> No
     console.out(f"\n{where} Press Ctrl-C here to stop everything. Your data is kept.\n", highlight=False)
 
 
-def _destinations(ready: Ready) -> list[tuple[str, str]]:
+def _describe_destinations(ready: Ready) -> list[tuple[str, str]]:
     """Where emails and push notifications can be read."""
     inbox = ready.simulator.url
     if ready.email_server is None:

@@ -89,7 +89,7 @@ class Stack:
         """
         process = Supervised(name, engine.start, self)
         self._engines[name] = (process, engine)
-        self._keep(process)
+        self._supervise_process(process)
         await self._until_ready(name, engine.is_ready)
 
     async def start_service(self, name: str, environment: Mapping[str, str]) -> None:
@@ -120,7 +120,7 @@ class Stack:
             return True
 
         self._services[name] = Supervised(name, spawn, self)
-        self._keep(self._services[name])
+        self._supervise_process(self._services[name])
         await self._until_ready(name, passes)
 
     @property
@@ -133,7 +133,7 @@ class Stack:
 
         It is restarted like any process that ends.
         """
-        killed = self._process(name).pid
+        killed = self._find_process(name).pid
         if killed is not None:
             with suppress(psutil.NoSuchProcess):
                 process = psutil.Process(killed)
@@ -148,10 +148,10 @@ class Stack:
         Raises:
             CannotContinue: this takes more than half an hour.
         """
-        process = self._process(name)
+        process = self._find_process(name)
 
         async def is_replaced() -> bool:
-            return process.pid != killed and await self._works(name)
+            return process.pid != killed and await self._is_healthy(name)
 
         await self._until_ready(name, is_replaced)
 
@@ -180,12 +180,12 @@ class Stack:
         if code == EXIT_SETTINGS:
             raise CannotContinue(f"{name} cannot start with these settings:\n{_plain_end(log)}")
         if name not in self._was_ready and process.quick_ends >= FIRST_TRIES:
-            raise CannotContinue(f"{name} cannot start ({_how(code)}). The end of its log:\n{log}")
-        self._say(f"{name} ended ({_how(code)}) and is restarting")
+            raise CannotContinue(f"{name} cannot start ({_describe_exit(code)}). The end of its log:\n{log}")
+        self._say(f"{name} ended ({_describe_exit(code)}) and is restarting")
         if process.quick_ends > 1 and code != -signal.SIGKILL:
             self._say(f"{name} ended {process.quick_ends} times within seconds. The end of its log:\n{log}")
 
-    def _keep(self, process: Supervised) -> None:
+    def _supervise_process(self, process: Supervised) -> None:
         keeper = asyncio.create_task(process.keep_running())
         self._keepers.add(keeper)
         keeper.add_done_callback(self._give_up)
@@ -195,10 +195,10 @@ class Stack:
         if error and not self.broken.done():
             self.broken.set_exception(error)
 
-    def _process(self, name: str) -> Supervised:
+    def _find_process(self, name: str) -> Supervised:
         return self._engines[name][0] if name in self._engines else self._services[name]
 
-    async def _works(self, name: str) -> bool:
+    async def _is_healthy(self, name: str) -> bool:
         if name in self._engines:
             return await self._engines[name][1].is_ready()
         health = await fetch_health(self._ports.host, self._ports.http[name])
@@ -208,7 +208,9 @@ class Stack:
         started = monotonic()
 
         async def why_not() -> str:
-            return f"{name} is not ready after {monotonic() - started:.0f} s: {await self._fault(name)}"
+            return (
+                f"{name} is not ready after {monotonic() - started:.0f} s: {await self._describe_fault(name)}"
+            )
 
         async def report() -> None:
             while True:
@@ -224,7 +226,7 @@ class Stack:
             raise CannotContinue(f"{await why_not()}. The end of its log:\n{log}") from None
         self._was_ready.add(name)
 
-    async def _fault(self, name: str) -> str:
+    async def _describe_fault(self, name: str) -> str:
         health = (
             await fetch_health(self._ports.host, self._ports.http[name]) if name in self._services else None
         )
@@ -238,5 +240,5 @@ def _plain_end(log: str) -> str:
     return "\n".join(reversed(plain)) or log
 
 
-def _how(code: int) -> str:
+def _describe_exit(code: int) -> str:
     return f"exit code {code}" if code >= 0 else signal.Signals(-code).name

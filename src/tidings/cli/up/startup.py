@@ -68,24 +68,24 @@ class Startup:
         """
         async with asyncio.TaskGroup() as engines:
             engines.create_task(self.stack.prepare_forks())
-            engines.create_task(self._database())
-            engines.create_task(self._cache())
-            engines.create_task(self._broker())
+            engines.create_task(self._start_database())
+            engines.create_task(self._start_cache())
+            engines.create_task(self._start_broker())
             # The simulator writes the credentials that the push service reads at its start.
             if "simulator" in self.services:
-                engines.create_task(self._service("simulator"))
+                engines.create_task(self._start_service("simulator"))
         async with asyncio.TaskGroup() as services:
-            needed = [services.create_task(self._service(name)) for name in ("users", "templates")]
+            needed = [services.create_task(self._start_service(name)) for name in ("users", "templates")]
             for name in set(self.services) - {"simulator", "users", "templates", "outbox"}:
-                services.create_task(self._service(name))
-            user_id = services.create_task(self._seed(needed, ports))
+                services.create_task(self._start_service(name))
+            user_id = services.create_task(self._seed_data(needed, ports))
         if "outbox" in self.services:
-            await self._outbox()
+            await self._start_outbox_relay()
         return user_id.result()
 
-    async def _database(self) -> None:
+    async def _start_database(self) -> None:
         postgres = self.plan.postgres
-        await self._engine("postgresql", postgres)
+        await self._start_engine("postgresql", postgres)
         preparation = DatabaseSetup(
             database_url=self.plan.engines.database,
             server_url=postgres.admin_url if postgres else None,
@@ -95,19 +95,19 @@ class Startup:
         with self.progress.step("schemas"):
             await self.stack.run_job(preparation)
 
-    async def _engine(self, name: str, engine: Engine | None) -> None:
+    async def _start_engine(self, name: str, engine: Engine | None) -> None:
         """Start a backing service, if it is our own."""
         if engine:
             with self.progress.step(name):
                 await self.stack.start_engine(name, engine)
 
-    async def _cache(self) -> None:
-        await self._engine("valkey", self.plan.valkey)
+    async def _start_cache(self) -> None:
+        await self._start_engine("valkey", self.plan.valkey)
         if self.plan.valkey:
             await self.plan.valkey.remove_marks()
 
-    async def _broker(self) -> None:
-        await self._engine("rabbitmq", self.plan.rabbitmq)
+    async def _start_broker(self) -> None:
+        await self._start_engine("rabbitmq", self.plan.rabbitmq)
         broker = self.plan.engines.broker
         # If both are given, they are meant to belong together. A database created here contains none of the
         # users that notifications on a shared broker name.
@@ -115,14 +115,14 @@ class Startup:
             with self.progress.step("broker"):
                 await self.stack.run_job(BrokerCheck(broker_url=broker))
 
-    async def _service(self, name: str, **variables: str) -> None:
+    async def _start_service(self, name: str, **variables: str) -> None:
         with self.progress.step(name):
             await self.stack.start_service(name, environment_of(name, self.environment) | variables)
 
-    async def _outbox(self) -> None:
+    async def _start_outbox_relay(self) -> None:
         """Start the relay last, because the gateway has to check its API key."""
         if is_set("TIDINGS_OUTBOX_API_KEY", self.environment):
-            await self._service("outbox")
+            await self._start_service("outbox")
             return
         # Callbacks and request ids belong to a key, so the relay shares the one that is printed. But if the
         # folder has a key for the relay, its rows and endpoints depend on that one.
@@ -130,9 +130,9 @@ class Startup:
             job = RelayKey(gateway_url=self.environment["TIDINGS_GATEWAY_URL"], key=own_key)
             self.state.outbox_api_key = await self.stack.run_job(job)
         key = self.state.outbox_api_key or self.environment["TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"]
-        await self._service("outbox", TIDINGS_OUTBOX_API_KEY=key)
+        await self._start_service("outbox", TIDINGS_OUTBOX_API_KEY=key)
 
-    async def _seed(self, needed: Sequence[asyncio.Task[None]], ports: Ports) -> str:
+    async def _seed_data(self, needed: Sequence[asyncio.Task[None]], ports: Ports) -> str:
         await asyncio.gather(*needed)
         seeding = Seeding(
             users_url=ports.url("users"),

@@ -24,7 +24,7 @@ class ShutdownSequence:
         self._interrupted = asyncio.Event()
         loop = asyncio.get_running_loop()
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            loop.add_signal_handler(number, self._signalled)
+            loop.add_signal_handler(number, self._advance_shutdown)
 
     async def unless_stopped(self, work: Coroutine[Any, Any, T]) -> T:
         """The result of `work`, which is cancelled if the run ends first.
@@ -45,7 +45,7 @@ class ShutdownSequence:
             self._broken.result()
         raise Interrupted
 
-    def _signalled(self) -> None:
+    def _advance_shutdown(self) -> None:
         (self.hurry if self._interrupted.is_set() else self._interrupted).set()
 
 

@@ -175,7 +175,7 @@ class Verification:
         test = NewProviderTest(channel=self._setup.channel, provider=self._setup.name, to=to)
         accepted = await self._client.providers.send_test(test)
         self._report.notification_ids.append(accepted.id)
-        async for _ in self._poll("the provider's response", SEND_TIMEOUT):
+        async for _ in self._pace_polls("the provider's response", SEND_TIMEOUT):
             notification = await self._client.notifications.read(accepted.id)
             if notification.settled:
                 break
@@ -186,7 +186,7 @@ class Verification:
         self, sent: Notification, test: ReportTest, judge: Callable[[Notification], StepResult | None]
     ) -> StepResult:
         """Wait until `judge` finds the report. Otherwise, explain what happened at the webhook."""
-        async for _ in self._poll("the report", self._wait):
+        async for _ in self._pace_polls("the report", self._wait):
             result = judge(await self._client.notifications.read(sent.id))
             records = await self._client.providers.list_webhook_requests(
                 self._setup.channel, self._setup.name
@@ -205,7 +205,7 @@ class Verification:
             )
         return report_rules.explain_missing_report(self._setup, test, requests, self._wait)
 
-    async def _poll(self, awaited: str, seconds: float) -> AsyncIterator[None]:
+    async def _pace_polls(self, awaited: str, seconds: float) -> AsyncIterator[None]:
         """Yield immediately, and then ever less often until the time is over."""
         started = monotonic()
         yield

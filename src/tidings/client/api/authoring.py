@@ -118,17 +118,17 @@ class AuthoringClient:
     ) -> WithEtag[Template] | None:
         """A template's newest version, the given `version`, or its draft; None if it does not exist."""
         params = query(draft=True) if draft else query(version=version)
-        return await self._find(Template, f"/templates/{_slug(template_id)}", params)
+        return await self._find_with_etag(Template, f"/templates/{_require_slug(template_id)}", params)
 
     async def compiled(self, template_id: str, *, version: int | None = None) -> CompiledTemplate | None:
         """The given or newest version as senders read it, with the partials it was published with."""
-        path = f"/templates/{_slug(template_id)}/compiled"
-        found = await self._find(CompiledTemplate, path, query(version=version))
+        path = f"/templates/{_require_slug(template_id)}/compiled"
+        found = await self._find_with_etag(CompiledTemplate, path, query(version=version))
         return None if found is None else found.value
 
     def versions(self, template_id: str) -> Listing[TemplateVersion, TemplateVersions]:
         """A template's versions, newest first."""
-        path = self._of(template_id, "/versions")
+        path = self._build_template_path(template_id, "/versions")
         return each(self._http, TemplateVersions, path, lambda page: page.versions)
 
     async def compare(
@@ -136,22 +136,24 @@ class AuthoringClient:
     ) -> TemplateDifference:
         """The differences between two versions. By default, from the newest version to the draft."""
         params = query(**{"from": older, "to": newer})
-        return await self._http.read(TemplateDifference, self._of(template_id, "/diff"), params=params)
+        return await self._http.read(
+            TemplateDifference, self._build_template_path(template_id, "/diff"), params=params
+        )
 
     async def exists(self, template_id: str) -> bool:
         """Whether the id is in use, including by a draft or an archived template."""
-        path = f"/templates/{_slug(template_id)}/versions"
-        return await self._find(TemplateVersions, path, {"limit": "1"}) is not None
+        path = f"/templates/{_require_slug(template_id)}/versions"
+        return await self._find_with_etag(TemplateVersions, path, {"limit": "1"}) is not None
 
     async def partial(self, name: str) -> WithEtag[Partial] | None:
         """A partial with its entity tag; None if it does not exist."""
-        return await self._find(Partial, f"/partials/{_slug(name)}", {})
+        return await self._find_with_etag(Partial, f"/partials/{_require_slug(name)}", {})
 
     async def create(self, template: NewTemplate, *, draft: bool = False) -> WithEtag[Template]:
         """Publish a template's first version, or store it as a draft and publish nothing."""
         params = query(draft=True) if draft else None
         answer = await self._http.call("POST", f"{self._prefix}/templates", body=template, params=params)
-        return _tagged(answer, Template)
+        return _parse_with_etag(answer, Template)
 
     async def publish(
         self,
@@ -166,8 +168,8 @@ class AuthoringClient:
 
         `note` and `published_by` are stored in the template's history, here and in the methods below.
         """
-        body = _version(content, note, published_by)
-        return await self._write("PUT", self._of(template_id), body, if_match)
+        body = _build_version(content, note, published_by)
+        return await self._write_template("PUT", self._build_template_path(template_id), body, if_match)
 
     async def roll_back(
         self,
@@ -180,23 +182,31 @@ class AuthoringClient:
     ) -> WithEtag[Template]:
         """Publish an older version again, as the next one."""
         body = Rollback(version=version, note=note, published_by=published_by)
-        return await self._write("POST", self._of(template_id, "/rollback"), body, if_match)
+        return await self._write_template(
+            "POST", self._build_template_path(template_id, "/rollback"), body, if_match
+        )
 
     async def duplicate(self, template_id: str, new_id: str) -> WithEtag[Template]:
         """Store a copy of a template under another id."""
-        return await self._write("POST", self._of(template_id, "/duplicate"), Duplicate(id=new_id), None)
+        return await self._write_template(
+            "POST", self._build_template_path(template_id, "/duplicate"), Duplicate(id=new_id), None
+        )
 
     async def archive(self, template_id: str, *, if_match: str | None = None) -> None:
         """Refuse new notifications with a template. Those that were accepted are sent."""
-        await self._http.call("DELETE", self._of(template_id), headers=_condition(if_match))
+        await self._http.call(
+            "DELETE", self._build_template_path(template_id), headers=_build_if_match_header(if_match)
+        )
 
     async def restore(self, template_id: str) -> WithEtag[Template]:
         """Take a template out of the archive."""
-        return await self._write("POST", self._of(template_id, "/restore"), None, None)
+        return await self._write_template(
+            "POST", self._build_template_path(template_id, "/restore"), None, None
+        )
 
     async def draft(self, template_id: str) -> WithEtag[Template] | None:
         """The draft of a template; None if there is no draft."""
-        return await self._find(Template, f"/templates/{_slug(template_id)}/draft", {})
+        return await self._find_with_etag(Template, f"/templates/{_require_slug(template_id)}/draft", {})
 
     async def save_draft(
         self,
@@ -207,8 +217,10 @@ class AuthoringClient:
         if_match: str | None = None,
     ) -> WithEtag[Template]:
         """Replace the draft. It is checked like a published version, but no notification uses it."""
-        body = _version(content, None, published_by)
-        return await self._write("PUT", self._of(template_id, "/draft"), body, if_match)
+        body = _build_version(content, None, published_by)
+        return await self._write_template(
+            "PUT", self._build_template_path(template_id, "/draft"), body, if_match
+        )
 
     async def publish_draft(
         self,
@@ -220,24 +232,32 @@ class AuthoringClient:
     ) -> WithEtag[Template]:
         """Publish the draft as the next version."""
         publication = Publication(note=note, published_by=published_by) if note or published_by else None
-        return await self._write("POST", self._of(template_id, "/publish"), publication, if_match)
+        return await self._write_template(
+            "POST", self._build_template_path(template_id, "/publish"), publication, if_match
+        )
 
     async def discard_draft(self, template_id: str, *, if_match: str | None = None) -> None:
         """Delete the draft. If nothing was ever published, delete the template as well."""
-        await self._http.call("DELETE", self._of(template_id, "/draft"), headers=_condition(if_match))
+        await self._http.call(
+            "DELETE",
+            self._build_template_path(template_id, "/draft"),
+            headers=_build_if_match_header(if_match),
+        )
 
     async def put_partial(self, name: str, source: str, *, if_match: str | None = None) -> WithEtag[Partial]:
         """Store a partial. Templates use it from their next publication."""
-        path = f"{self._prefix}/partials/{_slug(name)}"
+        path = f"{self._prefix}/partials/{_require_slug(name)}"
         answer = await self._http.call(
-            "PUT", path, body=NewPartial(source=source), headers=_condition(if_match)
+            "PUT", path, body=NewPartial(source=source), headers=_build_if_match_header(if_match)
         )
-        return _tagged(answer, Partial)
+        return _parse_with_etag(answer, Partial)
 
     async def delete_partial(self, name: str, *, if_match: str | None = None) -> None:
         """Delete a partial. Published versions keep their copy of it."""
         await self._http.call(
-            "DELETE", f"{self._prefix}/partials/{_slug(name)}", headers=_condition(if_match)
+            "DELETE",
+            f"{self._prefix}/partials/{_require_slug(name)}",
+            headers=_build_if_match_header(if_match),
         )
 
     def hashes(self) -> Listing[TemplateHash, TemplateHashes]:
@@ -250,44 +270,50 @@ class AuthoringClient:
 
     async def render(self, template_id: str, request: RenderRequest) -> Rendered:
         """Render a template on each of its channels."""
-        return await self._http.repeatable(Rendered, "POST", self._of(template_id, "/render"), body=request)
+        return await self._http.repeatable(
+            Rendered, "POST", self._build_template_path(template_id, "/render"), body=request
+        )
 
     async def send_test(self, template_id: str, request: TestRequest) -> TestResult:
         """Send a test email to yourself. `sent` tells whether the mail server accepted it."""
-        return (await self._http.call("POST", self._of(template_id, "/test"), body=request)).read(TestResult)
+        return (
+            await self._http.call("POST", self._build_template_path(template_id, "/test"), body=request)
+        ).read(TestResult)
 
-    def _of(self, template_id: str, below: str = "") -> str:
-        return f"{self._prefix}/templates/{_slug(template_id)}{below}"
+    def _build_template_path(self, template_id: str, below: str = "") -> str:
+        return f"{self._prefix}/templates/{_require_slug(template_id)}{below}"
 
-    async def _write(self, method: str, path: str, body: object, if_match: str | None) -> WithEtag[Template]:
-        answer = await self._http.call(method, path, body=body, headers=_condition(if_match))
-        return _tagged(answer, Template)
+    async def _write_template(
+        self, method: str, path: str, body: object, if_match: str | None
+    ) -> WithEtag[Template]:
+        answer = await self._http.call(method, path, body=body, headers=_build_if_match_header(if_match))
+        return _parse_with_etag(answer, Template)
 
-    async def _find(self, kind: type[T], path: str, params: Params) -> WithEtag[T] | None:
+    async def _find_with_etag(self, kind: type[T], path: str, params: Params) -> WithEtag[T] | None:
         try:
             answer = await self._http.call("GET", self._prefix + path, params=params, attempts=REPEATS)
         except RemoteProblem as refused:
             if refused.problem.code in UNKNOWN:
                 return None
             raise
-        return _tagged(answer, kind)
+        return _parse_with_etag(answer, kind)
 
 
-def _tagged(answer: Answer, kind: type[T]) -> WithEtag[T]:
+def _parse_with_etag(answer: Answer, kind: type[T]) -> WithEtag[T]:
     tag = answer.headers.get("ETag")
     return WithEtag(answer.read(kind), tag and uncompressed_tag(tag))
 
 
-def _version(content: TemplateContent, note: str | None, published_by: str | None) -> NewVersion:
+def _build_version(content: TemplateContent, note: str | None, published_by: str | None) -> NewVersion:
     fields = {name: getattr(content, name) for name in TemplateContent.__struct_fields__}
     return NewVersion(**fields, note=note, published_by=published_by)
 
 
-def _condition(if_match: str | None) -> dict[str, str]:
+def _build_if_match_header(if_match: str | None) -> dict[str, str]:
     return {"If-Match": if_match} if if_match else {}
 
 
-def _slug(name: str) -> str:
+def _require_slug(name: str) -> str:
     # Anything else could lead to another path.
     if not is_slug(name):
         raise Unsendable(f"{name[:50]!r} is not a valid id")

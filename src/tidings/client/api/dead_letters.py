@@ -46,7 +46,7 @@ class DeadLettersClient(HttpClient):
 
     def find(self, wanted: DeadLetterFilter | None = None) -> Listing[DeadLetter, DeadLetters]:
         """All matching dead letters, newest first. Pages are requested as you iterate."""
-        filters = _filters(wanted or DeadLetterFilter())
+        filters = _build_filter_params(wanted or DeadLetterFilter())
         return each(self._http, DeadLetters, PATH, lambda page: page.dead_letters, **filters)
 
     async def page(
@@ -57,7 +57,7 @@ class DeadLettersClient(HttpClient):
 
     async def groups(self, wanted: DeadLetterFilter, *, limit: int = 50) -> DeadLetterGroups:
         """Matching dead letters grouped by cause, the largest groups first."""
-        params = query(**_filters(wanted), limit=limit)
+        params = query(**_build_filter_params(wanted), limit=limit)
         return await self._http.read(DeadLetterGroups, f"{PATH}/groups", params=params)
 
     async def read(self, letter_id: UUID) -> DeadLetterDetail:
@@ -110,11 +110,11 @@ class DeadLettersClient(HttpClient):
 
     async def discard(self, wanted: DeadLetterFilter, *, everything: bool = False) -> Discarded:
         """Delete matching dead letters permanently. Without a filter, this needs `everything`."""
-        params = query(**_filters(wanted), everything=everything or None)
+        params = query(**_build_filter_params(wanted), everything=everything or None)
         return (await self._http.once("DELETE", PATH, params=params)).read(Discarded)
 
 
-def _filters(wanted: DeadLetterFilter) -> dict[str, Filter]:
+def _build_filter_params(wanted: DeadLetterFilter) -> dict[str, Filter]:
     """A filter as query parameters.
 
     Raises:

@@ -54,7 +54,9 @@ class NotificationsClient(HttpClient):
             RemoteUnavailable: no response, and the notification may have been accepted. With your own
                 `request_id`, you can safely send it again.
         """
-        return await self._post(Accepted, PATH, _body(notification), key=_key_for(notification))
+        return await self._post_with_retries(
+            Accepted, PATH, _build_body(notification), key=_key_for(notification)
+        )
 
     async def send_batch(self, batch: NewBatch) -> BatchAnswer:
         """Send up to 1,000 notifications. Those that the response accepts are committed.
@@ -67,7 +69,9 @@ class NotificationsClient(HttpClient):
             RemoteUnavailable: no response, and some notifications may have been accepted. With your own
                 `request_id`s, you can safely send the batch again.
         """
-        return await self._post(BatchAnswer, f"{PATH}/batch", _batch_body(batch), key=str(new_id()))
+        return await self._post_with_retries(
+            BatchAnswer, f"{PATH}/batch", _batch_body(batch), key=str(new_id())
+        )
 
     async def read(self, notification_id: UUID) -> Notification:
         """A notification with its timeline.
@@ -85,7 +89,7 @@ class NotificationsClient(HttpClient):
             RemoteProblem: `lookup_too_large`, if the requests have over 100,000 notifications together.
             RemoteUnavailable: no response.
         """
-        return await self._post(Lookup, f"{PATH}/lookup", wanted)
+        return await self._post_with_retries(Lookup, f"{PATH}/lookup", wanted)
 
     async def search(self, wanted: SubjectSearch) -> SubjectMatches:
         """Notifications by words of their subjects, in one part of the history. `next_cursor` leads on.
@@ -94,7 +98,7 @@ class NotificationsClient(HttpClient):
             RemoteProblem: the text has no word, or the cursor is invalid.
             RemoteUnavailable: no response.
         """
-        return await self._post(SubjectMatches, f"{PATH}/search", wanted)
+        return await self._post_with_retries(SubjectMatches, f"{PATH}/search", wanted)
 
     async def dry_run(self, notification: NewNotification) -> DryRun:
         """Predict what would happen to a notification now. Nothing is sent, stored or counted.
@@ -106,7 +110,9 @@ class NotificationsClient(HttpClient):
             RemoteUnavailable: no response.
         """
         params = {"dry_run": "true"}
-        return await self._post(DryRun, PATH, _body(notification), key=_key_for(notification), params=params)
+        return await self._post_with_retries(
+            DryRun, PATH, _build_body(notification), key=_key_for(notification), params=params
+        )
 
     async def dry_run_batch(self, batch: NewBatch) -> DryBatch:
         """Predict what would happen to each notification of a batch now, as `dry_run` does for one.
@@ -227,7 +233,9 @@ class NotificationsClient(HttpClient):
             content=content,
             to_current_address=to_current_address,
         )
-        return await self._post(Repeated, f"{PATH}/{notification_id}/repeat", body, key=key or str(new_id()))
+        return await self._post_with_retries(
+            Repeated, f"{PATH}/{notification_id}/repeat", body, key=key or str(new_id())
+        )
 
     async def cancel(self, notification_id: UUID, *, reason: str | None = None) -> CancelledNotification:
         """Cancel a notification. When this returns, it will never be sent. Calling it twice is not an error.
@@ -237,7 +245,7 @@ class NotificationsClient(HttpClient):
             RemoteUnavailable: no response, or no decision was possible: the notification may still be sent.
         """
         path = f"{PATH}/{notification_id}/cancel"
-        return await self._post(CancelledNotification, path, NewCancel(reason=reason))
+        return await self._post_with_retries(CancelledNotification, path, NewCancel(reason=reason))
 
     async def cancel_many(self, wanted: NewCancels) -> CancelAnswer:
         """Cancel up to 1,000 notifications independently. Call again while `left` is above 0.
@@ -246,7 +254,7 @@ class NotificationsClient(HttpClient):
             RemoteProblem: the whole request was rejected. Single rejected notifications are in the response.
             RemoteUnavailable: no response, and some notifications may be cancelled.
         """
-        return await self._post(CancelAnswer, f"{PATH}/cancel", wanted)
+        return await self._post_with_retries(CancelAnswer, f"{PATH}/cancel", wanted)
 
     async def wait(self, notification_id: UUID, *, seconds: float = 60.0) -> Notification:
         """Wait until a notification is finished, and return it with its timeline.
@@ -306,7 +314,7 @@ class NotificationsClient(HttpClient):
         params = query(status=status, channel=channel, user_id=user_id, template_id=template_id)
         return live_steps(self._http, "/v1/events", params, after=after, patience=patience)
 
-    async def _post(
+    async def _post_with_retries(
         self, kind: type[T], path: str, body: object, *, key: str | None = None, params: Params | None = None
     ) -> T:
         """Post in up to five attempts, all with the same idempotency `key`."""
@@ -322,7 +330,7 @@ def _key_for(notification: NewNotification) -> str | None:
     return None if notification.request_id else str(new_id())
 
 
-def _body(notification: NewNotification, defaults: Container[str] = ()) -> dict[str, object]:
+def _build_body(notification: NewNotification, defaults: Container[str] = ()) -> dict[str, object]:
     """The fields that the caller wrote, with None only for a recipient or to remove one of the `defaults`.
 
     Elsewhere None has no effect, but a gateway of an earlier release may not know the field.
@@ -337,5 +345,7 @@ def _body(notification: NewNotification, defaults: Container[str] = ()) -> dict[
 
 def _batch_body(batch: NewBatch) -> NewBatch:
     defaults = cast("dict[str, object]", given(batch.defaults or BatchDefaults()))
-    items = [_body(one, defaults) if isinstance(one, NewNotification) else one for one in batch.notifications]
+    items = [
+        _build_body(one, defaults) if isinstance(one, NewNotification) else one for one in batch.notifications
+    ]
     return structs.replace(batch, notifications=items)

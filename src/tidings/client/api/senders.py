@@ -17,15 +17,15 @@ class SendersClient(HttpClient):
         return each(self._http, Senders, PATH, lambda page: page.senders, address=address)
 
     async def read(self, sender_id: str) -> Sender:
-        return await self._http.read(Sender, _path(sender_id))
+        return await self._http.read(Sender, _build_path(sender_id))
 
     async def put(self, sender_id: str, sender: NewSender) -> Sender:
         """Create or replace a sender. The email service must know the domain of its address."""
-        return await self._http.repeatable(Sender, "PUT", _path(sender_id), body=sender)
+        return await self._http.repeatable(Sender, "PUT", _build_path(sender_id), body=sender)
 
     async def delete(self, sender_id: str) -> None:
         """Delete a sender. No category may use it."""
-        await self._http.call("DELETE", _path(sender_id), attempts=REPEATS)
+        await self._http.call("DELETE", _build_path(sender_id), attempts=REPEATS)
 
     async def default_brand(self) -> Brand:
         """The name, logo and postal address of the default sender."""
@@ -36,5 +36,5 @@ class SendersClient(HttpClient):
         return await self._http.repeatable(Brand, "PUT", f"{PATH}/default/brand", body=brand)
 
 
-def _path(sender_id: str) -> str:
+def _build_path(sender_id: str) -> str:
     return f"{PATH}/{quote(sender_id, safe='')}"

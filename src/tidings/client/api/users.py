@@ -80,17 +80,19 @@ class PeopleClient(HttpClient):
 
         Fields that `user` leaves out are cleared, unlike with `identify`. Preferences and devices stay.
         """
-        return await self._http.repeatable(User, "PUT", _external(external_id), body=user)
+        return await self._http.repeatable(User, "PUT", _build_external_id_path(external_id), body=user)
 
     async def read_external(self, external_id: UserName) -> User:
         """The same as `read`, but never by the `id`."""
-        return await self._http.read(User, _external(external_id))
+        return await self._http.read(User, _build_external_id_path(external_id))
 
     async def erase_external(self, external_id: UserName, *, include_paired: bool = False) -> list[UUID]:
         """The same as `erase`, but never by the `id`."""
         params = query(include_paired=include_paired or None)
-        return _linked(
-            await self._http.call("DELETE", _external(external_id), params=params, attempts=REPEATS)
+        return _parse_linked_users(
+            await self._http.call(
+                "DELETE", _build_external_id_path(external_id), params=params, attempts=REPEATS
+            )
         )
 
     async def import_many(
@@ -195,7 +197,9 @@ class PeopleClient(HttpClient):
         and may be the same person. `erase_person` covers a whole person in one call.
         """
         params = query(include_paired=include_paired or None)
-        return _linked(await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS))
+        return _parse_linked_users(
+            await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS)
+        )
 
     async def export(self, user_id: UserName, *, include_paired: bool = False) -> UserExport:
         """All stored data about a user, and with `include_paired` about the users in `paired_with`."""
@@ -291,21 +295,21 @@ class CategoriesClient(HttpClient):
         return each(self._http, Categories, CATEGORIES, lambda page: page.categories)
 
     async def read(self, category_id: str) -> Category:
-        return await self._http.read(Category, _path(category_id))
+        return await self._http.read(Category, _build_category_path(category_id))
 
     async def put(self, category_id: str, category: NewCategory) -> Category:
         """Create or replace a category. Users' choices for it stay."""
-        return await self._http.repeatable(Category, "PUT", _path(category_id), body=category)
+        return await self._http.repeatable(Category, "PUT", _build_category_path(category_id), body=category)
 
     async def delete(self, category_id: str) -> None:
-        await self._http.call("DELETE", _path(category_id))
+        await self._http.call("DELETE", _build_category_path(category_id))
 
 
-def _external(external_id: UserName) -> str:
+def _build_external_id_path(external_id: UserName) -> str:
     return f"{PATH}/external/{quote(name_of(external_id), safe='')}"
 
 
-def _path(category_id: str) -> str:
+def _build_category_path(category_id: str) -> str:
     return f"{CATEGORIES}/{quote(category_id, safe='')}"
 
 
@@ -321,5 +325,5 @@ def name_of(user_id: UserName | None) -> str:
     return str(user_id)
 
 
-def _linked(answer: Answer) -> list[UUID]:
+def _parse_linked_users(answer: Answer) -> list[UUID]:
     return list(map(UUID, re.findall(r"</v1/users/([\da-f-]{36})>", answer.headers.get("Link", ""))))

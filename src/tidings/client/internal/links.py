@@ -133,7 +133,7 @@ def unsubscribe_path(
     if notification_id and user_id == TEST_USER:
         notification_id = TEST_USER  # an inert link is as long as the real one
     link = RecipientLink(user_id, category, sender, channel, address, prefix, notification_id, address_only)
-    return _path(secret, UNSUBSCRIBE, link)
+    return _build_signed_path(secret, UNSUBSCRIBE, link)
 
 
 def mute_path(
@@ -150,7 +150,7 @@ def mute_path(
 
     GET shows a page and changes nothing. With a `category`, only that category on the `channel` is muted.
     """
-    return _path(secret, MUTE, RecipientLink(user_id, category, sender, channel, address, topic))
+    return _build_signed_path(secret, MUTE, RecipientLink(user_id, category, sender, channel, address, topic))
 
 
 def preferences_path(
@@ -167,7 +167,7 @@ def preferences_path(
     """
     # The channel only says what kind of address it is, so a link without an address needs none.
     link = RecipientLink(user_id, None, sender, channel if address else Channel.EMAIL, address)
-    return _path(secret, PREFERENCES, link)
+    return _build_signed_path(secret, PREFERENCES, link)
 
 
 def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink:
@@ -179,8 +179,8 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
     """
     if _BLANK.fullmatch(token):
         raise LinkOfTest("The token is from a copy of a message")
-    encoded, secret = read_bytes(secrets, purpose, _unescaped(token))
-    content = _decoded(encoded)
+    encoded, secret = read_bytes(secrets, purpose, _unescape_token(token))
+    content = _decode_content(encoded)
     if content.user == _TEST_USER_BYTES:
         raise LinkOfTest("The token is from a test notification, or from a copy of a message")
     address = None
@@ -203,7 +203,7 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
 def is_mute_link(secrets: Sequence[str], token: str) -> bool:
     """Whether a token below the path of `UNSUBSCRIBE` was signed for `MUTE`."""
     try:
-        read_bytes(secrets, MUTE, _unescaped(token))
+        read_bytes(secrets, MUTE, _unescape_token(token))
     except InvalidLink:
         return False
     return True
@@ -214,7 +214,7 @@ def with_inert_links(shown: Shown) -> Shown:
     if isinstance(shown, str) and not _IN_TEXT.search(shown):
         return shown
     encoded = msgspec.json.encode(shown).decode()
-    inert = _IN_TEXT.sub(_blanked, encoded)
+    inert = _IN_TEXT.sub(_blank_token, encoded)
     return shown if inert == encoded else msgspec.json.decode(inert, type=type(shown))
 
 
@@ -224,7 +224,11 @@ def engagement_path(secret: str, notification_id: UUID, device_id: UUID, *, at: 
     It works for 30 days from `at`. `device_id` is the id of the registered device, not its push token.
     """
     expires = int((at + ENGAGEMENT_LIFETIME).timestamp())
-    claims = {_NOTIFICATION: _short(notification_id), _DEVICE: _short(device_id), _EXPIRES: str(expires)}
+    claims = {
+        _NOTIFICATION: _encode_uuid(notification_id),
+        _DEVICE: _encode_uuid(device_id),
+        _EXPIRES: str(expires),
+    }
     return f"/e/{sign(secret, ENGAGEMENT, claims)}"
 
 
@@ -237,7 +241,7 @@ def read_engagement(secrets: Sequence[str], token: str) -> EngagementLink:
     """
     claims = read(secrets, ENGAGEMENT, token)
     try:
-        link = EngagementLink(_long(claims[_NOTIFICATION]), _long(claims[_DEVICE]))
+        link = EngagementLink(_decode_uuid(claims[_NOTIFICATION]), _decode_uuid(claims[_DEVICE]))
         expires = int(claims[_EXPIRES])
     except (KeyError, ValueError) as error:
         raise InvalidLink("The token is ours and names no push") from error
@@ -246,10 +250,10 @@ def read_engagement(secrets: Sequence[str], token: str) -> EngagementLink:
     return link
 
 
-def _path(secret: str, purpose: str, link: RecipientLink) -> str:
+def _build_signed_path(secret: str, purpose: str, link: RecipientLink) -> str:
     user = link.user_id.bytes
     is_by_phone = _is_by_phone(link.channel)
-    sealed = _sealed(secret, user, link.address, is_by_phone=is_by_phone) if link.address else None
+    sealed = _seal_address(secret, user, link.address, is_by_phone=is_by_phone) if link.address else None
     if link.channel is Channel.EMAIL:
         claims = {
             _USER: as_text(user),
@@ -257,7 +261,7 @@ def _path(secret: str, purpose: str, link: RecipientLink) -> str:
             _SENDER: link.sender,
             _ADDRESS: None if sealed is None else as_text(sealed),
             _TOPIC: link.topic,
-            _NOTIFICATION: None if link.notification_id is None else _short(link.notification_id),
+            _NOTIFICATION: None if link.notification_id is None else _encode_uuid(link.notification_id),
             _ADDRESS_ONLY: "" if link.address_only else None,
         }
         token = sign(secret, purpose, {name: value for name, value in claims.items() if value is not None})
@@ -274,11 +278,11 @@ def _path(secret: str, purpose: str, link: RecipientLink) -> str:
     return f"/{page}/{token.replace('_', '%5F') if is_by_phone else token}"
 
 
-def _unescaped(token: str) -> str:
+def _unescape_token(token: str) -> str:
     return re.sub("%5[Ff]", "_", token)
 
 
-def _sealed(secret: str, user: bytes, address: str, *, is_by_phone: bool) -> bytes:
+def _seal_address(secret: str, user: bytes, address: str, *, is_by_phone: bool) -> bytes:
     if is_by_phone:
         number = int(re.sub("[^0-9]", "", address) or 0)
         plain = number.to_bytes((number.bit_length() + 7) // 8)
@@ -292,15 +296,15 @@ def _is_by_phone(channel: Channel) -> bool:
     return CHANNELS[channel].address is PHONE_NUMBER
 
 
-def _decoded(encoded: bytes) -> _Content:
+def _decode_content(encoded: bytes) -> _Content:
     try:
         found = msgspec.msgpack.decode(encoded, type=_Content | dict[str, str])
         if isinstance(found, _Content):
             return found
         sealed = decode_base64url(found.get(_ADDRESS, ""))
-        user = _long(found[_USER]).bytes
+        user = _decode_uuid(found[_USER]).bytes
         category, sender, topic = map(found.get, (_CATEGORY, _SENDER, _TOPIC))
-        notification = _long(found[_NOTIFICATION]) if _NOTIFICATION in found else None
+        notification = _decode_uuid(found[_NOTIFICATION]) if _NOTIFICATION in found else None
         return _Content(
             user, Channel.EMAIL, category, sealed, sender, topic, notification, _ADDRESS_ONLY in found
         )
@@ -308,17 +312,17 @@ def _decoded(encoded: bytes) -> _Content:
         raise InvalidLink("The token names no user") from error
 
 
-def _blanked(found: re.Match[str]) -> str:
+def _blank_token(found: re.Match[str]) -> str:
     try:
-        _decoded(split_token(_unescaped(found[2]))[1])
+        _decode_content(split_token(_unescape_token(found[2]))[1])
     except InvalidLink:  # a link of the application's own
         return found[0]
     return found[1] + "x" * len(found[2])
 
 
-def _short(identifier: UUID) -> str:
+def _encode_uuid(identifier: UUID) -> str:
     return as_text(identifier.bytes)
 
 
-def _long(text: str) -> UUID:
+def _decode_uuid(text: str) -> UUID:
     return UUID(bytes=decode_base64url(text))

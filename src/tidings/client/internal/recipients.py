@@ -54,14 +54,16 @@ class RecipientsClient:
         """
         if dry_run:
             return (await self.find_all([wanted], dry_run=True))[0]
-        batcher = self._registering if _registered(wanted) else self._recipients
-        return (await self._confirmed([wanted], [await batcher.submit(wanted)]))[0]
+        batcher = self._registering if _count_registrations(wanted) else self._recipients
+        return (await self._wait_until_confirmed([wanted], [await batcher.submit(wanted)]))[0]
 
     async def find_all(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[FoundRecipient]:
         """The same for up to 200 recipients, in a request of their own."""
-        return await self._confirmed(wanted, await self._find(wanted, dry_run=dry_run), dry_run=dry_run)
+        return await self._wait_until_confirmed(
+            wanted, await self._request_recipients(wanted, dry_run=dry_run), dry_run=dry_run
+        )
 
-    async def _confirmed(
+    async def _wait_until_confirmed(
         self, wanted: list[WantedRecipient], found: Sequence[_Unconfirmed], *, dry_run: bool = False
     ) -> list[FoundRecipient]:
         """Wait for locked users, and until changes count. Each caller waits alone, outside shared calls."""
@@ -78,15 +80,19 @@ class RecipientsClient:
             if tries and current_traffic_class.get() in self._waited_in_vain:
                 raise RemoteUnavailable("Another transaction in PostgreSQL has locked this user")
             await asyncio.sleep(LOCK_PAUSES[tries])
-            found = await self._find(wanted, dry_run=dry_run)
+            found = await self._request_recipients(wanted, dry_run=dry_run)
             tries = tries + 1
 
-    async def _find(
+    async def _request_recipients(
         self, wanted: list[WantedRecipient], *, dry_run: bool = False, attempts: int = REPEATS
     ) -> Sequence[_Unconfirmed]:
-        if not dry_run and sum(map(_registered, wanted)) > MAX_REGISTERED and (half := len(wanted) // 2):
-            first = await self._find(wanted[:half], attempts=attempts)
-            return [*first, *await self._find(wanted[half:], attempts=attempts)]
+        if (
+            not dry_run
+            and sum(map(_count_registrations, wanted)) > MAX_REGISTERED
+            and (half := len(wanted) // 2)
+        ):
+            first = await self._request_recipients(wanted[:half], attempts=attempts)
+            return [*first, *await self._request_recipients(wanted[half:], attempts=attempts)]
         query, params = _build_request(wanted, dry_run=dry_run)
         try:
             # Users that were stored by an attempt without a response are found by the next attempt.
@@ -97,8 +103,8 @@ class RecipientsClient:
             status = error.problem.status
             is_too_large = status in {HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
             if is_too_large and (half := len(wanted) // 2):  # together, they have too many bytes or values
-                first = await self._find(wanted[:half], dry_run=dry_run)
-                return [*first, *await self._find(wanted[half:], dry_run=dry_run)]
+                first = await self._request_recipients(wanted[:half], dry_run=dry_run)
+                return [*first, *await self._request_recipients(wanted[half:], dry_run=dry_run)]
             raise
         found = answer.read(FoundRecipients)
         return [(one, found.wait_seconds) for one in found.recipients]
@@ -115,7 +121,9 @@ class RecipientsClient:
                 part, parts = part[:1], [*parts, part[1:]]  # each longer part may contain a bad recipient
             try:
                 # Halves get no retries, because other requests wait for the search.
-                some = await self._find([wanted[at] for at in part], attempts=REPEATS if part is whole else 1)
+                some = await self._request_recipients(
+                    [wanted[at] for at in part], attempts=REPEATS if part is whole else 1
+                )
                 found.update(zip(part, some, strict=True))
                 works = True
             except (RemoteProblem, RemoteUnavailable) as error:
@@ -162,6 +170,6 @@ def _build_request(wanted: list[WantedRecipient], *, dry_run: bool = False) -> t
     return RecipientQuery(recipients=recipients, dry_run=dry_run), {"sandbox": indexes} if indexes else {}
 
 
-def _registered(wanted: WantedRecipient) -> int:
+def _count_registrations(wanted: WantedRecipient) -> int:
     """The number of a recipient's devices and destinations."""
     return bool(to.device) + len(to.destinations or ()) if isinstance(to := wanted.to, Recipient) else 0

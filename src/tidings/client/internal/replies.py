@@ -12,13 +12,13 @@ class KeptReplies(HttpClient):
     async def add(self, reply: NewReply) -> None:
         """Store a reply. Storing it twice is not an error."""
         try:
-            await self._post(reply)
+            await self._post_reply(reply)
         except RemoteProblem:
             # During an upgrade, a user service of release 1.0 rejects these fields.
             older = structs.replace(reply, media=[], treated_as=None, advertising_sender=None)
             if older == reply:
                 raise
-            await self._post(older)
+            await self._post_reply(older)
 
-    async def _post(self, reply: NewReply) -> None:
+    async def _post_reply(self, reply: NewReply) -> None:
         await self._http.call("POST", "/reply-changes/received", body=reply, attempts=REPEATS)

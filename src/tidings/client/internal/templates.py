@@ -57,7 +57,7 @@ class TemplatesClient:
         kept = self._versions.get((template_id, version))
         if kept is not None:
             return kept
-        return await self._once(template_id, version)
+        return await self._share_request(template_id, version)
 
     async def newest(self, template_id: str, *, fresh: bool = False) -> CompiledTemplate | None:
         """The newest version; None if there is no such template. Its `archived` tells whether it is archived.
@@ -71,7 +71,7 @@ class TemplatesClient:
         if seen is not None and not fresh and _is_current(seen.asked_at):
             return seen.template
         try:
-            return await self._once(template_id, None, fresh=fresh)
+            return await self._share_request(template_id, None, fresh=fresh)
         except RemoteUnavailable:
             seen = self._newest.get(template_id)
             if seen is None or fresh:
@@ -90,7 +90,7 @@ class TemplatesClient:
                 return None
             raise
 
-    async def _once(
+    async def _share_request(
         self, template_id: str, version: int | None, *, fresh: bool = False
     ) -> CompiledTemplate | None:
         if not is_slug(template_id):  # `../health` would lead to another path
@@ -100,47 +100,47 @@ class TemplatesClient:
         key = (template_id, version)
         question = self._asking.get(key)
         if question is None or fresh or not _is_current(question.asked_at):
-            question = _Question(asyncio.create_task(self._read(template_id, version)), monotonic())
+            question = _Question(asyncio.create_task(self._read_template(template_id, version)), monotonic())
             self._asking[key] = question
-            question.answer.add_done_callback(lambda _: self._forget(key, question))
+            question.answer.add_done_callback(lambda _: self._forget_request(key, question))
         return await asyncio.shield(question.answer)
 
-    def _forget(self, key: tuple[str, int | None], question: _Question) -> None:
+    def _forget_request(self, key: tuple[str, int | None], question: _Question) -> None:
         if self._asking.get(key) is question:
             del self._asking[key]
 
-    async def _read(self, template_id: str, version: int | None) -> CompiledTemplate | None:
+    async def _read_template(self, template_id: str, version: int | None) -> CompiledTemplate | None:
         try:
             if version is None:
                 return await self._read_newest(template_id)
-            answer = await self._get(template_id, params={"version": str(version)})
+            answer = await self._request_compiled(template_id, params={"version": str(version)})
         except RemoteProblem as refused:
             if refused.problem.code in UNKNOWN:
                 return None
             raise
-        return self._keep(answer)
+        return self._cache_version(answer)
 
     async def _read_newest(self, template_id: str) -> CompiledTemplate:
         seen = self._newest.get(template_id)
         asked_at = monotonic()
-        answer = await self._get(template_id, tag=seen.tag if seen else None)
+        answer = await self._request_compiled(template_id, tag=seen.tag if seen else None)
         if seen is not None and answer.status == HTTPStatus.NOT_MODIFIED:
             found = _Seen(seen.template, seen.tag, asked_at)
         else:
-            found = _Seen(self._keep(answer), answer.headers.get("ETag"), asked_at)
+            found = _Seen(self._cache_version(answer), answer.headers.get("ETag"), asked_at)
         later = self._newest.get(template_id)
         if later is None or later.asked_at <= asked_at:
             self._newest[template_id] = found
         return found.template
 
-    async def _get(
+    async def _request_compiled(
         self, template_id: str, *, params: dict[str, str] | None = None, tag: str | None = None
     ) -> Answer:
         headers = {"If-None-Match": tag} if tag else None
         path = f"/templates/{template_id}/compiled"
         return await self._http.call("GET", path, params=params, headers=headers, attempts=3)
 
-    def _keep(self, answer: Answer) -> CompiledTemplate:
+    def _cache_version(self, answer: Answer) -> CompiledTemplate:
         found = answer.read(CompiledTemplate)
         self._versions[found.id, found.version] = found
         return found

@@ -127,7 +127,9 @@ class UsersClient:
         Raises:
             RemoteUnavailable: the user service is not responding.
         """
-        return await self._ask(Participants, "/participants", query, FOLLOWERS_LONGER if query.topic else 1)
+        return await self._post_query(
+            Participants, "/participants", query, FOLLOWERS_LONGER if query.topic else 1
+        )
 
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """The contact that a user would have with another address; None if there is no such user.
@@ -163,7 +165,7 @@ class UsersClient:
 
         New categories are seen immediately, because emails would otherwise come from another sender.
         """
-        await self._refresh()
+        await self._refresh_categories_and_senders()
         known = self.categories.get(category_id)
         if known is not None or category_id in self._unknown_categories:
             return known
@@ -190,7 +192,7 @@ class UsersClient:
         Raises:
             RemoteUnavailable: the user service is not responding.
         """
-        await self._refresh()
+        await self._refresh_categories_and_senders()
         known = self._senders.get(sender_id)
         if known is not None or not is_slug(sender_id):  # `../health` would lead to another path
             return known
@@ -279,7 +281,7 @@ class UsersClient:
 
     async def claim_security_try(self, wanted: SecurityTry) -> Obstacle | None:
         """Claim the one security email that a bounced address gets in 24 hours. None means send it."""
-        return (await self._ask(SecurityTryResult, f"{CAUSES_PATH}/tries", wanted)).obstacle
+        return (await self._post_query(SecurityTryResult, f"{CAUSES_PATH}/tries", wanted)).obstacle
 
     async def release_security_try(self, unused: SecurityTry) -> None:
         """Give back the try of a security email that was certainly not sent."""
@@ -412,7 +414,7 @@ class UsersClient:
 
     async def store_receivers(self, broadcast_id: UUID, changes: ReceiverChanges) -> int:
         """Report who got a broadcast, for filters. Returns the number of the list that stores them."""
-        return await self._ask(int, f"/broadcast-receivers/{broadcast_id}", changes)
+        return await self._post_query(int, f"/broadcast-receivers/{broadcast_id}", changes)
 
     async def reachable(self, query: ReachableQuery) -> Reachable:
         """The users who can get a notification now. The service caches their contacts for a minute.
@@ -433,11 +435,11 @@ class UsersClient:
 
     async def _look_up(self, lists: Sequence[Sequence[str]]) -> Sequence[Sequence[Contact | None]]:
         wanted = dict.fromkeys(user_id for user_ids in lists for user_id in user_ids)
-        found = await self._kept(wanted)
+        found = await self._read_cached_contacts(wanted)
         unknown = [user_id for user_id in wanted if user_id not in found]
         if unknown or monotonic() >= self._shared_until:
             for start in range(0, max(1, len(unknown)), MAX_IDS):
-                found |= await self._request(unknown[start : start + MAX_IDS])
+                found |= await self._request_contacts(unknown[start : start + MAX_IDS])
         return [[found.get(user_id) for user_id in user_ids] for user_ids in lists]
 
     async def _look_up_details(self, lists: Sequence[Sequence[str]]) -> Sequence[dict[str, Details]]:
@@ -445,18 +447,18 @@ class UsersClient:
         found: dict[str, Details] = {}
         for start in range(0, len(wanted), MAX_IDS):
             query = ContactQuery(user_ids=wanted[start : start + MAX_IDS])
-            found |= await self._ask(dict[str, Details], "/contacts/details", query)
+            found |= await self._post_query(dict[str, Details], "/contacts/details", query)
         return [{one: found[one] for one in user_ids if one in found} for user_ids in lists]
 
-    async def _ask(self, kind: type[Read], path: str, query: Incoming, longer: float = 1) -> Read:
+    async def _post_query(self, kind: type[Read], path: str, query: Incoming, longer: float = 1) -> Read:
         return (await self._http.call("POST", path, body=query, attempts=3, longer=longer)).read(kind)
 
-    async def _refresh(self) -> None:
+    async def _refresh_categories_and_senders(self) -> None:
         """Request the categories and senders again if they are older than a second."""
         if monotonic() >= self._shared_until:
             await self.contacts([])  # a shared call, so that it waits behind no backlog
 
-    async def _request(self, user_ids: list[str]) -> dict[str, Contact]:
+    async def _request_contacts(self, user_ids: list[str]) -> dict[str, Contact]:
         asked_at = monotonic()
         query = ContactQuery(user_ids=user_ids)
         answer = await self._http.repeatable(Contacts, "POST", "/contacts", body=query)
@@ -467,7 +469,7 @@ class UsersClient:
         self._generation, self._shared_until = answer.generation, asked_at + LEASE_SECONDS
         return answer.contacts
 
-    async def _kept(self, user_ids: Iterable[str]) -> dict[str, Contact]:
+    async def _read_cached_contacts(self, user_ids: Iterable[str]) -> dict[str, Contact]:
         """The contacts that Redis has; none if Redis is not responding, or they may be outdated."""
         leased = self._generation if monotonic() < self._shared_until else None
         if self._redis is None or leased is None or not self._redis_breaker.admits():

@@ -77,7 +77,7 @@ async def ask_for_key(context: SignedIn) -> Response[str]:
     """The form for a new key."""
     context.require(Scope.API_KEYS_WRITE)
     typed = Form({"may": ["viewer"], "mode": ["test" if context.session.sandbox else "live"]})
-    return await _form(context, typed)
+    return await _render_new_key_form(context, typed)
 
 
 @routes.post("/new")
@@ -87,16 +87,16 @@ async def make_key(context: SignedIn) -> Response[str]:
     try:
         made = await submit(context.tidings.api_keys.create(new_key_in(form, context.zone)))
     except (msgspec.ValidationError, ValueError) as error:
-        return await _form(context, form, fault=str(error))
+        return await _render_new_key_form(context, form, fault=str(error))
     if isinstance(made, Rejection):
-        return await _form(context, form, fault=made.all_errors)
+        return await _render_new_key_form(context, form, fault=made.all_errors)
     return context.render("access/secret.html", status=HTTPStatus.CREATED, key=made, until=None)
 
 
 @routes.get("/{key_id:uuid}")
 async def show_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """One key: its permissions, and how to change or revoke it."""
-    return await _key(key_id, context)
+    return await _render_key_page(key_id, context)
 
 
 @routes.get("/{key_id:uuid}/edit")
@@ -133,7 +133,7 @@ async def rotate_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]
     rotation = KeyRotation(overlap_seconds=int(seconds)) if seconds in OVERLAPS else None
     rotated = await submit(context.tidings.api_keys.rotate(key_id, rotation))
     if isinstance(rotated, Rejection):
-        return await _key(key_id, context, fault=rotated.detail)
+        return await _render_key_page(key_id, context, fault=rotated.detail)
     return context.render("access/secret.html", key=rotated, until=OVERLAPS.get(seconds, OVERLAPS["86400"]))
 
 
@@ -145,7 +145,7 @@ async def revoke_key(key_id: FromPath[UUID], context: SignedIn) -> Response[Any]
     revoked = await submit(context.tidings.api_keys.revoke(key_id, force=force, stop_work=stop_work))
     if isinstance(revoked, Rejection):
         last = revoked.code == "last_api_key"
-        return await _key(key_id, context, fault=revoked.detail, last=last, stop_work=stop_work)
+        return await _render_key_page(key_id, context, fault=revoked.detail, last=last, stop_work=stop_work)
     return redirect(f"/access/{key_id}")
 
 
@@ -156,11 +156,11 @@ async def end_session(session_id: FromPath[UUID], context: SignedIn) -> Redirect
     return redirect(address_of("/access", signed_out=context.form.text("key") or "yes"))
 
 
-async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
+async def _render_new_key_form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
     return context.render_form(
         "access/new.html",
         **await _shared_choices(context, form),
-        categories=await _categories(context),
+        categories=await _fetch_category_names(context),
         priorities=[one for one in Priority if one is not Priority.NORMAL],
         fault=fault,
     )
@@ -194,12 +194,12 @@ async def _shared_choices(context: RequestContext, form: Form) -> dict[str, Any]
     }
 
 
-async def _categories(context: RequestContext) -> dict[str, str]:
+async def _fetch_category_names(context: RequestContext) -> dict[str, str]:
     """The names of the categories, by id. `transactional` is the default of emails over SMTP."""
     return {one.id: one.name for one in await categories_of(context) if one.id != "transactional"}
 
 
-async def _key(
+async def _render_key_page(
     key_id: UUID,
     context: RequestContext,
     *,

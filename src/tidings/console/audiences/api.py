@@ -51,7 +51,9 @@ async def audiences(context: SignedIn, cursor: FromQuery[str] = "") -> Response[
     page = await context.tidings.audiences.find().page(cursor=cursor or None)
     more = page.next_cursor and address_of("/audiences", cursor=page.next_cursor)
     names = await broadcast_names(context, [one.filter for one in page.audiences])
-    shown = [{"id": one.id, "name": one.name, "words": _summary(one, names)} for one in page.audiences]
+    shown = [
+        {"id": one.id, "name": one.name, "words": _summarise_conditions(one, names)} for one in page.audiences
+    ]
     return context.render("audiences/list.html", audiences=shown, more=more)
 
 
@@ -184,7 +186,7 @@ class _AudiencePage:
         except ValueError as error:
             return await self.show(draft, faults={"filter": str(error)})
         if isinstance(saved, Rejection):
-            return await self.show(draft, faults=saved.faults(_field))
+            return await self.show(draft, faults=saved.faults(_find_form_field))
         return redirect(f"/audiences/{audience_id}?saved=yes")
 
     async def matches(self, draft: Draft) -> FilterPreview | dict[str, str] | None:
@@ -209,12 +211,12 @@ class _AudiencePage:
         for user in await people_known_as(self._context.tidings, person):
             if user.erased_at is None:
                 membership = await self._context.tidings.audiences.check_member(self._audience.id, user.id)
-                conditions = [_explained(one, names) for one in membership.conditions]
+                conditions = [_explain_condition(one, names) for one in membership.conditions]
                 found.append({"user": user, "member": membership.member, "conditions": conditions})
         return found
 
 
-def _explained(checked: CheckedCondition, broadcasts: Mapping[str, str]) -> dict[str, Any]:
+def _explain_condition(checked: CheckedCondition, broadcasts: Mapping[str, str]) -> dict[str, Any]:
     """A condition, with its `not` if it has one, and whether the person matches it."""
     negated = checked.path.count(".not") % 2 == 1
     condition = {"not": checked.condition} if negated else checked.condition
@@ -225,12 +227,12 @@ def _stored_draft(audience: Audience) -> Draft:
     return draft_of(audience.name, audience.filter, audience.category or "")
 
 
-def _field(path: str) -> str:
+def _find_form_field(path: str) -> str:
     """The part of the form that an error is about."""
     return path if path in {"name", "category"} else "filter"
 
 
-def _summary(audience: Audience, broadcasts: Mapping[str, str]) -> str:
+def _summarise_conditions(audience: Audience, broadcasts: Mapping[str, str]) -> str:
     """The conditions of an audience in a few words."""
     if audience.filter is None:
         return "List"

@@ -93,7 +93,7 @@ class Row:
 
 def in_words(condition: Filter, broadcasts: Mapping[str, str]) -> str:
     """A condition as a short text: "Language is de". Empty for a group. `broadcasts` are names by id."""
-    row = _row(condition)
+    row = _parse_condition(condition)
     if row is None:
         words = in_words(condition["not"], broadcasts) if "not" in condition else ""
         return f"not: {words}" if words else ""
@@ -102,7 +102,7 @@ def in_words(condition: Filter, broadcasts: Mapping[str, str]) -> str:
     return words.replace("…", value) if "…" in words else f"{words} {value}".strip()
 
 
-def _condition(row: Row) -> dict[str, Any]:
+def _build_condition(row: Row) -> dict[str, Any]:
     kind = KINDS[row.kind]
     value = row.value if kind.value is None else kind.value
     operator = kind.operator
@@ -110,12 +110,12 @@ def _condition(row: Row) -> dict[str, Any]:
         operator = "in"
         value = [one.strip() for one in row.value.split(",") if one.strip()]
     elif operator != "is" and kind.value is None:
-        value = _number(row.value)
+        value = _parse_number(row.value)
     condition = {"field": f"{kind.field}{row.attribute}", operator: value}
     return {"not": condition} if kind.negated else condition
 
 
-def _row(source: Any) -> Row | None:  # noqa: ANN401 - any JSON
+def _parse_condition(source: Any) -> Row | None:  # noqa: ANN401 - any JSON
     if not isinstance(source, dict):
         return None
     negated = isinstance(source.get("not"), dict)
@@ -129,28 +129,30 @@ def _row(source: Any) -> Row | None:  # noqa: ANN401 - any JSON
         if same and kind.value is not None and kind.value == value:
             return Row(name, attribute)
         if same and kind.value is None:
-            return Row(name, attribute, ", ".join(map(_text, value if isinstance(value, list) else [value])))
+            return Row(
+                name, attribute, ", ".join(map(_format_value, value if isinstance(value, list) else [value]))
+            )
     return None
 
 
-def _number(text: str) -> int | float | str:
+def _parse_number(text: str) -> int | float | str:
     for kind in (int, float):
         with suppress(ValueError):
             return kind(text)
     return text
 
 
-def _text(value: object) -> str:
+def _format_value(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _spelled(value: Any) -> Any:  # noqa: ANN401 - any JSON
+def _stringify_values(value: Any) -> Any:  # noqa: ANN401 - any JSON
     """The filter with all its values as texts: the API treats `5` and `"5"` alike."""
     if isinstance(value, dict):
-        return {name: _spelled(one) for name, one in value.items()}
+        return {name: _stringify_values(one) for name, one in value.items()}
     if isinstance(value, list):
-        return [_spelled(one) for one in value]
-    return _text(value)
+        return [_stringify_values(one) for one in value]
+    return _format_value(value)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -175,7 +177,11 @@ class Draft:
         if self.is_list:
             return None
         if self.json is None:
-            return {"all" if self.every else "any": [_condition(row) for row in self.rows if row.is_complete]}
+            return {
+                "all" if self.every else "any": [
+                    _build_condition(row) for row in self.rows if row.is_complete
+                ]
+            }
         try:
             return msgspec.json.decode(self.json, type=dict[str, Any])
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
@@ -191,8 +197,8 @@ def draft_of(name: str, source: dict[str, Any] | None, category: str = "") -> Dr
         return Draft(name=name, is_list=True, category=category)
     group = next((one for one in ("all", "any") if isinstance(source.get(one), list)), None)
     conditions = [source] if group is None else source[group]
-    rows = [row for row in map(_row, conditions) if row]
-    if [_spelled(_condition(row)) for row in rows] != [*map(_spelled, conditions)]:
+    rows = [row for row in map(_parse_condition, conditions) if row]
+    if [_stringify_values(_build_condition(row)) for row in rows] != [*map(_stringify_values, conditions)]:
         return Draft(name=name, json=indented(source))
     return Draft(name=name, every=group != "any", rows=rows)
 

@@ -51,9 +51,9 @@ async def audit_log(
     asked = {"actor": actor, "action": action, "subject": subject.strip(), "since": since}
     page = AuditEntries(entries=[])
     fault = ""
-    keys = asyncio.create_task(_keys(context))
+    keys = asyncio.create_task(_fetch_key_names(context))
     try:
-        found = await submit(_find(context, asked, partial=True).page(cursor=cursor or None))
+        found = await submit(_find_entries(context, asked, partial=True).page(cursor=cursor or None))
     except ValueError:
         fault = "Enter the day as 2026-05-03"
     else:
@@ -88,12 +88,12 @@ async def download_audit_log(
     """All matching entries as a file."""
     asked = {"actor": actor, "action": action, "subject": subject.strip(), "since": since}
     try:
-        return await download("audit-log", _lines(context, _find(context, asked)), COLUMNS)
+        return await download("audit-log", _stream_log_lines(context, _find_entries(context, asked)), COLUMNS)
     except (ValueError, RemoteUnavailable):  # the page says so, and can be read without a service
         return redirect(address_of("/audit-log", **asked))
 
 
-def _find(
+def _find_entries(
     context: RequestContext, asked: dict[str, str], *, partial: bool = False
 ) -> Listing[AuditEntry, AuditEntries]:
     """Raises ValueError if `since` is not a time. Without an offset, it is in the person's time zone."""
@@ -103,7 +103,9 @@ def _find(
     return context.tidings.audit_log.find("all", partial=partial, **wanted)
 
 
-async def _lines(context: RequestContext, found: Listing[AuditEntry, AuditEntries]) -> AsyncIterator[LogLine]:
+async def _stream_log_lines(
+    context: RequestContext, found: Listing[AuditEntry, AuditEntries]
+) -> AsyncIterator[LogLine]:
     cursor: str | None = None
     while True:
         page = await found.page(cursor=cursor, limit=FILE_PAGE)
@@ -119,7 +121,7 @@ def _people_in(page: AuditEntries) -> set[str]:
     return {person for entry in page.entries if (person := person_in(entry))}
 
 
-async def _keys(context: RequestContext) -> dict[str, str]:
+async def _fetch_key_names(context: RequestContext) -> dict[str, str]:
     """The newest API keys, to choose from."""
     if not context.may(Scope.API_KEYS_READ):
         return {}

@@ -192,7 +192,7 @@ def who(actor: str, names: Mapping[str, str]) -> str:
 
 def _in_words(detail: Mapping[str, Any], *, shown: set[str]) -> str:
     details = [
-        f"{in_words(name)}: {_listed(value)}"
+        f"{in_words(name)}: {_format_value(value)}"
         for name, value in detail.items()
         if value not in (None, "", [], {}) and str(value) not in shown and not _is_plain(name, detail)
     ]
@@ -217,7 +217,7 @@ def _key_change_in_words(before: Mapping[str, Any], after: Mapping[str, Any]) ->
 
 def _key_value(name: str, value: object) -> str | None:
     if isinstance(value, bool):
-        return _listed(value)
+        return _format_value(value)
     if isinstance(value, list):
         return ", ".join(value)
     if not isinstance(value, str):
@@ -227,14 +227,14 @@ def _key_value(name: str, value: object) -> str | None:
     return value
 
 
-def _listed(value: object) -> str:
+def _format_value(value: object) -> str:
     match value:
         case bool():
             return "yes" if value else "no"
         case list():
             return ", ".join(map(in_words, value))
         case dict():
-            return ", ".join(f"{in_words(name)} {_listed(one)}" for name, one in value.items())
+            return ", ".join(f"{in_words(name)} {_format_value(one)}" for name, one in value.items())
         case _:
             return in_words(str(value))
 

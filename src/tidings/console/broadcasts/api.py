@@ -91,7 +91,7 @@ async def show_broadcast(
     cursor: FromQuery[str] = "",
 ) -> Response[str]:
     """The results of a broadcast, and its recipients with an outcome."""
-    wanted = _outcome(outcome)
+    wanted = _parse_outcome(outcome)
     recipients = context.tidings.broadcasts.recipients(broadcast_id, outcome=wanted, reason=reason or None)
     broadcast, page, results = await asyncio.gather(
         context.tidings.broadcasts.read(broadcast_id),
@@ -124,7 +124,7 @@ async def download_recipients(
     """The recipients that match the filter, as a file."""
     recipients = context.tidings.broadcasts.recipients(
         broadcast_id,
-        outcome=_outcome(outcome),
+        outcome=_parse_outcome(outcome),
         reason=reason or None,
         addresses=context.may(Scope.USERS_READ),
     )
@@ -211,7 +211,7 @@ async def _results_of(context: RequestContext, found: Sequence[Broadcast]) -> di
     return known | dict(zip(map(str, smaller), each, strict=True))
 
 
-def _outcome(name: str) -> BroadcastOutcome | None:
+def _parse_outcome(name: str) -> BroadcastOutcome | None:
     return BroadcastOutcome(name) if name in OUTCOMES else None
 
 

@@ -124,7 +124,7 @@ async def content_of(
 ) -> BroadcastContent:
     """The notification in a form. A correction of a `saved` one keeps its channel."""
     if form.text("source") in {OWN, LITERAL}:
-        return await _own(context, form, saved)
+        return await _read_own_content(context, form, saved)
     version = form.number("version") if form.text("made_for") == form.text("template").strip() else None
     draft = await draft_of(context, form, version=version or None)
     if saved and saved.template_id == draft.template_id:
@@ -139,7 +139,9 @@ async def content_of(
     return BroadcastContent(draft, saved or BroadcastNotification(channel=draft.channel), category=category)
 
 
-async def _own(context: RequestContext, form: Form, saved: BroadcastNotification | None) -> BroadcastContent:
+async def _read_own_content(
+    context: RequestContext, form: Form, saved: BroadcastNotification | None
+) -> BroadcastContent:
     channel = next((one for one in context.channels if one == form.text("channel")), Channel.EMAIL)
     saved = saved or BroadcastNotification(channel=channel)
     channel = saved.channel
@@ -151,12 +153,14 @@ async def _own(context: RequestContext, form: Form, saved: BroadcastNotification
     category = form.text("category").strip() or await _list_category(context, form) or usual
     content = BroadcastContent(draft, saved, category=category, categories=categories)
     if form.text("source") == LITERAL:
-        return replace(content, literal=_literal(form, channel, saved.content or InlineContent()))
+        return replace(
+            content, literal=_read_literal_content(form, channel, saved.content or InlineContent())
+        )
     draft_id = draft_id_of(saved.template_id) or uuid_of(form.text("draft"))
     return replace(content, written=written_in(form, channel, category), draft_id=draft_id)
 
 
-def _literal(form: Form, channel: Channel, before: InlineContent) -> InlineContent:
+def _read_literal_content(form: Form, channel: Channel, before: InlineContent) -> InlineContent:
     kind = INLINE[channel]
     empty = {one.name: "" if one.required else one.default for one in msgspec.structs.fields(kind)}
     typed = {name: form.text(f"{OWN}.{name}") or empty[name] for name in CHANNELS[channel].fields}

@@ -67,7 +67,7 @@ async def copy_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> Res
     broadcast = await context.tidings.broadcasts.read(broadcast_id)
     content = await content_fields(context, broadcast)
     content.pop("version", None)  # a new broadcast sends the newest
-    form = as_new(Form.of(content | _settings(broadcast)))
+    form = as_new(Form.of(content | _copy_settings(broadcast)))
     state = await save_draft(context, form)
     if state.id is None:
         return await step_page(context, await typed_broadcast(context, form), state, StepView("who"))
@@ -78,7 +78,7 @@ def _name_of_copy(name: str) -> str:
     return (_COPY_OF + name.removeprefix(_COPY_OF))[:MAX_TITLE]
 
 
-def _settings(broadcast: Broadcast) -> dict[str, str]:
+def _copy_settings(broadcast: Broadcast) -> dict[str, str]:
     settings = {
         "name": _name_of_copy(title_of(broadcast)),
         "audience": broadcast.audience,

@@ -56,7 +56,7 @@ async def ask_for_correction(broadcast_id: FromPath[UUID], context: SignedIn) ->
     content = await content_of(context, form, broadcast.notification)
     if broadcast.name == content.usual_name:  # the name then follows a corrected subject
         form = Form({**form.fields, "name": []})
-    return await _page(context, broadcast, form, content, StepView("what"))
+    return await _render_edit_page(context, broadcast, form, content, StepView("what"))
 
 
 @routes.post()
@@ -73,13 +73,15 @@ async def correct_broadcast(broadcast_id: FromPath[UUID], context: SignedIn) -> 
         state = await save_draft(context, as_new(Form({**form.fields, "audience": [broadcast.audience]})))
         content = replace(content, draft_id=state.id)
     if form.text("do") == "test":
-        return await _page(context, broadcast, form, content, await send_test(context, content))
-    if form.text("do") == "save" and not (faults := await _save(context, broadcast, content)):
+        return await _render_edit_page(context, broadcast, form, content, await send_test(context, content))
+    if form.text("do") == "save" and not (faults := await _save_broadcast(context, broadcast, content)):
         return redirect(f"/broadcasts/{broadcast_id}" + ("/retry" if shown(broadcast)["over"] else ""))
-    return await _page(context, broadcast, form, content, StepView("what", faults))
+    return await _render_edit_page(context, broadcast, form, content, StepView("what", faults))
 
 
-async def _save(context: RequestContext, broadcast: Broadcast, content: BroadcastContent) -> dict[str, str]:
+async def _save_broadcast(
+    context: RequestContext, broadcast: Broadcast, content: BroadcastContent
+) -> dict[str, str]:
     """Change the broadcast. Returns the errors by form field."""
     form = context.form
     pace = pace_of(form)
@@ -87,7 +89,7 @@ async def _save(context: RequestContext, broadcast: Broadcast, content: Broadcas
         return faults
     if content.forgotten and not form.text("one_part"):
         return {"": "You have changed only one part of the email. Correct the other, or confirm this below."}
-    version = await _version(context, broadcast, content)
+    version = await _resolve_template_version(context, broadcast, content)
     if isinstance(version, dict):
         return version
     notification = content.notification()
@@ -108,7 +110,7 @@ async def _save(context: RequestContext, broadcast: Broadcast, content: Broadcas
     )
 
 
-async def _version(
+async def _resolve_template_version(
     context: RequestContext, broadcast: Broadcast, content: BroadcastContent
 ) -> int | dict[str, str] | None:
     """The version of the template to send, or the errors by field. A changed text is published first."""
@@ -119,7 +121,7 @@ async def _version(
     return await written_faults(context, content) or await publish_text(context, content)
 
 
-async def _page(
+async def _render_edit_page(
     context: RequestContext,
     broadcast: Broadcast,
     form: Form,

@@ -64,12 +64,12 @@ async def write_broadcast(context: SignedIn) -> Response[Any]:
         form = as_new(form)
     elif action == "translate":
         form = await with_placeholders_replaced(context, form, form.text("audience").strip())
-    state = await _saved(context, form, action)
+    state = await _save_draft_if_needed(context, form, action)
     if context.region == SAVED:
         return context.render("broadcasts/saved.html", saved=state)
     typed = await typed_broadcast(context, Form({**form.fields, "draft": [str(state.id or "")]}))
     if action == "send":
-        return await _send(context, typed, state)
+        return await _send_broadcast(context, typed, state)
     if state.is_conflict:
         shown = StepView(step)
     elif action == "test":
@@ -91,7 +91,7 @@ async def show_count(count_id: FromPath[UUID], context: SignedIn) -> Response[st
     return context.render("broadcasts/count.html", run=run, skipped=skipped_in(run.plan))
 
 
-async def _saved(context: RequestContext, form: Form, action: str) -> DraftState:
+async def _save_draft_if_needed(context: RequestContext, form: Form, action: str) -> DraftState:
     """Save the form, unless the script loads only parts that cannot show the result, such as the preview."""
     shows_state = not context.region or SAVED in context.region.split()
     if shows_state and (is_begun(form) or action == "save"):
@@ -99,7 +99,7 @@ async def _saved(context: RequestContext, form: Form, action: str) -> DraftState
     return state_in(form)
 
 
-async def _send(context: RequestContext, typed: TypedBroadcast, state: DraftState) -> Response[Any]:
+async def _send_broadcast(context: RequestContext, typed: TypedBroadcast, state: DraftState) -> Response[Any]:
     shown = StepView("check") if state.is_conflict else await go_to(context, typed, "check")
     if shown.plan and typed.content.written:
         # A broadcast takes the newest version, and another page may have published one during the count.
@@ -165,7 +165,7 @@ async def step_page(
         typed=form.typed(),
         hidden=[(name, value) for name, value in kept_fields(form) if not belongs_to(name, step)],
         lates=[(late.value, words) for late, words in LATE.items()],
-        people=await _people(context, form) if step == "who" else None,
+        people=await _count_audience(context, form) if step == "who" else None,
         skipped=skipped_in(shown.plan) if shown.plan else [],
         default_time_zone=context.default_time_zone,
         local=wall_clock(typed.send_at_local),
@@ -175,7 +175,7 @@ async def step_page(
     )
 
 
-async def _people(context: RequestContext, form: Form) -> AudienceCount | None:
+async def _count_audience(context: RequestContext, form: Form) -> AudienceCount | None:
     """The number of people in the chosen audience."""
     audience = form.text("audience").strip()
     if audience and context.may(Scope.USERS_READ):

@@ -37,7 +37,7 @@ def pace_of(form: Form) -> TypedPace:
             numbers[name] = whole_number(text) or 0
             if not 1 <= numbers[name] <= largest:
                 faults[name] = f"Enter a whole number from 1 to {largest:,}, or leave the field empty"
-    growth = _number(form.text("growth").strip() or "1")
+    growth = _parse_number(form.text("growth").strip() or "1")
     if not 1 <= growth <= MAX_GROWTH:
         faults["growth"] = f"Enter a number from 1 to {MAX_GROWTH}, such as 1.5, or leave the field empty"
     warm_up = None
@@ -57,7 +57,7 @@ def pace_fields(broadcast: Broadcast) -> dict[str, str]:
     return {name: str(value).removesuffix(".0") for name, value in values.items() if value}
 
 
-def _number(text: str) -> float:
+def _parse_number(text: str) -> float:
     try:
         return float(text.replace(",", "."))
     except ValueError:

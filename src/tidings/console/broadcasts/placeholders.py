@@ -46,29 +46,33 @@ def placeholders_in(text: str) -> list[str]:
 
 async def with_placeholders_replaced(context: RequestContext, form: Form, audience: str) -> Form:
     """The form with fields in place of other products' placeholders, such as `*|FNAME|*`."""
-    tags = {_plain(one.name): one.tag for one in await recipient_fields(context, audience)}
+    tags = {_normalize_name(one.name): one.tag for one in await recipient_fields(context, audience)}
     names = [name for name in form.fields if name.startswith(f"{OWN}.")]
     texts = {
-        name: [await asyncio.to_thread(_translated, form.text(name), tags, html=name == f"{OWN}.{HTML}")]
+        name: [
+            await asyncio.to_thread(
+                _translate_placeholders, form.text(name), tags, html=name == f"{OWN}.{HTML}"
+            )
+        ]
         for name in names
     }
     return Form({**form.fields, **texts})
 
 
-def _translated(text: str, tags: Mapping[str, str], *, html: bool) -> str:
+def _translate_placeholders(text: str, tags: Mapping[str, str], *, html: bool) -> str:
     """A text in our template language. Handlebars stays unchanged if a part of it has no equivalent."""
     if _HANDLEBARS.search(text):
         converted, errors = translate(text, dialect_of(text), html=html)
         text = text if errors else converted
 
     def replace_variable(found: re.Match[str]) -> str:
-        return tags.get(_plain(found[1])) or f"{{{{ {with_fallback(found[1])} }}}}"
+        return tags.get(_normalize_name(found[1])) or f"{{{{ {with_fallback(found[1])} }}}}"
 
     if html:
         text = _ANCHOR.sub(lambda link: "" if _HOSTED_PAGE.search(link[1]) else link[0], text)
     text = MAILCHIMP_TAG.sub(lambda found: _from_mailchimp(found[0]), text)
     text = _BARE.sub(replace_variable, translate_merge_tags(text, html=html))
-    return _OF_CONTACT.sub(lambda found: tags.get(_plain(found[1]), found[0]), text)
+    return _OF_CONTACT.sub(lambda found: tags.get(_normalize_name(found[1]), found[0]), text)
 
 
 def _from_mailchimp(tag: str) -> str:
@@ -87,6 +91,6 @@ def _from_mailchimp(tag: str) -> str:
     return translated
 
 
-def _plain(name: str) -> str:
+def _normalize_name(name: str) -> str:
     """A name without the differences between `firstName`, `FIRST_NAME` and "First name"."""
     return _SEPARATORS.sub("", name).casefold()

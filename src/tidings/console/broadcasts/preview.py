@@ -94,9 +94,11 @@ async def _typed_text(
 ) -> ReaderPreview:
     if not written.sent:
         return ReaderPreview()
-    reader = await _reader(context, audience, written.sent) if written.is_personal else None
-    brand = await _brand(context, notification)
-    proof = await proofread(context, written, {**brand, PERSON: _person(reader)} if reader else brand)
+    reader = await _choose_reader(context, audience, written.sent) if written.is_personal else None
+    brand = await _fetch_sender_variables(context, notification)
+    proof = await proofread(
+        context, written, {**brand, PERSON: _build_person_variables(reader)} if reader else brand
+    )
     shown = ReaderPreview(reader=reader)
     if reader and proof.rendered is None:
         proof = await proofread(context, written, brand)
@@ -120,10 +122,10 @@ async def _published_text(
     if template is None:
         return ReaderPreview()
     written = written_of(template, channel)
-    reader = await _reader(context, audience, written.sent) if written.is_personal else None
-    brand = await _brand(context, revision.notification)
+    reader = await _choose_reader(context, audience, written.sent) if written.is_personal else None
+    brand = await _fetch_sender_variables(context, revision.notification)
     for one in [reader, None] if reader else [None]:
-        variables = {**brand, PERSON: _person(one)} if one else brand
+        variables = {**brand, PERSON: _build_person_variables(one)} if one else brand
         asked = BroadcastPreview(draft_id=draft_id, version=template.version, variables=variables)
         if rendered := await or_none(drafts.preview(asked)):
             return ReaderPreview(rendered_preview(channel, rendered), one, category=template.category)
@@ -136,7 +138,7 @@ async def _for_reader(
     async def render(reader: User | None) -> Preview:
         variables = {**brand, **notification.variables}
         if reader is not None:
-            variables[PERSON] = _person(reader)
+            variables[PERSON] = _build_person_variables(reader)
         elif PERSON in template.sample:
             variables[PERSON] = template.sample[PERSON]
         locale = notification.locale or (reader.locale if reader else None)
@@ -145,9 +147,9 @@ async def _for_reader(
         )
 
     channel = notification.channel
-    brand = await _brand(context, notification) if "sender" in template.provided else {}
+    brand = await _fetch_sender_variables(context, notification) if "sender" in template.provided else {}
     is_personal = PERSON in (*template.variables.get(channel, ()), *template.sample, *template.provided)
-    reader = await _reader(context, audience, template.content) if is_personal else None
+    reader = await _choose_reader(context, audience, template.content) if is_personal else None
     preview = await render(reader)
     if reader is None or preview.rendered is None:
         return ReaderPreview(preview, reader)
@@ -155,7 +157,7 @@ async def _for_reader(
     return ReaderPreview(preview, reader, needs_name=nameless.rendered is None)
 
 
-async def _reader(context: RequestContext, audience: str, texts: Mapping[str, object]) -> User | None:
+async def _choose_reader(context: RequestContext, audience: str, texts: Mapping[str, object]) -> User | None:
     """The newest member with most of the fields in the texts, if possible one without opt-outs.
 
     The attributes are those that templates get.
@@ -166,17 +168,20 @@ async def _reader(context: RequestContext, audience: str, texts: Mapping[str, ob
     read = set(_FIELD.findall(msgspec.json.encode(texts).decode()))
     subscribed = [one for one in members if not one.opt_outs]
     user = max(
-        subscribed or members, key=lambda one: sum(_person(one).get(name) not in (None, "") for name in read)
+        subscribed or members,
+        key=lambda one: sum(_build_person_variables(one).get(name) not in (None, "") for name in read),
     )
     member = await optional(context.tidings.audiences.check_member(audience, user.id), None)
     return msgspec.structs.replace(user, attributes=(member and member.person) or user.attributes)
 
 
-async def _brand(context: RequestContext, notification: BroadcastNotification) -> dict[str, object]:
+async def _fetch_sender_variables(
+    context: RequestContext, notification: BroadcastNotification
+) -> dict[str, object]:
     return await sender_for_preview(context, notification.email.sender if notification.email else None)
 
 
-def _person(reader: User) -> dict[str, Any]:
+def _build_person_variables(reader: User) -> dict[str, Any]:
     address = {"email": reader.email} if reader.email else {}
     own = {"name": reader.name, "locale": reader.locale, "external_id": reader.external_id}
     return {**address, **reader.attributes, **own}

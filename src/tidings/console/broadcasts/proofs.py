@@ -69,7 +69,7 @@ async def proofread(
         foreign = frozenset(_field_of(written, one.field) for one in wrong)
         return Proof(faults=await text_faults(written, rendered), foreign=foreign)
     notes: dict[str, list[str]] = {}
-    for name, note in await asyncio.to_thread(list, _notes(written, rendered)):
+    for name, note in await asyncio.to_thread(list, _find_probable_mistakes(written, rendered)):
         notes[name] = [*dict.fromkeys([*notes.get(name, ()), note])][:MAX_NOTES]
     tags = (one.field for one in rendered.warnings if one.code == "merge_tag")
     return Proof(rendered, notes=notes, foreign=frozenset(map(written.field_at, tags)))
@@ -81,9 +81,9 @@ async def text_faults(written: WrittenText, rejection: Rejection) -> dict[str, s
         return {"": "Tidings is being upgraded, and can only show and send this text afterwards"}
     faults = dict[str, str]()
     if any(_is_unfilled(error.field) for error in rejection.errors):
-        faults = await asyncio.to_thread(dict, _unfilled(written))
+        faults = await asyncio.to_thread(dict, _find_unfilled_variables(written))
     for error in rejection.errors:
-        faults.setdefault(_field_of(written, error.field), _explained(error.field, error.message))
+        faults.setdefault(_field_of(written, error.field), _explain_error(error.field, error.message))
     return faults or {"": rejection.detail}
 
 
@@ -92,7 +92,7 @@ def _is_unfilled(path: str) -> bool:
     return variable is not None and variable[1] != PERSON
 
 
-def _unfilled(written: WrittenText) -> Iterator[tuple[str, str]]:
+def _find_unfilled_variables(written: WrittenText) -> Iterator[tuple[str, str]]:
     """Each form field that has variables without a value, and an error that names all with their lines."""
     for name, text in written.sent.items():
         uses = find_variable_uses(normalize_source(text, markup=True))
@@ -106,14 +106,14 @@ def _unfilled(written: WrittenText) -> Iterator[tuple[str, str]]:
                 lines.setdefault(variable, {})[line] = None
         places = [f"`{variable}` ({_line_numbers([*found])})" for variable, found in lines.items()]
         if places:
-            yield f"{OWN}.{name}", f"There is no value for {_shortened(places)}. {_FILL_IN}"
+            yield f"{OWN}.{name}", f"There is no value for {_shorten_list(places)}. {_FILL_IN}"
 
 
 def _line_numbers(lines: Sequence[int]) -> str:
-    return f"{'lines' if lines[1:] else 'line'} {_shortened([*map(str, lines)], MAX_LINES)}"
+    return f"{'lines' if lines[1:] else 'line'} {_shorten_list([*map(str, lines)], MAX_LINES)}"
 
 
-def _shortened(items: Sequence[str], most: int = MAX_NAMED) -> str:
+def _shorten_list(items: Sequence[str], most: int = MAX_NAMED) -> str:
     return ", ".join(items[:most]) + (f" and {len(items) - most} more" if items[most:] else "")
 
 
@@ -126,18 +126,18 @@ def _field_of(written: WrittenText, path: str) -> str:
     return next((f"{OWN}.{name}" for name, text in written.sent.items() if in_tag.search(text)), "")
 
 
-def _explained(path: str, message: str) -> str:
+def _explain_error(path: str, message: str) -> str:
     if _is_unfilled(path):
         return f"There is no value for `{path.removeprefix('$.variables.')}`. {_FILL_IN}"
     line, text = split_line_number(message)
     text = in_console(text)
     if text.startswith("unexpected"):  # the engine's own words, which advice may follow
         advice = text.partition("; ")[2] or f"a field looks like `{RecipientField('name', '', 'there').tag}`"
-        text = f"a field in braces is incomplete, or contains a mistake. {_sentence(advice)}"
-    return f"Line {line}: {text}" if line else _sentence(text)
+        text = f"a field in braces is incomplete, or contains a mistake. {_start_with_capital(advice)}"
+    return f"Line {line}: {text}" if line else _start_with_capital(text)
 
 
-def _notes(written: WrittenText, rendered: Rendered) -> Iterator[tuple[str, str]]:
+def _find_probable_mistakes(written: WrittenText, rendered: Rendered) -> Iterator[tuple[str, str]]:
     """Probable mistakes in a text that compiles, each after its form field."""
     if written.channel not in SHORT and _ELEMENT.search(written.sent.get(TEXT, "")):
         yield (
@@ -148,8 +148,8 @@ def _notes(written: WrittenText, rendered: Rendered) -> Iterator[tuple[str, str]
     for name, text in written.sent.items():
         field_id = f"{OWN}.{name}"
         if field_id in foreign and (tags := [f"`{tag}`" for tag in placeholders_in(text)]):
-            found = f"{_noun(written, field_id)} has placeholders that Tidings does not fill in"
-            yield field_id, _sentence(f"{found}: {_shortened(tags)}")
+            found = f"{_name_field(written, field_id)} has placeholders that Tidings does not fill in"
+            yield field_id, _start_with_capital(f"{found}: {_shorten_list(tags)}")
         for lacking in _without_default(text, written.channel):
             tag = RecipientField(lacking, "", "…").tag
             effect = f"Users without a value for “{label_of(lacking)}” will not get this"
@@ -158,11 +158,11 @@ def _notes(written: WrittenText, rendered: Rendered) -> Iterator[tuple[str, str]
         is_named_above = warning.code == "merge_tag" and "has the date pattern" not in warning.message
         if warning.code not in _QUIET and not is_named_above:
             field_id = written.field_at(warning.field)
-            message = _WHERE.sub(f"{_noun(written, field_id)} ", in_console(warning.message), count=1)
-            yield field_id, _sentence(message)
+            message = _WHERE.sub(f"{_name_field(written, field_id)} ", in_console(warning.message), count=1)
+            yield field_id, _start_with_capital(message)
 
 
-def _noun(written: WrittenText, field_id: str) -> str:
+def _name_field(written: WrittenText, field_id: str) -> str:
     """A form field in a sentence, such as "the subject"."""
     label = CHANNELS[written.channel].fields.get(field_id.removeprefix(f"{OWN}."), "message")
     return f"the {label if label.isupper() else label.lower()}"
@@ -178,5 +178,5 @@ def _without_default(text: str, channel: Channel) -> list[str]:
     return [*dict.fromkeys(name for name, use in named if not use.has_fallback and name not in guarded)]
 
 
-def _sentence(text: str) -> str:
+def _start_with_capital(text: str) -> str:
     return text[:1].upper() + text[1:]

@@ -86,9 +86,9 @@ async def save_draft(context: RequestContext, form: Form) -> DraftState:
     """Save the values of a form in its draft, or in a new one."""
     drafts = context.tidings.broadcast_drafts
     state = state_in(form)
-    new = NewBroadcastDraft(name=_name(form), values=dict(kept_fields(form, without=_UNSAVED)))
+    new = NewBroadcastDraft(name=_choose_draft_name(form), values=dict(kept_fields(form, without=_UNSAVED)))
     if state.id is None:
-        return _after(state, await submit(drafts.create(new), unless=NO_ACCESS))
+        return _apply_save_result(state, await submit(drafts.create(new), unless=NO_ACCESS))
     change = BroadcastDraftChange(name=new.name, values=new.values, revision=state.revision or 1)
     saved = await submit(drafts.save(state.id, change), unless=NO_ACCESS)
     if isinstance(saved, Rejection) and saved.code == "draft_changed":
@@ -100,10 +100,10 @@ async def save_draft(context: RequestContext, form: Form) -> DraftState:
         )
     if not isinstance(saved, Rejection) and saved.broadcast_id:
         return replace(state, obstacle=Obstacle.SENT, stored=await drafts.read(state.id))
-    return _after(state, saved)
+    return _apply_save_result(state, saved)
 
 
-def _after(state: DraftState, saved: BroadcastDraftSummary | Rejection) -> DraftState:
+def _apply_save_result(state: DraftState, saved: BroadcastDraftSummary | Rejection) -> DraftState:
     if not isinstance(saved, Rejection):
         return state_of(saved)
     if saved.code == UNKNOWN:
@@ -113,7 +113,7 @@ def _after(state: DraftState, saved: BroadcastDraftSummary | Rejection) -> Draft
     return replace(state, obstacle=Obstacle.REJECTED, detail=saved.first_error)
 
 
-def _name(form: Form) -> str | None:
+def _choose_draft_name(form: Form) -> str | None:
     """The name in the list of drafts: the typed one, or else the template or the subject."""
     channel = next((one for one in Channel if one == form.text("channel")), Channel.EMAIL)
     name = form.text("name").strip() or form.text("template") or written_in(form, channel, "").title

@@ -49,7 +49,7 @@ async def go_to(context: RequestContext, typed: TypedBroadcast, wanted: str) -> 
             faults = await written_faults(context, typed.content)
         if faults:
             return StepView(step, faults)
-    return await _planned(context, typed) if wanted == "check" else StepView(wanted)
+    return await _plan_broadcast(context, typed) if wanted == "check" else StepView(wanted)
 
 
 async def with_count(context: RequestContext, typed: TypedBroadcast, shown: StepView) -> StepView:
@@ -113,7 +113,7 @@ async def written_faults(context: RequestContext, content: BroadcastContent) -> 
     return (await proofread(context, content.written)).faults
 
 
-async def _planned(context: RequestContext, typed: TypedBroadcast) -> StepView:
+async def _plan_broadcast(context: RequestContext, typed: TypedBroadcast) -> StepView:
     """The confirmation with the number of recipients, or the step with a value that the API rejects."""
     if typed.content.written and isinstance(published := await publish_text(context, typed.content), dict):
         return StepView("what", published)

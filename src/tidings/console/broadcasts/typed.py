@@ -94,11 +94,11 @@ class TypedBroadcast:
 
 async def typed_broadcast(context: RequestContext, form: Form) -> TypedBroadcast:
     """The values in a form or an address."""
-    (audiences, more), content = await asyncio.gather(_audiences(context), content_of(context, form))
-    return _timed(TypedBroadcast(form, content, pace_of(form), audiences, more), context)
+    (audiences, more), content = await asyncio.gather(_fetch_audiences(context), content_of(context, form))
+    return _add_start_time(TypedBroadcast(form, content, pace_of(form), audiences, more), context)
 
 
-def _timed(typed: TypedBroadcast, context: RequestContext) -> TypedBroadcast:
+def _add_start_time(typed: TypedBroadcast, context: RequestContext) -> TypedBroadcast:
     """The same values with the start, or what is wrong with it."""
     form = typed.form
     faults = dict[str, str]()
@@ -147,7 +147,7 @@ def belongs_to(name: str, step: str) -> bool:
     return owner == step
 
 
-async def _audiences(context: RequestContext) -> tuple[Sequence[Audience], bool]:
+async def _fetch_audiences(context: RequestContext) -> tuple[Sequence[Audience], bool]:
     """The audiences to choose from, and whether there are more."""
     if context.may(Scope.USERS_READ):
         page = await or_none(context.tidings.audiences.find().page(limit=AUDIENCES))

@@ -70,7 +70,9 @@ class WrittenText:
     def faults(self) -> dict[str, str]:
         """The fields that are empty or too long. The template service checks everything else."""
         labels = CHANNELS[self.channel].fields
-        empty = {f"{OWN}.{name}": f"The {labels[name].lower()} is empty" for name in self._missing()}
+        empty = {
+            f"{OWN}.{name}": f"The {labels[name].lower()} is empty" for name in self._list_missing_fields()
+        }
         return empty | {
             f"{OWN}.{name}": f"This text has {len(text):,} characters. The limit is {LONGEST_HTML:,}"
             for name, text in self.sent.items()
@@ -79,11 +81,13 @@ class WrittenText:
 
     def completed(self) -> Self:
         """The same text with dots in the required fields that are still empty, for a preview."""
-        return replace(self, texts={**self.texts, **dict.fromkeys(self._missing(), "…")})
+        return replace(self, texts={**self.texts, **dict.fromkeys(self._list_missing_fields(), "…")})
 
     def source(self) -> TemplateContent:
         """The template that sends this text. The text must have no `faults`."""
-        part = SOURCE[self.channel](**{_part(self.channel, name): text for name, text in self.sent.items()})
+        part = SOURCE[self.channel](
+            **{_name_template_part(self.channel, name): text for name, text in self.sent.items()}
+        )
         content = {self.language: LocalContent(**{self.channel.value: part})}
         return TemplateContent(default_locale=self.language, content=content, category=self.category)
 
@@ -100,7 +104,7 @@ class WrittenText:
             part = HTML if self.is_html else TEXT
         return f"{OWN}.{part}" if part in self.texts else ""
 
-    def _missing(self) -> list[str]:
+    def _list_missing_fields(self) -> list[str]:
         required = [one.name for one in msgspec.structs.fields(SOURCE[self.channel]) if one.required]
         if self.channel not in SHORT and not self.is_html:
             required.append(TEXT)
@@ -117,10 +121,13 @@ def written_in(form: Form, channel: Channel, category: str) -> WrittenText:
 def written_of(template: Template, channel: Channel) -> WrittenText:
     """The text of a hidden template."""
     part = template.content[template.default_locale].on(channel)
-    texts = {name: getattr(part, _part(channel, name), None) or "" for name in CHANNELS[channel].fields}
+    texts = {
+        name: getattr(part, _name_template_part(channel, name), None) or ""
+        for name in CHANNELS[channel].fields
+    }
     return WrittenText(channel, texts, template.category, template.default_locale)
 
 
-def _part(channel: Channel, name: str) -> str:
+def _name_template_part(channel: Channel, name: str) -> str:
     """The template's name for a field of the form."""
     return MARKDOWN if name == TEXT and channel not in SHORT else name

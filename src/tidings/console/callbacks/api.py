@@ -47,13 +47,13 @@ async def endpoints(context: SignedIn) -> Response[str]:
 @routes.get("/{endpoint_id:str}")
 async def endpoint(endpoint_id: FromPath[str], context: SignedIn) -> Response[str]:
     """One endpoint, with the events sent to it."""
-    return await _endpoint_page(_id(endpoint_id), context)
+    return await _endpoint_page(_parse_id(endpoint_id), context)
 
 
 @routes.post("/{endpoint_id:str}/test")
 async def post_test(endpoint_id: FromPath[str], context: SignedIn) -> Response[str]:
     """Send a test event, and show the response. The response is not stored, so this page contains it."""
-    its_id = _id(endpoint_id)
+    its_id = _parse_id(endpoint_id)
     tested = await context.tidings.callbacks.test(its_id)
     return await _endpoint_page(its_id, context, tested=tested)
 
@@ -61,16 +61,16 @@ async def post_test(endpoint_id: FromPath[str], context: SignedIn) -> Response[s
 @routes.post("/{endpoint_id:str}/resume")
 async def resume(endpoint_id: FromPath[str], context: SignedIn) -> Redirect:
     """End the suspension of an endpoint."""
-    await context.tidings.callbacks.resume(_id(endpoint_id))
+    await context.tidings.callbacks.resume(_parse_id(endpoint_id))
     return redirect(f"/callbacks/{endpoint_id}")
 
 
 @routes.post("/{endpoint_id:str}/recover")
 async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Send failed and missed events again: 5,000 at a time, until the page has requested all of them."""
-    its_id = _id(endpoint_id)
+    its_id = _parse_id(endpoint_id)
     form = context.form
-    since = _since(form.text("since"), context)
+    since = _parse_since(form.text("since"), context)
     if isinstance(since, str):
         return await _endpoint_page(its_id, context, fault=since)
     if since is None:
@@ -89,9 +89,11 @@ async def delivery(
     endpoint_id: FromPath[str], delivery_id: FromPath[str], context: SignedIn
 ) -> Response[str]:
     """One event: its body, and the response to each attempt."""
-    its_id = _id(endpoint_id)
+    its_id = _parse_id(endpoint_id)
     callbacks = context.tidings.callbacks
-    found, to = await asyncio.gather(callbacks.delivery(its_id, _id(delivery_id)), callbacks.read(its_id))
+    found, to = await asyncio.gather(
+        callbacks.delivery(its_id, _parse_id(delivery_id)), callbacks.read(its_id)
+    )
     return context.render(
         "callbacks/delivery.html",
         one=found,
@@ -105,7 +107,7 @@ async def delivery(
 @routes.post("/{endpoint_id:str}/{delivery_id:str}/resend")
 async def resend(endpoint_id: FromPath[str], delivery_id: FromPath[str], context: SignedIn) -> Redirect:
     """Send one event again."""
-    await context.tidings.callbacks.resend(_id(endpoint_id), _id(delivery_id))
+    await context.tidings.callbacks.resend(_parse_id(endpoint_id), _parse_id(delivery_id))
     return redirect(f"/callbacks/{endpoint_id}/{delivery_id}")
 
 
@@ -123,7 +125,7 @@ async def _endpoint_page(
     asked = context.query
     callbacks = context.tidings.callbacks
     typed = (context.form.text("since") or asked.get("since", "")).strip()
-    since = _since(typed, context)
+    since = _parse_since(typed, context)
     state = asked.get("status", "")
     chosen = DeliveryStatus(state) if state in set(DeliveryStatus) else None
     found, backlog, deliveries = await asyncio.gather(
@@ -157,7 +159,7 @@ async def _endpoint_page(
     )
 
 
-def _since(typed: str, context: RequestContext) -> datetime | str | None:
+def _parse_since(typed: str, context: RequestContext) -> datetime | str | None:
     """The typed time, in the person's time zone. None if the field is empty; a message if it is invalid."""
     if not typed.strip():
         return None
@@ -167,7 +169,7 @@ def _since(typed: str, context: RequestContext) -> datetime | str | None:
         return "This is not a date and time, such as 2026-01-31 12:00."
 
 
-def _id(text: str) -> UUID:
+def _parse_id(text: str) -> UUID:
     if found := uuid_of(text):
         return found
     raise NotFoundException
@@ -177,7 +179,7 @@ def _id(text: str) -> UUID:
 async def ask_for_endpoint(context: SignedIn) -> Response[str]:
     """The form for a new endpoint."""
     context.require(Scope.CALLBACKS_WRITE)
-    return await _form(context, Form({}))
+    return await _render_new_endpoint_form(context, Form({}))
 
 
 @routes.post("/new")
@@ -196,27 +198,27 @@ async def add_endpoint(context: SignedIn) -> Response[str]:
         asked = msgspec.convert(typed, NewCallbackEndpoint)
     except msgspec.ValidationError:
         fault = "This is not a URL, such as https://shop.example.com/tidings."
-        return await _form(context, form, fault=fault)
+        return await _render_new_endpoint_form(context, form, fault=fault)
     added = await submit(context.tidings.callbacks.create(asked))
     if isinstance(added, Rejection):
         fault = " ".join(one.message for one in added.errors) or added.detail
-        return await _form(context, form, fault=fault)
+        return await _render_new_endpoint_form(context, form, fault=fault)
     return context.render("callbacks/added.html", endpoint=added)
 
 
-async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
+async def _render_new_endpoint_form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
     return context.render_form(
         "callbacks/new.html",
         typed={name: form.text(name) for name in ("url", "description", "owner")},
         chosen=[*form.texts("events"), *form.texts("channels")],
         events=EVENTS,
         channels=[str(channel) for channel in context.channels],
-        keys=await _keys(context),
+        keys=await _fetch_selectable_keys(context),
         fault=fault,
     )
 
 
-async def _keys(context: RequestContext) -> list[ApiKey]:
+async def _fetch_selectable_keys(context: RequestContext) -> list[ApiKey]:
     """The API keys whose notifications the endpoint can get events about, if the person can choose."""
     if not context.may(Scope.EVERYTHING) or context.session.sandbox:
         return []

@@ -71,13 +71,13 @@ def not_taken(backlog: CallbackBacklog) -> str:
         "missed while the endpoint was stopped": backlog.missed,
         "waiting for a retry": backlog.waiting,
     }
-    parts = [f"{_counted(count)} {label}" for label, count in counts.items() if count]
+    parts = [f"{_format_count(count)} {label}" for label, count in counts.items() if count]
     every = undone(backlog)
     which = "1 event was" if every == "1" else f"{'Many' if every == 'all' else every} events were"
     return f"{which} not delivered: {', '.join(parts)}."
 
 
-def _counted(count: int) -> str:
+def _format_count(count: int) -> str:
     return f"more than {MAX_COUNTED:,}" if count >= MAX_COUNTED else f"{count:,}"
 
 

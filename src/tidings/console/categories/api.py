@@ -48,7 +48,7 @@ async def categories(context: SignedIn, cursor: FromQuery[str] = "") -> Response
 async def ask_for_category(context: SignedIn) -> Response[str]:
     """The form for a new category."""
     context.require(Scope.USERS_WRITE)
-    return await _form(context, Form({"on": [*Channel]}))
+    return await _render_category_form(context, Form({"on": [*Channel]}))
 
 
 @routes.post("/new-category")
@@ -57,11 +57,11 @@ async def add_category(context: SignedIn) -> Response[Any]:
     form = context.form
     category_id = slug_of(form.text("id") or form.text("name"))
     if category_id is None:
-        return await _form(context, form, faults=without_id(form.text("name")))
+        return await _render_category_form(context, form, faults=without_id(form.text("name")))
     if await or_none(context.tidings.categories.read(category_id), only={"unknown_category"}):
         fault = f"There is already a category with the ID {category_id}"
-        return await _form(context, form, faults={"id": fault})
-    return await _saved(category_id, form, context)
+        return await _render_category_form(context, form, faults={"id": fault})
+    return await _store_category(category_id, form, context)
 
 
 @routes.get("/categories/{category_id:str}")
@@ -70,7 +70,7 @@ async def show_category(
 ) -> Response[str]:
     """A category, with a form to change it."""
     category = await context.tidings.categories.read(category_id)
-    return await _form(context, _typed(category), category=category, saved=bool(saved))
+    return await _render_category_form(context, _fill_form(category), category=category, saved=bool(saved))
 
 
 @routes.post("/categories/{category_id:str}")
@@ -79,8 +79,8 @@ async def save_category(category_id: FromPath[str], context: SignedIn) -> Respon
     category = await context.tidings.categories.read(category_id)
     form = context.form
     if is_outdated(form, category):
-        return await _form(context, form, category=category, faults={"": OUTDATED})
-    return await _saved(category_id, form, context, category=category)
+        return await _render_category_form(context, form, category=category, faults={"": OUTDATED})
+    return await _store_category(category_id, form, context, category=category)
 
 
 @routes.post("/categories/{category_id:str}/delete")
@@ -89,16 +89,18 @@ async def delete_category(category_id: FromPath[str], context: SignedIn) -> Resp
     deleted = await submit(context.tidings.categories.delete(category_id), only={HTTPStatus.CONFLICT})
     if isinstance(deleted, Rejection):
         category = await context.tidings.categories.read(category_id)
-        return await _form(context, _typed(category), category=category, faults={"delete": deleted.detail})
+        return await _render_category_form(
+            context, _fill_form(category), category=category, faults={"delete": deleted.detail}
+        )
     return redirect("/categories")
 
 
-async def _saved(
+async def _store_category(
     category_id: str, form: Form, context: RequestContext, *, category: Category | None = None
 ) -> Response[Any]:
     faults = {}
     translations = {}
-    for language, name, description in _translations(form):
+    for language, name, description in _read_translations(form):
         code = language_code(language)
         if code is None:
             faults["translations"] = (
@@ -107,24 +109,26 @@ async def _saved(
         else:
             translations[code] = CategoryWords(name=name, description=description)
     if faults:
-        return await _form(context, form, category=category, faults=faults)
+        return await _render_category_form(context, form, category=category, faults=faults)
     typed: dict[str, Any] = {
         "name": form.text("name").strip(),
         "description": form.text("description").strip(),
         "required": bool(form.text("required")),
         "translations": translations,
         "sender": form.text("sender") or None,
-        "digest": _digest(form),
+        "digest": _read_digest(form),
         **{channel: channel in form.texts("on") for channel in Channel},
     }
     # The API checks the values, so that a form that was not filled in gets the same messages.
     saved = await submit(context.tidings.categories.put(category_id, NewCategory(**typed)), only=INVALID)
     if isinstance(saved, Rejection):
-        return await _form(context, form, category=category, faults=saved.faults(_field))
+        return await _render_category_form(
+            context, form, category=category, faults=saved.faults(_find_form_field)
+        )
     return redirect(f"/categories/{category_id}?saved=yes")
 
 
-def _digest(form: Form) -> Digest | None:
+def _read_digest(form: Form) -> Digest | None:
     template_id = form.text("digest").strip()
     every = form.text("every").strip()
     if not (template_id or every):
@@ -132,19 +136,19 @@ def _digest(form: Form) -> Digest | None:
     return Digest(template_id=template_id, every=every, per_topic=bool(form.text("per_topic")))
 
 
-def _field(path: str) -> str:
+def _find_form_field(path: str) -> str:
     """The field of the form for a field of the request."""
     name = path.replace("digest.every", "every").partition(".")[0].partition("[")[0]
     return "on" if name in set(Channel) else name
 
 
-def _translations(form: Form) -> list[tuple[str, ...]]:
+def _read_translations(form: Form) -> list[tuple[str, ...]]:
     """The translations that are not empty: the language, the name and the description."""
     rows = zip(*map(form.texts, TRANSLATED), strict=False)
     return [row for row in (tuple(text.strip() for text in one) for one in rows) if any(row)]
 
 
-def _typed(category: Category) -> Form:
+def _fill_form(category: Category) -> Form:
     """The form with the values of a category."""
     words = sorted((language_name(code), one) for code, one in category.translations.items())
     digest = category.digest
@@ -165,7 +169,7 @@ def _typed(category: Category) -> Form:
     )
 
 
-async def _form(
+async def _render_category_form(
     context: RequestContext, typed: Form, *, category: Category | None = None, **values: object
 ) -> Response[str]:
     return context.render_form(
@@ -178,7 +182,7 @@ async def _form(
         results=category and await summary_of(context, ResultSplit.CATEGORY, category.id),
         templates=await template_ids(context),
         senders=await senders_of(context),
-        translations=[*_translations(typed), ("", "", "")],
+        translations=[*_read_translations(typed), ("", "", "")],
         known_languages=[language_name(code) for code in KNOWN],
         **values,
     )

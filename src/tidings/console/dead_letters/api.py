@@ -30,18 +30,20 @@ async def dead_letters(context: SignedIn) -> Response[str]:
     asked = context.query
     chosen = await read_filter(context, asked)
     if chosen.fault:
-        return _page(context, chosen)
+        return _render_list_page(context, chosen)
     each = asked.get("view", "each" if chosen.wanted.group else "causes") == "each"
     letters = context.tidings.dead_letters
     groups, page, plan, jobs = await asyncio.gather(
         letters.groups(chosen.wanted, limit=GROUPS),
-        letters.find(chosen.wanted).page(cursor=asked.get("cursor"), limit=LETTERS) if each else _nothing(),
-        plan_of(context, chosen, ReplayChoices()) if context.may(WRITE) else _nothing(),
+        letters.find(chosen.wanted).page(cursor=asked.get("cursor"), limit=LETTERS)
+        if each
+        else _skip_request(),
+        plan_of(context, chosen, ReplayChoices()) if context.may(WRITE) else _skip_request(),
         letters.jobs().page(limit=1),
     )
     shown = [letter.user_id for letter in page.dead_letters if letter.user_id] if page else []
     running = [job for job in jobs.replays if job.state is ReplayState.RUNNING]
-    return _page(
+    return _render_list_page(
         context,
         chosen,
         groups=groups,
@@ -61,7 +63,7 @@ async def filter_dead_letters(context: SignedIn) -> Response[Any]:
     form = context.form
     chosen = await read_filter(context, form.typed())
     if chosen.fault:
-        return _page(context, chosen)
+        return _render_list_page(context, chosen)
     return redirect(address_of("/dead-letters", **chosen.typed, view=form.text("view")))
 
 
@@ -89,7 +91,7 @@ async def _discard_page(context: RequestContext, chosen: ChosenFilter, fault: st
     )
 
 
-def _page(context: RequestContext, chosen: ChosenFilter, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
+def _render_list_page(context: RequestContext, chosen: ChosenFilter, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
     return context.render(
         "dead_letters/dead_letters.html",
         status=422 if chosen.fault else 200,
@@ -101,5 +103,5 @@ def _page(context: RequestContext, chosen: ChosenFilter, **values: Any) -> Respo
     )
 
 
-async def _nothing() -> None:
+async def _skip_request() -> None:
     """Takes the place of a request whose result the page does not show."""

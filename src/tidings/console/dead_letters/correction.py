@@ -199,7 +199,7 @@ def expiry_of(text: str, zone: ZoneInfo) -> datetime | None:
 def written(letter: DeadLetterDetail, zone: ZoneInfo) -> dict[str, str] | None:
     """The saved fields of content without a template; None with a template, or if the content was deleted."""
     message = letter.message
-    content = _content(letter)
+    content = _find_current_content(letter)
     if message is None or content is None:
         return None
     part = content.on(message.channel)
@@ -214,7 +214,7 @@ def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLette
         ValueError: the expiry is not a valid time.
     """
     message = letter.message
-    content = _content(letter)
+    content = _find_current_content(letter)
     saved = written(letter, zone)
     if message is None or content is None or saved is None:
         return None
@@ -235,7 +235,7 @@ def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLette
     return DeadLetterPatch(**changes, revision=form.number("revision") or 0)
 
 
-def _content(letter: DeadLetterDetail) -> MessageContent | None:
+def _find_current_content(letter: DeadLetterDetail) -> MessageContent | None:
     if letter.edits is not None and letter.edits.content is not UNSET:
         return letter.edits.content
     return None if letter.message is None else letter.message.content

@@ -54,12 +54,12 @@ async def read_filter(context: RequestContext, asked: Mapping[str, str]) -> Chos
     try:
         for name in TIMES:
             if name in typed:
-                times[name] = _moment(typed[name], context)
+                times[name] = _parse_time(typed[name], context)
         if "replayed" in typed:
             values["replayed"] = typed["replayed"] == "yes"
         if "person" in typed:
             # From here on, their id names the person, so that no address becomes part of a page's address.
-            values["user_id"] = typed["person"] = await _person(context, typed["person"])
+            values["user_id"] = typed["person"] = await _resolve_user_id(context, typed["person"])
         return ChosenFilter(typed, msgspec.convert(values | times, DeadLetterFilter))
     except msgspec.ValidationError as error:
         name = str(error).rpartition("`$.")[2].rstrip("`")
@@ -69,14 +69,14 @@ async def read_filter(context: RequestContext, asked: Mapping[str, str]) -> Chos
     return ChosenFilter(typed, DeadLetterFilter(since=times.get("since"), until=times.get("until")), fault)
 
 
-def _moment(text: str, context: RequestContext) -> datetime:
+def _parse_time(text: str, context: RequestContext) -> datetime:
     try:
         return datetimes.typed(text, context.zone)
     except ValueError:
         raise ValueError(f"{text} is not a valid time. Enter it as 2026-01-31T09:00") from None
 
 
-async def _person(context: RequestContext, text: str) -> str:
+async def _resolve_user_id(context: RequestContext, text: str) -> str:
     if is_id(text):
         return text
     found = await people_known_as(context.tidings, text)

@@ -45,7 +45,9 @@ routes = Routes("/dead-letters/{letter_id:uuid}")
 async def dead_letter(letter_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """The failure and its reason, beside a preview of the replay."""
     letter = await context.tidings.dead_letters.read(letter_id)
-    return await _page(context, letter, await opened(context, letter), saved="saved" in context.query)
+    return await _render_dead_letter_page(
+        context, letter, await opened(context, letter), saved="saved" in context.query
+    )
 
 
 @routes.post()
@@ -61,15 +63,21 @@ async def correct(letter_id: FromPath[UUID], context: SignedIn) -> Response[Any]
     if written(letter, zone) is None:
         correction = await typed_into(context, letter, form)
         if correction is None or form.text("do") not in {"save", "replay"}:
-            return await _page(context, letter, correction, form=form)
+            return await _render_dead_letter_page(context, letter, correction, form=form)
         if correction.faults:
-            return await _page(context, letter, correction, form=form, faults=correction.faults)
+            return await _render_dead_letter_page(
+                context, letter, correction, form=form, faults=correction.faults
+            )
     try:
         patch = patch_of(letter, correction, zone) if correction else rewritten(letter, form, zone)
         done = await submit(_carried_out(context, letter_id, form, patch))
     except ValueError as error:
-        return await _page(context, letter, correction, form=form, faults={"expires": str(error)})
-    return await _rejected(context, letter_id, correction, done) if isinstance(done, Rejection) else done
+        return await _render_dead_letter_page(
+            context, letter, correction, form=form, faults={"expires": str(error)}
+        )
+    return (
+        await _render_rejection(context, letter_id, correction, done) if isinstance(done, Rejection) else done
+    )
 
 
 async def _carried_out(
@@ -89,7 +97,7 @@ async def _carried_out(
     return redirect(f"/notifications/{made.notification_id}")
 
 
-async def _rejected(
+async def _render_rejection(
     context: RequestContext, letter_id: UUID, correction: DeadLetterCorrection | None, rejection: Rejection
 ) -> Response[str]:
     """The form with its errors. If someone else has saved changes meanwhile, it shows them too."""
@@ -98,13 +106,15 @@ async def _rejected(
     correction = correction and replace(correction, revision=letter.revision)
     if rejection.code == CHANGED:
         theirs = differences(letter, correction) if correction else []
-        return await _page(context, letter, correction, form=form, theirs=theirs, changed=True)
+        return await _render_dead_letter_page(
+            context, letter, correction, form=form, theirs=theirs, changed=True
+        )
     faults = by_field(rejection.errors) if correction else {}
     fault = "" if correction and any(name in faults for name in correction.typed) else rejection.detail
-    return await _page(context, letter, correction, form=form, faults=faults, fault=fault)
+    return await _render_dead_letter_page(context, letter, correction, form=form, faults=faults, fault=fault)
 
 
-async def _page(
+async def _render_dead_letter_page(
     context: RequestContext,
     letter: DeadLetterDetail,
     correction: DeadLetterCorrection | None,
@@ -114,8 +124,8 @@ async def _page(
     **values: Any,  # noqa: ANN401 - what a template shows
 ) -> Response[str]:
     preview, original, people = await asyncio.gather(
-        _preview(context, correction),
-        _original(context, letter, form),
+        _preview_correction(context, correction),
+        _preview_original(context, letter, form),
         people_with(context, [letter.user_id] if letter.user_id else []),
     )
     person = people.get(letter.user_id or "")
@@ -136,7 +146,7 @@ async def _page(
         faults=known,
         preview=preview,
         original=original,
-        inline=_inline(context, letter, form),
+        inline=_read_inline_fields(context, letter, form),
         original_json=as_json(letter.message.variables) if letter.message else letter.body,
         key=(form and form.text("key")) or str(new_id()),
         again=bool(form and form.text("again")),
@@ -153,13 +163,17 @@ def _new_address(letter: DeadLetterDetail, person: User | None) -> str | None:
     return current if current and current.lower() != message.address.lower() else None
 
 
-def _inline(context: RequestContext, letter: DeadLetterDetail, form: Form | None) -> dict[str, str] | None:
+def _read_inline_fields(
+    context: RequestContext, letter: DeadLetterDetail, form: Form | None
+) -> dict[str, str] | None:
     """The fields for content without a template: the typed values, or otherwise the saved ones."""
     saved = written(letter, context.zone)
     return saved if saved is None or form is None else {name: form.text(name) for name in saved}
 
 
-async def _preview(context: RequestContext, correction: DeadLetterCorrection | None) -> Preview | None:
+async def _preview_correction(
+    context: RequestContext, correction: DeadLetterCorrection | None
+) -> Preview | None:
     if correction is None:
         return None
     message = correction.message
@@ -173,7 +187,9 @@ async def _preview(context: RequestContext, correction: DeadLetterCorrection | N
     )
 
 
-async def _original(context: RequestContext, letter: DeadLetterDetail, form: Form | None) -> Preview | None:
+async def _preview_original(
+    context: RequestContext, letter: DeadLetterDetail, form: Form | None
+) -> Preview | None:
     """The content at the time of the failure, if it can be shown. It never changes, so it is cached."""
     message = None if letter.message is None else hidden(letter.message, deleted=HIDDEN)
     if message is None or letter.redacted_at is not None or not message.template_version:

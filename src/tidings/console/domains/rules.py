@@ -77,13 +77,13 @@ def summarise_domain(findings: Sequence[Finding]) -> str:
     if not records:
         return _without_records(findings)
     several = _are_of_several_domains([one.record for one in records if one.record])
-    if wrong := _which(records, Severity.ERROR, several=several):
+    if wrong := _name_records(records, Severity.ERROR, several=several):
         whose = "Some domains are" if several else "Your domain is"
         return f"{whose} not set up yet. Fix the DNS records {wrong}."
     if all(one.severity is Severity.UNKNOWN for one in records):
         return SILENT
     set_up = "Your domains are set up" if several else "Your domain is set up"
-    if better := _which(records, Severity.WARNING, several=several):
+    if better := _name_records(records, Severity.WARNING, several=several):
         return f"{set_up}, but you can improve the records {better}."
     return f"{set_up}. All records are correct."
 
@@ -111,7 +111,7 @@ def _are_of_several_domains(records: Sequence[DnsRecord]) -> bool:
     return len({record.kind for record in records}) < len(records)
 
 
-def _which(records: Sequence[Finding], severity: Severity, *, several: bool) -> str:
+def _name_records(records: Sequence[Finding], severity: Severity, *, several: bool) -> str:
     """The records with this severity: "for SPF and DKIM", or with `several` domains "of example.com"."""
     found = [one.record for one in records if one.record and one.severity is severity]
     if not found:

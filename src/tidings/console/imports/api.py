@@ -73,7 +73,7 @@ async def check_or_import(request: AnyRequest, context: SignedIn) -> Response[An
     if not context.region:
         return [page async for page in pages][-1]
     headers = {**HEADERS, "X-Accel-Buffering": "no"}
-    return Stream(_lines(pages), media_type="application/x-ndjson", headers=headers)
+    return Stream(_encode_as_ndjson(pages), media_type="application/x-ndjson", headers=headers)
 
 
 def _empty_page(context: RequestContext, chosen: dict[str, str], *, fault: str = "") -> Response[str]:
@@ -87,7 +87,7 @@ def _empty_page(context: RequestContext, chosen: dict[str, str], *, fault: str =
     )
 
 
-async def _lines(pages: AsyncGenerator[Response[str], None]) -> AsyncGenerator[bytes, None]:
+async def _encode_as_ndjson(pages: AsyncGenerator[Response[str], None]) -> AsyncGenerator[bytes, None]:
     async with aclosing(pages):
         async for page in pages:
             yield msgspec.json.encode(page.content) + b"\n"
@@ -114,32 +114,34 @@ class _ImportPage:
     async def steps(self) -> AsyncGenerator[Response[str], None]:
         """The progress, and at last the whole page."""
         try:
-            await self._look()
+            await self._inspect_upload()
             if self._outline.sheets:
-                yield self._page()
+                yield self._render_import_page()
                 return
             options = self._upload.options(self._corrections)
             options["dry_run"] = not self._storing
             options["max_rows"] = SAMPLE if self._is_sampling else None
-            options["audience"] = await self._audience() if self._upload.adds_users else None
+            options["audience"] = await self._find_or_create_list() if self._upload.adds_users else None
             shown_at = 0.0
             steps = self._context.tidings.users.follow_import(self._upload.content, **options)
             async with aclosing(steps):
                 async for step in steps:
                     if isinstance(step, Imported):
-                        yield self._page(with_name_warning(step, self._upload.name, self._upload.means))
+                        yield self._render_import_page(
+                            with_name_warning(step, self._upload.name, self._upload.means)
+                        )
                     elif monotonic() > shown_at + PROGRESS_SECONDS:
                         shown_at = monotonic()
-                        yield self._progress(step)
+                        yield self._render_progress(step)
         except RemoteProblem as error:
             is_about_file = error.code == "unreadable_import" and error.errors
             words = error.errors[0].message if is_about_file else error.problem.detail
             ended = error.problem.status == HTTPStatus.UNAUTHORIZED
-            yield self._page(fault="Your session has ended. Sign in again" if ended else words)
+            yield self._render_import_page(fault="Your session has ended. Sign in again" if ended else words)
         except RemoteUnavailable:
-            yield self._page(fault=INTERRUPTED if self._storing else TOO_SLOW)
+            yield self._render_import_page(fault=INTERRUPTED if self._storing else TOO_SLOW)
 
-    async def _look(self) -> None:
+    async def _inspect_upload(self) -> None:
         upload = self._upload
         tidings = self._context.tidings
         if self._context.may(Scope.USERS_READ):
@@ -157,7 +159,7 @@ class _ImportPage:
             self._corrections = _suggest_corrections(self._outline)
             self._storing = False  # the person has not seen these columns
 
-    async def _audience(self) -> str | None:
+    async def _find_or_create_list(self) -> str | None:
         """The id of the chosen list. A new list never replaces an audience, and a check creates none."""
         if self._list == NEW_LIST:
             if not self._storing:
@@ -177,7 +179,7 @@ class _ImportPage:
             return typed[:200]
         return f"{PurePath(self._upload.name).stem[:150]}, {now().astimezone(self._context.zone):%-d %b %Y}"
 
-    def _progress(self, counts: ImportCounts) -> Response[str]:
+    def _render_progress(self, counts: ImportCounts) -> Response[str]:
         content = self._upload.content
         estimate = None if is_workbook(content) or self._is_sampling else max(map(content.count, b"\r\n"))
         total = self._form.number("total") or estimate
@@ -185,7 +187,7 @@ class _ImportPage:
             "imports/progress.html", counts=counts, total=total, storing=self._storing
         )
 
-    def _page(self, result: Imported | None = None, *, fault: str = "") -> Response[str]:
+    def _render_import_page(self, result: Imported | None = None, *, fault: str = "") -> Response[str]:
         upload = self._upload
         read = result.columns if result else list[ImportColumn]()
         doubted = {key: "" for one in (result.warnings if result else ()) for key in find_keys(one.message)}
@@ -213,7 +215,7 @@ class _ImportPage:
             columns=shown_columns(self._outline, self._corrections, read),
             key_corrections=corrections_of_keys(self._categories),
             keys=doubted | upload.keys,
-            result=result and _shown(result, upload.name, is_sample=is_sample),
+            result=result and _describe_result(result, upload.name, is_sample=is_sample),
             done=is_done,
             fault=reword(fault),
         )
@@ -228,7 +230,7 @@ def _suggest_corrections(outline: ImportOutline) -> list[str]:
     return corrections
 
 
-def _shown(result: Imported, file: str, *, is_sample: bool) -> dict[str, Any]:
+def _describe_result(result: Imported, file: str, *, is_sample: bool) -> dict[str, Any]:
     ended = result.ended_by
     errors = result.errors[:-1] if ended else result.errors
     rejected = table_text(result.rejected, result.rejected_separator) if result.rejected else ""

@@ -70,24 +70,24 @@ def shown_columns(
             "examples": column.examples,
             "is_empty": not column.name and not column.examples,
             "chosen": corrections[place] if place < len(corrections) else "",
-            "result": _result(found) if column.name and (found := next(named, None)) else "",
+            "result": _describe_column(found) if column.name and (found := next(named, None)) else "",
         }
         for place, column in enumerate(outline.columns)
     ]
 
 
-def _result(column: ImportColumn) -> str:
+def _describe_column(column: ImportColumn) -> str:
     words = [f"Consent: {column.consent}"] if column.consent else []
     for field in column.fields:
         if field.startswith(_ATTRIBUTES):
             name = field.removeprefix(_ATTRIBUTES)
-            words.append(f"{'attribute' if words else 'Attribute'} {name}{_kind(column)}")
+            words.append(f"{'attribute' if words else 'Attribute'} {name}{_describe_column_kind(column)}")
         else:
             words.append(_FIELDS.get(field, field.capitalize()))
     return ", and ".join(words) or "Not imported"
 
 
-def _kind(column: ImportColumn) -> str:
+def _describe_column_kind(column: ImportColumn) -> str:
     if column.kind in {None, ColumnKind.TEXT, ColumnKind.EMPTY}:
         return ""
     if column.date_order and any(map(_DAY_OR_MONTH.match, column.examples)):

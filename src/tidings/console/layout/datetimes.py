@@ -49,26 +49,26 @@ def _in_sentence(at: str | None, moment: datetime, zone: ZoneInfo) -> str:
     """A time with its preposition: "at 14:31", "yesterday at 14:31" or "on 3 May at 14:31"."""
     if not at:
         return shown(moment, zone)
-    day = _day(moment, zone)
+    day = _format_day(moment, zone)
     if not day:
         return f"at {shown(moment, zone)}"
     clock = f"{moment.astimezone(zone):%H:%M}"
-    return ("" if day == YESTERDAY else "on ") + _element(moment, zone, f"{day} at {clock}")
+    return ("" if day == YESTERDAY else "on ") + _build_time_element(moment, zone, f"{day} at {clock}")
 
 
 def shown_day(moment: datetime, zone: ZoneInfo) -> str:
     """The day of a time as an element: "yesterday" or "3 May"."""
-    return _element(moment, zone, _day(moment, zone, month="%B") or "today")
+    return _build_time_element(moment, zone, _format_day(moment, zone, month="%B") or "today")
 
 
 def shown(moment: datetime, zone: ZoneInfo, *, seconds: bool = False) -> str:
     """A time as an element, whose title has the date and zone in full."""
     local = moment.astimezone(zone)
     clock = f"{local:%H:%M:%S}" if seconds else f"{local:%H:%M}"
-    return _element(moment, zone, f"{_day(moment, zone)} {clock}".strip())
+    return _build_time_element(moment, zone, f"{_format_day(moment, zone)} {clock}".strip())
 
 
-def _day(moment: datetime, zone: ZoneInfo, *, month: str = "%b") -> str:
+def _format_day(moment: datetime, zone: ZoneInfo, *, month: str = "%b") -> str:
     """The day in front of a time: nothing for today, "yesterday", "3 May" or "3 May 2027"."""
     local = moment.astimezone(zone)
     today = now().astimezone(zone).date()
@@ -81,7 +81,7 @@ def _day(moment: datetime, zone: ZoneInfo, *, month: str = "%b") -> str:
             return f"{local.day} {local:{month}}" + ("" if local.year == today.year else f" {local.year}")
 
 
-def _element(moment: datetime, zone: ZoneInfo, text: str) -> str:
+def _build_time_element(moment: datetime, zone: ZoneInfo, text: str) -> str:
     local = moment.astimezone(zone)
     full = f"{local:%A}, {local.day} {local:%B %Y, %H:%M:%S} ({zone.key})"
     return f'<time datetime="{moment.isoformat()}" title="{escape(full)}">{text}</time>'

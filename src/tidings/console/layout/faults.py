@@ -57,24 +57,26 @@ def show_fault(request: AnyRequest, error: Exception) -> Response[Any]:
             return _sign_in(request, pages)
         case RemoteUnavailable(problem=problem):
             heading = AWAY.get(problem.code if problem else "", "The gateway is not responding.")
-            return _page(
+            return _render_error_page(
                 request, pages, 503, heading, "This page tries again automatically every few seconds."
             )
         case NotPermitted() | RemoteProblem():
-            return _refusal(request, pages, error)
+            return _render_rejection(request, pages, error)
         case Forbidden() | ContentTooLarge():
             # Another site's form would then be sent from our own page, together with the session's cookie.
-            return _page(request, pages, error.status, error.detail, offers_again=False)
+            return _render_error_page(request, pages, error.status, error.detail, offers_again=False)
         case Unsendable():
             error = Malformed(f"This form contains an invalid value. {error}", code="malformed_request")
         case UnicodeEncodeError():  # JSON can contain half of a character
             error = Malformed("This form contains an invalid character", code="malformed_request")
         case HTTPException(status_code=HTTPStatus.NOT_FOUND | HTTPStatus.METHOD_NOT_ALLOWED):
-            return _page(request, pages, error.status_code, "Page not found", *_why_missing(request))
+            return _render_error_page(
+                request, pages, error.status_code, "Page not found", *_why_missing(request)
+            )
     answer = render_problem(request, error)
     ours = (answer.status_code or 500) >= HTTPStatus.INTERNAL_SERVER_ERROR
     heading = "The console has an internal error." if ours else answer.content.detail
-    return _page(request, pages, answer.status_code or 500, heading)
+    return _render_error_page(request, pages, answer.status_code or 500, heading)
 
 
 def name_the_gateway(request: AnyRequest, error: Exception) -> Response[Any]:
@@ -87,21 +89,25 @@ def name_the_gateway(request: AnyRequest, error: Exception) -> Response[Any]:
     return render_problem(request, error)
 
 
-def _refusal(request: AnyRequest, pages: Pages, error: NotPermitted | RemoteProblem) -> Response[Any]:
+def _render_rejection(
+    request: AnyRequest, pages: Pages, error: NotPermitted | RemoteProblem
+) -> Response[Any]:
     if isinstance(error, NotPermitted):
-        return _page(request, pages, 403, NO_PERMISSION, refusal(error.scope))
+        return _render_error_page(request, pages, 403, NO_PERMISSION, refusal(error.scope))
     problem = error.problem
     if problem.status == HTTPStatus.UNAUTHORIZED:
         return _sign_in(request, pages)
     if problem.code == "missing_scope":
-        return _page(request, pages, 403, NO_PERMISSION, _lacking(problem.detail))
+        return _render_error_page(
+            request, pages, 403, NO_PERMISSION, _describe_missing_scopes(problem.detail)
+        )
     if problem.code == "unknown_notification":
-        return _page(request, pages, problem.status, "Notification not found", RETAINED)
+        return _render_error_page(request, pages, problem.status, "Notification not found", RETAINED)
     context = request.state.get("context")
     if problem.code in OWNED and context and not context.may(Scope.EVERYTHING):
-        return _page(request, pages, problem.status, problem.detail, OWNED_BY_OTHERS)
+        return _render_error_page(request, pages, problem.status, problem.detail, OWNED_BY_OTHERS)
     faults = [f"{fault.field}: {fault.message}" for fault in problem.errors]
-    return _page(request, pages, problem.status, problem.detail, *faults)
+    return _render_error_page(request, pages, problem.status, problem.detail, *faults)
 
 
 def _why_missing(request: AnyRequest) -> list[str]:
@@ -111,7 +117,7 @@ def _why_missing(request: AnyRequest) -> list[str]:
     return [DAMAGED, RETAINED] if request.scope["path"].startswith("/notifications/") else [DAMAGED]
 
 
-def _lacking(detail: str) -> str:
+def _describe_missing_scopes(detail: str) -> str:
     """The permission that the API's message names, in words."""
     missing = [scope for scope in Scope if scope is not Scope.EVERYTHING and scope in detail]
     return " ".join(map(refusal, missing)) or detail
@@ -132,7 +138,7 @@ def _sign_in(request: AnyRequest, pages: Pages) -> Response[Any]:
     )
 
 
-def _page(
+def _render_error_page(
     request: AnyRequest, pages: Pages, status: int, heading: str, *texts: str, offers_again: bool = True
 ) -> Response[Any]:
     away = status == HTTPStatus.SERVICE_UNAVAILABLE

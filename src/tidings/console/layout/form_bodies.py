@@ -36,7 +36,7 @@ async def read_form(request: AnyRequest) -> None:
                 code="body_too_large",
             )
         # `Request.form` would read any number of fields without a break, and keep them.
-        for name, value in await _decoded(await request.body()):
+        for name, value in await _decode_fields(await request.body()):
             fields.setdefault(name, []).append(value.replace("\r\n", "\n"))
     request.state.form = Form(fields)
 
@@ -50,20 +50,20 @@ async def _is_signed_in(request: AnyRequest) -> bool:
     return True
 
 
-async def _decoded(body: bytes) -> list[tuple[str, str]]:
+async def _decode_fields(body: bytes) -> list[tuple[str, str]]:
     """The fields of a form, with empty ones (URL Standard, "application/x-www-form-urlencoded parsing")."""
     if body.count(b"&") >= MAX_FIELDS:
         raise ContentTooLarge(f"A form can have up to {MAX_FIELDS:,} fields", code="body_too_large")
     fields = []
     for field in filter(None, body.split(b"&")):
         name, _, value = field.partition(b"=")
-        fields.append((await _text(name), await _text(value)))
+        fields.append((await _decode_text(name), await _decode_text(value)))
         if len(body) > AT_ONCE_BYTES:
             await asyncio.sleep(0)
     return fields
 
 
-async def _text(encoded: bytes) -> str:
+async def _decode_text(encoded: bytes) -> str:
     decoded = bytearray()
     start = 0
     while start < len(encoded):

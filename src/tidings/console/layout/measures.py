@@ -61,9 +61,11 @@ class Measure:
         if value is None or (self is DELIVERED and not count):
             return Reading(self.name, self.word, "–")  # noqa: RUF001 - a dash
         note = f"{count:,}" if self.is_share and count else ""
-        return Reading(self.name, self.word, self.written(value), note, self._alarm(count, value, limits))
+        return Reading(
+            self.name, self.word, self.written(value), note, self._choose_alarm_tone(count, value, limits)
+        )
 
-    def _alarm(self, count: int, share: float, limits: ComplaintLimits) -> str:
+    def _choose_alarm_tone(self, count: int, share: float, limits: ComplaintLimits) -> str:
         if self is COMPLAINED and share >= limits.warning:
             return "bad" if share >= limits.critical and count >= SEVERAL else "late"
         if self in LOST and share >= NOTABLE_SHARE and count >= SEVERAL:

@@ -70,8 +70,8 @@ class Pages:
                 "state_words": words.state_words,
                 "name_among": lambda id_, known: next((one.name for one in known if one.id == id_), id_),
                 "why_suppressed": lambda reason: words.SUPPRESSED[reason],
-                "channel": _definition,
-                "channel_options": lambda channels: [(one, _definition(one).name) for one in channels],
+                "channel": _look_up_channel,
+                "channel_options": lambda channels: [(one, _look_up_channel(one).name) for one in channels],
                 "address_or_note": address_or_note,
                 "roles_with": lambda scope: roles_with(Scope(scope)),
             },
@@ -114,7 +114,7 @@ def asset_path(name: str) -> str:
     return f"/assets/{sha256(source(f'layout/{name}').encode()).hexdigest()[:12]}/{name}"
 
 
-def _definition(channel: str) -> ChannelDefinition:
+def _look_up_channel(channel: str) -> ChannelDefinition:
     return CHANNELS[Channel(channel)]
 
 

@@ -34,10 +34,10 @@ async def people_with(context: RequestContext, user_ids: Iterable[str]) -> dict[
 async def names_of(context: RequestContext, user_ids: Iterable[str]) -> dict[str, str]:
     """The name, address or phone number of each person. People without any are left out."""
     people = await people_with(context, user_ids)
-    return {user_id: name for user_id, one in people.items() if (name := _name(one))}
+    return {user_id: name for user_id, one in people.items() if (name := _choose_display_name(one))}
 
 
-def _name(user: User) -> str | None:
+def _choose_display_name(user: User) -> str | None:
     # A team's room has no address that can be shown.
     return user.name or user.address or (user.external_id if user.destinations else None)
 
@@ -51,10 +51,10 @@ async def people_known_as(tidings: Tidings, text: str) -> list[User]:
     """The people with this id, external id, address or phone number; none for an empty text."""
     if not text:
         return []
-    return await or_none(_find(tidings, text), only=NOT_FOUND) or []
+    return await or_none(_find_users(tidings, text), only=NOT_FOUND) or []
 
 
-async def _find(tidings: Tidings, text: str) -> list[User]:
+async def _find_users(tidings: Tidings, text: str) -> list[User]:
     if is_id(text):
         return [await tidings.users.read(text)]
     asked = [tidings.users.find(external_id=text)]

@@ -199,15 +199,17 @@ def _zone_of(request: AnyRequest) -> ZoneInfo:
 
 def session_cookie(token: str | None, *, secure: bool, seconds: int = 0) -> Cookie:
     """The cookie that keeps a person signed in for this many seconds. Without a token, it signs them out."""
-    return _cookie(SESSION, token or "", "strict", secure=secure, seconds=seconds)
+    return _build_cookie(SESSION, token or "", "strict", secure=secure, seconds=seconds)
 
 
 def begun_cookie(value: str | None, *, secure: bool) -> Cookie:
     """The cookie for the return from the OpenID provider. A strict one would not be sent then."""
-    return _cookie(BEGUN, quote(value or ""), "lax", secure=secure, seconds=BEGUN_SECONDS)
+    return _build_cookie(BEGUN, quote(value or ""), "lax", secure=secure, seconds=BEGUN_SECONDS)
 
 
-def _cookie(name: str, value: str, site: Literal["strict", "lax"], *, secure: bool, seconds: int) -> Cookie:
+def _build_cookie(
+    name: str, value: str, site: Literal["strict", "lax"], *, secure: bool, seconds: int
+) -> Cookie:
     key = SECURE + name if secure else name
     age = seconds if value else 0
     return Cookie(key=key, value=value, path="/", httponly=True, secure=secure, samesite=site, max_age=age)

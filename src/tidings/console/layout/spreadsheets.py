@@ -19,9 +19,9 @@ async def download(name: str, rows: AsyncIterator[T], columns: Mapping[str, Call
         "Cache-Control": "no-store",
         "X-Content-Type-Options": "nosniff",
     }
-    marked = {heading: partial(_marked, value) for heading, value in columns.items()}
+    marked = {heading: partial(_format_cell, value) for heading, value in columns.items()}
     return Stream(await as_csv(rows, marked), media_type="text/csv; charset=utf-8", headers=headers)
 
 
-def _marked(value: Callable[[T], object], row: T) -> object:
+def _format_cell(value: Callable[[T], object], row: T) -> object:
     return with_digits_kept(value(row))

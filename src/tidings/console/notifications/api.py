@@ -68,7 +68,7 @@ routes = Routes("/notifications")
 @routes.get()
 async def list_notifications(context: SignedIn, cursor: FromQuery[str | None] = None) -> Response[str]:
     """The notifications that match the filter in the address, newest first."""
-    return await _list(context, await read_list_filter(context.query, context), cursor)
+    return await _render_list_page(context, await read_list_filter(context.query, context), cursor)
 
 
 @routes.post()
@@ -80,13 +80,15 @@ async def filter_notifications(context: SignedIn) -> Response[Any]:
     wanted = await read_list_filter(context.form.query(), context)
     person = wanted.given.get("user_id")
     if wanted.faults or (person and not is_id(person)):
-        return await _list(context, wanted)
+        return await _render_list_page(context, wanted)
     return redirect(wanted.address("/notifications"))
 
 
-async def _list(context: RequestContext, wanted: ListFilter, cursor: str | None = None) -> Response[str]:
+async def _render_list_page(
+    context: RequestContext, wanted: ListFilter, cursor: str | None = None
+) -> Response[str]:
     (page, faults), templates = await asyncio.gather(
-        _page(context, wanted, cursor), _template_ids(context, wanted=not context.region)
+        _fetch_notifications(context, wanted, cursor), _template_ids(context, wanted=not context.region)
     )
     return context.render(
         "notifications/list.html",
@@ -108,15 +110,15 @@ async def download_notifications(context: SignedIn) -> Response[Any]:
     wanted = await read_list_filter(context.query, context)
     if wanted.faults:
         return redirect(wanted.address("/notifications"))
-    columns = {name: _column(name) for name in COLUMNS}
+    columns = {name: _build_field_column(name) for name in COLUMNS}
     if context.may(Scope.USERS_READ):
         columns |= {
             "name": lambda row: getattr(row[1], "name", None),
-            "email": _address(EMAIL_ADDRESS),
+            "email": _build_address_column(EMAIL_ADDRESS),
             "external_id": _external_id,
-            **{kind.name: _address(kind) for kind in SINGLE_KINDS if kind is not EMAIL_ADDRESS},
+            **{kind.name: _build_address_column(kind) for kind in SINGLE_KINDS if kind is not EMAIL_ADDRESS},
         }
-    columns |= {name: _column(name) for name in LAST_COLUMNS}
+    columns |= {name: _build_field_column(name) for name in LAST_COLUMNS}
     rows = _with_people(context, context.tidings.notifications.find(**wanted.asked))
     return await download("notifications", rows, columns)
 
@@ -189,7 +191,7 @@ async def repeat_notification(notification_id: FromPath[UUID], context: SignedIn
     return redirect(f"/notifications/{made.id}")
 
 
-async def _page(
+async def _fetch_notifications(
     context: RequestContext, wanted: ListFilter, cursor: str | None
 ) -> tuple[Notifications, Mapping[str, str]]:
     """One page of the matching notifications, and any errors in the filter."""
@@ -221,11 +223,11 @@ async def _with_people(
         most = ROWS_AT_ONCE
 
 
-def _column(name: str) -> Callable[[Recipient], object]:
+def _build_field_column(name: str) -> Callable[[Recipient], object]:
     return lambda row: getattr(row[0], name)
 
 
-def _address(kind: AddressKind) -> Callable[[Recipient], object]:
+def _build_address_column(kind: AddressKind) -> Callable[[Recipient], object]:
     return lambda row: address_or_note(row[0]) if CHANNELS[row[0].channel].address is kind else None
 
 

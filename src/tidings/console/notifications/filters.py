@@ -89,7 +89,7 @@ def filter_in(query: MultiDict[Any], zone: ZoneInfo) -> ListFilter:
     return ListFilter(given, clocks, asked, faults)
 
 
-def _states(text: str) -> dict[str, Any]:
+def _parse_states(text: str) -> dict[str, Any]:
     groups: Mapping[str, Sequence[str]] = GROUPS
     return asked_for(*(state for name in text.split(",") for state in groups.get(name, [name])))
 
@@ -102,7 +102,7 @@ def _is_true(text: str) -> bool:
 
 _ID = (UUID, "This is not an ID")
 _FIELDS: Final[Mapping[str, tuple[Callable[[str], object], str]]] = {
-    "status": (_states, "Unknown state"),
+    "status": (_parse_states, "Unknown state"),
     "channel": (Channel, "Unknown channel"),
     "template_id": (str, ""),
     "reason": (Reason, "Unknown reason"),

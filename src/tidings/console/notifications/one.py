@@ -116,11 +116,11 @@ async def show_one(
     (one, people, secrets), explained, (content, lost), events = await asyncio.gather(
         _with_people(context, notification_id),
         context.tidings.notifications.explain(notification_id),
-        _content(context, notification_id, view),
-        _events(context, notification_id),
+        _fetch_content(context, notification_id, view),
+        _fetch_digest_events(context, notification_id),
     )
     recipient = people.get(one.user_id)
-    newer = await _newer(context, explained)
+    newer = await _fetch_latest_repeat(context, explained)
     typed, faults = (refused.typed, refused.faults) if refused else ({}, {})
     rendered = content.on(one.channel) if content else None
     attempts = [step for step in one.timeline if step.attempt or step.provider]
@@ -147,7 +147,7 @@ async def show_one(
         new_address=changed_address(one, recipient),
         newer=newer,
         others_wait=one.status is Status.CANCELLED and await _others_wait(context, one),
-        sender=_sender(explained),
+        sender=_find_sender_name(explained),
         scenes=list(timeline.story(explained)),
         remarks=list(timeline.REMARKS),
         without_codes=timeline.without_codes,
@@ -156,10 +156,10 @@ async def show_one(
         view=view if view in views else "",
         content=content,
         rendered=rendered,
-        sources=_sources(rendered) if rendered else {},
+        sources=_collect_sources(rendered) if rendered else {},
         lost=lost,
         images=images,
-        live=_moves(one),
+        live=_can_still_change(one),
         expired=one.expires_at is not None and one.expires_at <= now(),
         key=new_id(),
         again=again,
@@ -178,7 +178,7 @@ async def _with_people(
     return one, *await asyncio.gather(people, deleted_secrets(context, one))
 
 
-async def _events(context: RequestContext, notification_id: UUID) -> Notifications:
+async def _fetch_digest_events(context: RequestContext, notification_id: UUID) -> Notifications:
     """The newest events of a digest; none for other notifications."""
     page = context.tidings.notifications.find(digest_id=notification_id).page(limit=SHOWN_EVENTS)
     return await optional(page, Notifications(notifications=[]))
@@ -192,7 +192,7 @@ async def _others_wait(context: RequestContext, one: Notification) -> bool:
     return bool((await optional(page, Notifications(notifications=[]))).notifications)
 
 
-async def _content(
+async def _fetch_content(
     context: RequestContext, notification_id: UUID, view: str
 ) -> tuple[NotificationContent | None, str | None]:
     """The content, or why it cannot be shown. Beside the timeline, it is left out if it takes long."""
@@ -208,26 +208,26 @@ async def _content(
     return (None, content.detail) if isinstance(content, Rejection) else (content, None)
 
 
-async def _newer(context: RequestContext, found: Explanation) -> Notification | None:
+async def _fetch_latest_repeat(context: RequestContext, found: Explanation) -> Notification | None:
     """The last notification that repeats this one. Its state is what support needs to know."""
     if not found.replays:
         return None
     return await or_none(context.tidings.notifications.read(max(found.replays)))
 
 
-def _sender(found: Explanation) -> str:
+def _find_sender_name(found: Explanation) -> str:
     """The named sender of an email, as the worker noted it last; empty for the installation's own sender."""
     details = [step.detail or "" for step in found.steps if step.step == Step.RENDER]
     return details[-1].removeprefix("from ") if details and details[-1].startswith("from ") else ""
 
 
-def _sources(rendered: RenderedMessage) -> dict[str, str]:
+def _collect_sources(rendered: RenderedMessage) -> dict[str, str]:
     """The parts of an email by heading, or any other content as JSON."""
     pages = {"HTML": getattr(rendered, "html", None), "Text": getattr(rendered, "text", None)}
     given = {heading: text for heading, text in pages.items() if text}
     return given or {"JSON": indented(rendered)}
 
 
-def _moves(one: Notification) -> bool:
+def _can_still_change(one: Notification) -> bool:
     """Whether new steps can arrive while the page is open."""
     return not one.settled or (one.status is Status.SENT and now() - one.updated_at < RECEIPTS_WITHIN)

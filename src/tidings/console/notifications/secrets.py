@@ -39,11 +39,14 @@ async def deleted_secrets(context: RequestContext, one: Notification) -> Deleted
             name = path[: row.start()] + ROWS
             rows[name] = str(max(int(rows.get(name, 0)), int(row[1]) + 1))
     return DeletedSecrets(
-        _only(await _shape(context, one), ROOT, {_ROW.sub("[]", path) for path in paths}), rows
+        _prune_shape(
+            await _fetch_template_shape(context, one), ROOT, {_ROW.sub("[]", path) for path in paths}
+        ),
+        rows,
     )
 
 
-async def _shape(context: RequestContext, one: Notification) -> Shape:
+async def _fetch_template_shape(context: RequestContext, one: Notification) -> Shape:
     """All variables of the template; plain texts if it cannot be read."""
     try:
         found = await context.tidings.authoring.template(one.template_id, version=one.template_version)
@@ -55,14 +58,14 @@ async def _shape(context: RequestContext, one: Notification) -> Shape:
     return Shape(FieldKind.GROUP, members={name: Shape(FieldKind.TEXT) for name in sorted(names)})
 
 
-def _only(shape: Shape, name: str, wanted: Collection[str]) -> Shape:
+def _prune_shape(shape: Shape, name: str, wanted: Collection[str]) -> Shape:
     """The shape with only these paths."""
     if name in wanted:
         return replace(shape, secret=True)
     members = {
-        key: _only(member, f"{name}.{key}", wanted)
+        key: _prune_shape(member, f"{name}.{key}", wanted)
         for key, member in shape.members.items()
         if any(one == f"{name}.{key}" or is_below(one, f"{name}.{key}") for one in wanted)
     }
-    item = None if shape.item is None else _only(shape.item, f"{name}[]", wanted)
+    item = None if shape.item is None else _prune_shape(shape.item, f"{name}[]", wanted)
     return replace(shape, members=members, item=item)

@@ -33,9 +33,9 @@ async def ask_first(context: SignedIn) -> Response[Any]:
     """Ask for confirmation, with the number of notifications that would be cancelled."""
     wanted = await read_list_filter(context.query, context)
     if wanted.faults:
-        return _back(wanted)
+        return _redirect_to_list(wanted)
     planned = await context.tidings.notifications.cancel_many(
-        NewCancels(filter=_waiting(wanted), dry_run=True)
+        NewCancels(filter=_build_waiting_filter(wanted), dry_run=True)
     )
     return context.render(
         "notifications/stop.html", filter=wanted, waiting=planned.left, most=MAX_LEFT, progress=None
@@ -50,9 +50,9 @@ async def stop_some(context: SignedIn) -> Response[Any]:
     before = uuid_of(form.text("before"))
     reason = form.text("note").strip()
     if wanted.faults:
-        return _back(wanted)
+        return _redirect_to_list(wanted)
     answer = await context.tidings.notifications.cancel_many(
-        NewCancels(filter=_waiting(wanted), before=before, reason=reason[:200] or None)
+        NewCancels(filter=_build_waiting_filter(wanted), before=before, reason=reason[:200] or None)
     )
     # The form has the results of the previous pages.
     progress = StopProgress(
@@ -70,10 +70,10 @@ async def stop_some(context: SignedIn) -> Response[Any]:
     )
 
 
-def _back(wanted: ListFilter) -> Redirect:
+def _redirect_to_list(wanted: ListFilter) -> Redirect:
     """Back to the list, which shows the error. Without a part of its filter, more would be cancelled."""
     return redirect(wanted.address("/notifications"))
 
 
-def _waiting(wanted: ListFilter) -> NotificationFilter:
+def _build_waiting_filter(wanted: ListFilter) -> NotificationFilter:
     return NotificationFilter(**{"status": GROUPS["waiting"], **wanted.asked})

@@ -94,12 +94,12 @@ def story(found: Explanation) -> Iterator[TimelineRow]:
     passed: list[tuple[str, ExplainedStep]] = []
     for step, following in zip_longest(found.steps, found.steps[1:]):
         if _is_quiet(step) or _says_the_same(step, following):
-            passed.append((_name(step), step))
+            passed.append((_name_step(step), step))
             continue
         yield from _taken_together(passed)
         passed = []
-        link, text = _link(step, found.dead_letter_id)
-        yield TimelineRow(step, _name(step), _tone(step), _detail(step), link, text)
+        link, text = _build_link(step, found.dead_letter_id)
+        yield TimelineRow(step, _name_step(step), _choose_tone(step), _describe_step(step), link, text)
     yield from _taken_together(passed)
 
 
@@ -123,7 +123,7 @@ def _is_quiet(step: ExplainedStep) -> bool:
     return step.step not in MATTERS and (went_on or taken)
 
 
-def _name(step: ExplainedStep) -> str:
+def _name_step(step: ExplainedStep) -> str:
     match step.step:
         case Step.STATUS if step.reason in REMARKS:
             return REMARKS[step.reason][0]
@@ -138,13 +138,13 @@ def _name(step: ExplainedStep) -> str:
             return NAMES.get(Step(step.step), "") if step.step in NAMES else in_words(step.step).capitalize()
 
 
-def _tone(step: ExplainedStep) -> str:
+def _choose_tone(step: ExplainedStep) -> str:
     if step.reason in REMARKS:
         return REMARKS[step.reason][1]
     return label_of(step.status, step.reason).tone if step.status else _TONES.get(step.verdict, "")
 
 
-def _detail(step: ExplainedStep) -> str:
+def _describe_step(step: ExplainedStep) -> str:
     """The text of a step. Ids that have a link are left out, and codes are written in words."""
     text = step.detail or ""
     match step.step:
@@ -160,7 +160,7 @@ def _detail(step: ExplainedStep) -> str:
             return in_words(text) if text in _REASONS else without_codes(text)
 
 
-def _link(step: ExplainedStep, dead_letter_id: UUID | None) -> tuple[str | None, str]:
+def _build_link(step: ExplainedStep, dead_letter_id: UUID | None) -> tuple[str | None, str]:
     if step.step == Step.DEAD_LETTER:
         return f"/dead-letters/{dead_letter_id}", "Open the dead letter"
     named = _ID.search(step.detail or "") if step.step in {Step.REPLAY, Step.FALLBACK} else None

@@ -48,7 +48,9 @@ async def overview(
         _earlier_than(context, span.earlier),
     )
     if not counted.counts and not (await context.tidings.notifications.find().page(limit=1)).notifications:
-        return context.render("overview/welcome.html", needs=needs, request=await _request(context, console))
+        return context.render(
+            "overview/welcome.html", needs=needs, request=await _build_sample_request(context, console)
+        )
     chart = draw(counted.periods, choice, context.zone)
     total = sum(bar.total for bar in chart.bars)
     sums = [sum(bar.counts[place] for bar in chart.bars) for place in range(len(OUTCOMES))]
@@ -59,7 +61,7 @@ async def overview(
         choice=choice,
         period=period if period in CHOICES else "day",
         total=total,
-        all=_listed(context, span),
+        all=_build_list_url(context, span),
         comparison=compared(total, sum(bar.earlier for bar in chart.bars) if before else 0, choice.before),
         failed=failed_share(sums),
         alarming=alarming,
@@ -68,17 +70,21 @@ async def overview(
         waiting=waiting_in(backlog) if backlog else None,
         chart=chart,
         days=[day_name(bar.since, context.zone) for bar in chart.bars],
-        links=[_listed(context, bar) for bar in chart.bars],
+        links=[_build_list_url(context, bar) for bar in chart.bars],
         outcomes=[
             {
                 "of": outcome,
                 "count": sums[place],
-                "link": _listed(context, span, status=",".join(outcome.statuses)),
+                "link": _build_list_url(context, span, status=",".join(outcome.statuses)),
             }
             for place, outcome in enumerate(OUTCOMES)
         ],
         templates=[
-            {"id": one.name, "count": one.counts.total, "link": _listed(context, span, template_id=one.name)}
+            {
+                "id": one.name,
+                "count": one.counts.total,
+                "link": _build_list_url(context, span, template_id=one.name),
+            }
             for one in templates.groups[:MAX_TEMPLATES]
         ],
         needs=needs,
@@ -91,14 +97,14 @@ async def _earlier_than(context: RequestContext, at: datetime) -> bool:
     return bool(before.counts)
 
 
-def _listed(context: RequestContext, time: ChartSpan | Bar, **more: str) -> str:
+def _build_list_url(context: RequestContext, time: ChartSpan | Bar, **more: str) -> str:
     wanted = {"since": format_time(time.since), "until": format_time(time.until), **more}
     if not context.session.sandbox:  # with both permissions, only live notifications are counted
         wanted["sandbox"] = "false"
     return f"/notifications?{urlencode(wanted)}"
 
 
-async def _request(context: RequestContext, console: ConsoleSettings) -> dict[str, str]:
+async def _build_sample_request(context: RequestContext, console: ConsoleSettings) -> dict[str, str]:
     """The shell command that sends a first email."""
     people = (await context.tidings.users.find().page(limit=1)).users if context.may("users:read") else []
     shown = {

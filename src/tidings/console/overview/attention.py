@@ -101,7 +101,7 @@ def of_dead_letters(found: DeadLetterGroups, *, most: int) -> Iterable[Attention
         yield AttentionItem(
             plural(one.count, "dead letter") + _templates_of(one),
             link=f"/dead-letters?{one.query}" if one.query else "/dead-letters",
-            detail=_explained(one),
+            detail=_explain_cause(one),
             since=one.last_at,
             count=0 if found.more else one.count,
         )
@@ -126,7 +126,7 @@ def _templates_of(cause: DeadLetterCause) -> str:
     return f" from the template{'s' if names[1:] else ''} {listed(names)}"
 
 
-def _explained(cause: DeadLetterCause) -> str:
+def _explain_cause(cause: DeadLetterCause) -> str:
     if cause.reason in _OF_TEMPLATES:
         return ": ".join(filter(None, (cause_of(cause.reason).happened, cause.words)))
     return cause.words or in_words(cause.reason)

@@ -101,22 +101,22 @@ def draw(periods: Sequence[Period], choice: TimeChoice, zone: ZoneInfo) -> Chart
     top, step = scale(max(sum(one.counts.values()) for one in (*shown, *earlier)))
     slot = 100 / len(shown)
     bars = [
-        _bar(one, before, place * slot, slot, top)
+        _build_bar(one, before, place * slot, slot, top)
         for place, (one, before) in enumerate(zip(shown, earlier, strict=True))
     ]
     most_failed = next(share for share in SHARES if share >= max(bar.failed for bar in bars))
     return Chart(
-        bars=[replace(bar, failures=_failures(bar.failed / most_failed)) for bar in bars],
+        bars=[replace(bar, failures=_build_failure_segment(bar.failed / most_failed)) for bar in bars],
         slot=round(slot, 3),
         width=round(slot * (1 - GAP), 3),
-        lines=[Label(_y(value, top), f"{value:,}") for value in range(0, top + 1, step)],
-        times=list(_times(bars, choice, zone)),
-        earlier=_path(bars, slot, top),
+        lines=[Label(_scale_to_y(value, top), f"{value:,}") for value in range(0, top + 1, step)],
+        times=list(_build_time_labels(bars, choice, zone)),
+        earlier=_trace_earlier_totals(bars, slot, top),
         most_failed=most_failed,
     )
 
 
-def _bar(period: Period, earlier: Period, place: float, slot: float, top: int) -> Bar:
+def _build_bar(period: Period, earlier: Period, place: float, slot: float, top: int) -> Bar:
     counts = [outcome.count(period.counts) for outcome in OUTCOMES]
     segments = []
     ground = 100.0
@@ -138,27 +138,27 @@ def _bar(period: Period, earlier: Period, place: float, slot: float, top: int) -
     )
 
 
-def _failures(part: float) -> Segment | None:
+def _build_failure_segment(part: float) -> Segment | None:
     """The bar in the strip below, which is this part of its height."""
     height = max(MIN_FAILED, 100 * part) if part else 0
     return Segment("bad", round(100 - height, 3), round(height, 3)) if height else None
 
 
-def _y(value: int, top: int) -> float:
+def _scale_to_y(value: int, top: int) -> float:
     return round(100 - 100 * value / top, 3)
 
 
-def _path(bars: Sequence[Bar], slot: float, top: int) -> str:
+def _trace_earlier_totals(bars: Sequence[Bar], slot: float, top: int) -> str:
     """A line of steps at the height of each earlier total, starting with the first known one."""
     steps: list[str] = []
     for bar in bars:
         if steps or bar.earlier:
-            height = _y(bar.earlier, top)
+            height = _scale_to_y(bar.earlier, top)
             steps.append(f"{f'V{height}' if steps else f'M{bar.slot} {height}'}H{bar.slot + slot:.3f}")
     return "".join(steps)
 
 
-def _times(bars: Sequence[Bar], choice: TimeChoice, zone: ZoneInfo) -> Iterable[Label]:
+def _build_time_labels(bars: Sequence[Bar], choice: TimeChoice, zone: ZoneInfo) -> Iterable[Label]:
     """Labels at Mondays, midnights or some hours, in the reader's time zone."""
     whole = bars[-1].until - bars[0].since
     hours = -(-len(bars) // MAX_TIMES)

@@ -35,11 +35,11 @@ WAIT_SECONDS: Final = 0.04
 log = structlog.get_logger(__name__)
 
 
-async def _installation(context: RequestContext) -> Iterable[attention.AttentionItem]:
+async def _check_installation(context: RequestContext) -> Iterable[attention.AttentionItem]:
     return attention.of_diagnosis(await context.tidings.diagnosis.read())
 
 
-async def _providers(context: RequestContext) -> Iterable[attention.AttentionItem]:
+async def _check_providers(context: RequestContext) -> Iterable[attention.AttentionItem]:
     return attention.of_providers(await context.tidings.providers.read())
 
 
@@ -50,32 +50,32 @@ async def _dead_letters(context: RequestContext) -> Iterable[attention.Attention
     )
 
 
-async def _endpoints(context: RequestContext) -> Iterable[attention.AttentionItem]:
+async def _check_endpoints(context: RequestContext) -> Iterable[attention.AttentionItem]:
     return attention.of_endpoints((await context.tidings.callbacks.find().page(limit=200)).endpoints)
 
 
-async def _complaints(context: RequestContext) -> Iterable[attention.AttentionItem]:
+async def _check_complaints(context: RequestContext) -> Iterable[attention.AttentionItem]:
     # A week would hide a bad day, and a day would hide a newsletter of the day before.
     starts = {name: span_of(PERIODS[name], context.zone, now()).since for name in ("week", "day")}
     read = context.tidings.statistics.results
     return attention.of_complaints({name: await read(since=since) for name, since in starts.items()})
 
 
-async def _backlog(context: RequestContext) -> Iterable[Backlog]:
+async def _fetch_backlog(context: RequestContext) -> Iterable[Backlog]:
     return [await context.tidings.statistics.backlog()]
 
 
 DiagnosticCheck = Callable[[RequestContext], Awaitable[Iterable[attention.AttentionItem]]]
 FindingSource = Callable[[RequestContext], Awaitable[Iterable[Any]]]
 _CHECKS: Final[dict[DiagnosticCheck, str]] = {
-    _installation: "metrics:read",
-    _providers: "metrics:read",
-    _complaints: "notifications:read",
+    _check_installation: "metrics:read",
+    _check_providers: "metrics:read",
+    _check_complaints: "notifications:read",
     _dead_letters: "dead-letters:read",
-    _endpoints: "callbacks:read",
+    _check_endpoints: "callbacks:read",
 }
 """The requests, the most urgent first, each with the scope that it needs."""
-_QUICK: Final = (_providers, _dead_letters, _endpoints)
+_QUICK: Final = (_check_providers, _dead_letters, _check_endpoints)
 """The requests that every page can make, for its navigation. A diagnosis takes seconds."""
 
 
@@ -138,7 +138,7 @@ class Findings:
 
     async def backlog(self, context: RequestContext) -> Backlog | None:
         """The waiting notifications. None without a recent response."""
-        cached = await self._wait_for_findings(context, _backlog)
+        cached = await self._wait_for_findings(context, _fetch_backlog)
         return None if cached.found is None or cached.is_older_than(GOOD_SECONDS) else cached.found[0]
 
     def _refresh_if_stale(

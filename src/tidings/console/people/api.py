@@ -46,7 +46,7 @@ async def people(
 ) -> Response[str]:
     """People, newest first."""
     asked = {"email": email.strip(), "external_id": external_id.strip(), "locale": locale.strip()}
-    return await _listed(context, asked, cursor)
+    return await _render_list_page(context, asked, cursor)
 
 
 @routes.post()
@@ -56,7 +56,7 @@ async def find_people(context: SignedIn) -> Response[str]:
     text = form.text("text").strip()
     locale = form.text("locale").strip()
     if not text:
-        return await _listed(context, {"locale": locale})
+        return await _render_list_page(context, {"locale": locale})
     users = await context.tidings.users.search(text[:MAX_CHARACTERS], limit=MAX_FOUND)
     people = [one for one in users if not locale or (one.locale or "").casefold() == locale.casefold()]
     more = len(users) == MAX_FOUND
@@ -88,7 +88,7 @@ async def person(
     if is_id(user_id):
         asking = asyncio.gather(
             read_person(context, UUID(user_id), all_categories=True),
-            _sent(context, user_id, wanted, cursor=cursor),
+            _fetch_notifications(context, user_id, wanted, cursor=cursor),
             _topics_of(context, UUID(user_id)),
             optional(context.tidings.broadcasts.find(user_id=UUID(user_id)).page(limit=BROADCASTS), None),
         )
@@ -119,7 +119,9 @@ async def person(
     )
 
 
-async def _listed(context: RequestContext, asked: dict[str, str], cursor: str = "") -> Response[str]:
+async def _render_list_page(
+    context: RequestContext, asked: dict[str, str], cursor: str = ""
+) -> Response[str]:
     """A page of the people who match a filter, or the error in the filter."""
     wanted: dict[str, Any] = {name: value or None for name, value in asked.items()}
     page = await submit(context.tidings.users.find(**wanted).page(cursor=cursor or None))
@@ -130,7 +132,7 @@ async def _listed(context: RequestContext, asked: dict[str, str], cursor: str = 
     )
 
 
-async def _sent(
+async def _fetch_notifications(
     context: RequestContext, user_id: str, wanted: dict[str, Any], *, cursor: str
 ) -> Notifications:
     """The notifications sent to a person. If no template can have the typed name, there are none."""

@@ -69,7 +69,7 @@ async def show_details(
     user_id: PersonId, context: SignedIn, *, saved: FromQuery[bool] = False
 ) -> Response[str]:
     """A person's details."""
-    return await _details(user_id, context, saved=saved)
+    return await _render_details_form(user_id, context, saved=saved)
 
 
 @routes.post("/details")
@@ -80,14 +80,16 @@ async def change_details(user_id: PersonId, context: SignedIn) -> Response[Any]:
         saved = await submit(context.tidings.users.change_with_warnings(user_id, change_in(form)))
     except msgspec.DecodeError as error:
         faults = {"attributes": f"This is not a JSON object: {error}"}
-        return await _details(user_id, context, form=form, faults=faults)
+        return await _render_details_form(user_id, context, form=form, faults=faults)
     if isinstance(saved, Rejection):
         faults = saved.faults(lambda path: path.partition(".")[0].removeprefix("$"))
-        return await _details(user_id, context, form=form, faults=faults)
+        return await _render_details_form(user_id, context, form=form, faults=faults)
     if effects := describe_effects(form, *saved):
         # They can contain names, which must not be in the address of a page.
         has_parts = any(form.text(part) for part in PARTS)
-        return await _details(user_id, context, saved=True, effects=effects, had_name_parts=has_parts)
+        return await _render_details_form(
+            user_id, context, saved=True, effects=effects, had_name_parts=has_parts
+        )
     return redirect(f"/people/{user_id}/details?saved=true")
 
 
@@ -104,7 +106,7 @@ async def export(user_id: PersonId, context: SignedIn, *, paired: FromQuery[bool
 async def ask_to_erase(user_id: PersonId, context: SignedIn) -> Response[str]:
     """Ask for confirmation, and explain what erasing a person does."""
     context.require(Scope.USERS_WRITE)
-    return await _erasing(user_id, context)
+    return await _render_erase_page(user_id, context)
 
 
 @routes.post("/erase")
@@ -113,7 +115,7 @@ async def erase(user_id: PersonId, context: SignedIn) -> Response[Any]:
     user = await context.tidings.users.read(user_id)
     typed = context.form.text("typed").strip()
     if user.erased_at is None and typed.lower() != (user.email or str(user.id)).lower():
-        return await _erasing(user_id, context, typed=typed)
+        return await _render_erase_page(user_id, context, typed=typed)
     remaining = await context.tidings.users.erase(user_id, include_paired=bool(context.form.text("paired")))
     if remaining:
         return context.render("people/remaining.html", remaining=remaining)
@@ -158,7 +160,7 @@ async def _preferences_page(
     )
 
 
-async def _details(
+async def _render_details_form(
     user_id: UUID, context: RequestContext, *, form: Form | None = None, **values: object
 ) -> Response[str]:
     known = await read_person(context, user_id)
@@ -177,7 +179,9 @@ async def _details(
     )
 
 
-async def _erasing(user_id: UUID, context: RequestContext, *, typed: str | None = None) -> Response[str]:
+async def _render_erase_page(
+    user_id: UUID, context: RequestContext, *, typed: str | None = None
+) -> Response[str]:
     known = await read_person(context, user_id)
     status = 200 if typed is None else 422
     return context.render("people/erase.html", status=status, known=known, typed=typed, tab="details")

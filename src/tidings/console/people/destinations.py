@@ -29,7 +29,7 @@ async def show_destinations(
     user_id: PersonId, context: SignedIn, *, saved: FromQuery[bool] = False
 ) -> Response[str]:
     """A person's destinations, and the form that adds one."""
-    return await _page(user_id, context, saved=saved)
+    return await _render_destinations_page(user_id, context, saved=saved)
 
 
 @routes.post()
@@ -42,20 +42,22 @@ async def add_destination(user_id: PersonId, context: SignedIn) -> Response[Any]
         "name": form.text("name").strip() or None,
     }
     if not typed["address"]:  # after an error page or a new sign-in, too
-        return await _page(user_id, context, faults={"address": "Enter the address"})
+        return await _render_destinations_page(user_id, context, faults={"address": "Enter the address"})
     if typed["provider"] not in DESTINATION_PROVIDERS:
-        return await _page(user_id, context, faults={"": "Choose a provider from the list"})
+        return await _render_destinations_page(
+            user_id, context, faults={"": "Choose a provider from the list"}
+        )
     try:
         new = msgspec.convert(typed, NewDestination)
     except msgspec.ValidationError as error:
         field = "name" if "$.name" in str(error) else "address"
-        return await _page(user_id, context, faults={field: f"This {field} is too long"})
+        return await _render_destinations_page(user_id, context, faults={field: f"This {field} is too long"})
     added = await submit(context.tidings.users.add_destination(user_id, new), unless=NOT_ALLOWED)
     if isinstance(added, Rejection):
         faults = added.faults(lambda field: field if field in {"address", "name"} else "")
-        return await _page(user_id, context, faults=faults)
+        return await _render_destinations_page(user_id, context, faults=faults)
     if added.secret:
-        return await _page(user_id, context, saved=True, secret=added.secret)
+        return await _render_destinations_page(user_id, context, saved=True, secret=added.secret)
     return redirect(f"/people/{user_id}/destinations?saved=true")
 
 
@@ -68,7 +70,9 @@ async def remove_destination(
     return redirect(f"/people/{user_id}/destinations")
 
 
-async def _page(user_id: UUID, context: RequestContext, **values: object) -> Response[str]:
+async def _render_destinations_page(
+    user_id: UUID, context: RequestContext, **values: object
+) -> Response[str]:
     known = await read_person(context, user_id)
     typed = context.form.typed() if "faults" in values else {}
     return context.render_form(

@@ -34,14 +34,16 @@ def change_in(form: Form) -> UserPatch:
     Raises:
         DecodeError: the attributes are not a JSON object.
     """
-    were = _texts(form, "_was")
-    typed = _texts(form)
+    were = _read_text_fields(form, "_was")
+    typed = _read_text_fields(form)
     typed |= names.follow_correction(were, typed)
     changes: dict[str, Any] = {name: text or None for name, text in typed.items() if text != were[name]}
     if form.text("confirmed") and any(changes.get(name) for name in SINGLE_FIELDS):
         changes["confirmed"] = True
     parts = {part: changes.pop(part) for part in names.PARTS if part in changes}
-    others = difference(_attributes(form.text("attributes_was")), _attributes(form.text("attributes")))
+    others = difference(
+        _parse_attributes(form.text("attributes_was")), _parse_attributes(form.text("attributes"))
+    )
     if parts or others:
         changes["attributes"] = parts | others
     return UserPatch(**changes)
@@ -49,8 +51,8 @@ def change_in(form: Form) -> UserPatch:
 
 def describe_effects(form: Form, saved: User, warnings: list[RequestWarning]) -> list[str]:
     """Sentences about what saving the form has done, or has not done, beyond storing its fields."""
-    were = _texts(form, "_was")
-    typed = _texts(form)
+    were = _read_text_fields(form, "_was")
+    typed = _read_text_fields(form)
     has_edited_name = any(typed[name] != were[name] for name in names.NAMES)
     sentences = names.describe_changes(typed, saved) if has_edited_name else []
     if typed["external_id"] not in {"", were["external_id"], saved.external_id}:
@@ -75,9 +77,9 @@ def difference(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]
     }
 
 
-def _texts(form: Form, end: str = "") -> dict[str, str]:
+def _read_text_fields(form: Form, end: str = "") -> dict[str, str]:
     return {name: form.text(name + end).strip() for name in (*FIELDS, *names.PARTS)}
 
 
-def _attributes(text: str) -> dict[str, Any]:
+def _parse_attributes(text: str) -> dict[str, Any]:
     return msgspec.json.decode(text.strip() or "{}", type=dict[str, Any])

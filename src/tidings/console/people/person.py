@@ -78,9 +78,9 @@ async def read_person(context: RequestContext, user_id: UUID, *, all_categories:
     """
     tidings = context.tidings
     user, contact, backlog = await asyncio.gather(
-        tidings.users.read(user_id), or_none(context.tidings.users.contact(user_id)), _backlog(context)
+        tidings.users.read(user_id), or_none(context.tidings.users.contact(user_id)), _fetch_backlog(context)
     )
-    known = _senders(user)
+    known = _list_sender_categories(user)
     if all_categories or user.preferences.categories:
         known += (await tidings.categories.find().page(limit=200)).categories
     channels = context.channels
@@ -113,13 +113,13 @@ def _by_cause(found: Iterable[ChannelBacklog]) -> list[Delay]:
     return [*delays.values()]
 
 
-def _senders(user: User) -> list[Category]:
+def _list_sender_categories(user: User) -> list[Category]:
     """The senders about which the person has made a choice, as categories."""
     keys = filter(is_sender_key, user.preferences.categories)
     return [Category(id=key, name=f"Everything from “{key.partition(':')[2]}”") for key in keys]
 
 
-async def _backlog(context: RequestContext) -> Backlog | None:
+async def _fetch_backlog(context: RequestContext) -> Backlog | None:
     """The waiting notifications of all people. None if the reader lacks the permission, or on an error."""
     if not context.may(Scope.NOTIFICATIONS_READ):
         return None

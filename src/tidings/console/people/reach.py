@@ -56,7 +56,7 @@ def reach_of(
     user: User, contact: Contact | None, categories: Iterable[Category], channels: Sequence[Channel]
 ) -> Reach:
     """The result that a worker would get. Suppressed devices are missing in `contact`."""
-    lacks = {channel: lack for channel in channels if (lack := _lack(user, contact, channel))}
+    lacks = {channel: lack for channel in channels if (lack := _find_why_unreachable(user, contact, channel))}
     off = [*_switched_off(user, contact, categories, channels)]
     return Reach(
         gets=[channel for channel in channels if channel not in lacks],
@@ -66,7 +66,7 @@ def reach_of(
     )
 
 
-def _lack(user: User, contact: Contact | None, channel: Channel) -> UnreachableChannel | None:
+def _find_why_unreachable(user: User, contact: Contact | None, channel: Channel) -> UnreachableChannel | None:
     if contact is None or not CHANNELS[channel].reaches(user):
         return UnreachableChannel("absent")
     obstacle = find_obstacle(contact, None, channel, ANY_SENDER)

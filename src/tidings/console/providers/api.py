@@ -20,13 +20,13 @@ async def providers(context: SignedIn) -> Response[str]:
         answer=summarise_providers(states.channels),
         checked_at=states.checked_at,
         channels=[
-            {"name": one.channel, "gap": one.gap, "rows": [_row(each) for each in one.providers]}
+            {"name": one.channel, "gap": one.gap, "rows": [_build_row(each) for each in one.providers]}
             for one in states.channels
         ],
     )
 
 
-def _row(provider: ProviderState) -> dict[str, object]:
+def _build_row(provider: ProviderState) -> dict[str, object]:
     recent = provider.recent
     standing = provider_mark(provider)
     return {

@@ -74,10 +74,10 @@ def summarise_providers(channels: Sequence[ChannelStates]) -> str:
     named = "; ".join(f"{provider.name} {standing.does}" for standing, provider, _ in worst[:MAX_NAMED])
     more = f"; {len(worst) - MAX_NAMED} more have problems" if len(worst) > MAX_NAMED else ""
     lead = whose.pop() if len(whose) == 1 else "There are problems on both sides"
-    return f"{lead}: {named}{more}. {_meanwhile(*worst[0])}"
+    return f"{lead}: {named}{more}. {_describe_impact(*worst[0])}"
 
 
-def _meanwhile(standing: ProviderMark, provider: ProviderState, channel: ChannelStates) -> str:
+def _describe_impact(standing: ProviderMark, provider: ProviderState, channel: ChannelStates) -> str:
     """The effect on notifications. A device or a destination can only be reached through its provider."""
     if standing in {PROBED, SHAKY}:
         return "Failed calls are retried automatically."

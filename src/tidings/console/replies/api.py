@@ -22,7 +22,7 @@ routes = Routes("/replies")
 @routes.get()
 async def replies(context: SignedIn, cursor: FromQuery[str | None] = None) -> Response[str]:
     """The replies, newest first."""
-    return await _list(context, cursor=cursor)
+    return await _render_list_page(context, cursor=cursor)
 
 
 @routes.post("/stop")
@@ -36,7 +36,7 @@ async def stop(context: SignedIn) -> Response[Any]:
     new = NewSuppression(phone=context.form.text("phone"), reason=reason, source=source)
     entry = await submit(context.tidings.suppressions.add(new), only={INVALID_FIELDS})
     if isinstance(entry, Rejection):
-        return await _list(context, fault=entry.first_error)
+        return await _render_list_page(context, fault=entry.first_error)
     return redirect(f"/suppressions/{entry.id}")
 
 
@@ -47,7 +47,9 @@ async def delete(reply_id: FromPath[UUID], context: SignedIn) -> Redirect:
     return redirect("/replies")
 
 
-async def _list(context: RequestContext, *, cursor: str | None = None, fault: str = "") -> Response[str]:
+async def _render_list_page(
+    context: RequestContext, *, cursor: str | None = None, fault: str = ""
+) -> Response[str]:
     page = await context.tidings.replies.find().page(cursor=cursor, limit=REPLIES)
     return context.render_form(
         "replies/replies.html",

@@ -43,7 +43,7 @@ async def results(context: SignedIn) -> Response[str]:
     )
     chosen = (view.measure,) if view.measure and view.measure not in {TOTAL, COMPLAINED} else LOST
     charted = [one for one in ((TOTAL,), chosen, (COMPLAINED,)) if one[0].applies(found) and found.periods]
-    applying = _columns([found], view)
+    applying = _choose_columns([found], view)
     return context.render(
         "results/results.html",
         given=view.given,
@@ -52,7 +52,7 @@ async def results(context: SignedIn) -> Response[str]:
         in_utc=zone.key != context.zone.key,
         periods=[(name, one.words) for name, one in PERIODS.items()],
         split=view.split.value,
-        dimensions=[_chip(field, names[field], view.given.get(field)) for field in DIMENSIONS],
+        dimensions=[_build_filter_chip(field, names[field], view.given.get(field)) for field in DIMENSIONS],
         used=[one.name for one in by_channel.groups],
         days=[day_name(one.since, zone) for one in found.periods if one.counts.total and by is Interval.DAY],
         total=found.counts.total,
@@ -64,27 +64,27 @@ async def results(context: SignedIn) -> Response[str]:
             for period in found.periods
             if period.counts.total
         ],
-        table=_table(found, view, names[view.split]),
-        listed=_listed(context, found, view),
+        table=_build_table(found, view, names[view.split]),
+        listed=_build_list_url(context, found, view),
     )
 
 
-def _chip(field: ResultSplit, names: Mapping[str, str], chosen: str | None) -> dict[str, Any]:
+def _build_filter_chip(field: ResultSplit, names: Mapping[str, str], chosen: str | None) -> dict[str, Any]:
     options = {chosen: template_words(chosen), **names} if chosen and chosen not in names else names
     return {"name": field.value, "word": DIMENSIONS[field].word, "options": list(options.items())}
 
 
-def _columns(rows: Sequence[Counted], view: ResultView) -> list[Measure]:
+def _choose_columns(rows: Sequence[Counted], view: ResultView) -> list[Measure]:
     """The chosen figure, and all others that are not zero in every row."""
     return [one for one in MEASURES.values() if one is view.measure or any(map(one.count, rows))]
 
 
-def _table(found: Results, view: ResultView, names: Mapping[str, str]) -> dict[str, Any]:
+def _build_table(found: Results, view: ResultView, names: Mapping[str, str]) -> dict[str, Any]:
     """The groups, sorted by the chosen figure. Their small charts have the same scale."""
     without = DIMENSIONS[view.split].without
     order = view.measure or TOTAL
     groups = sorted((one for one in found.groups if one.name or without), key=order.rank, reverse=True)
-    columns = _columns(groups, view)
+    columns = _choose_columns(groups, view)
     drawn: Sequence[Measure] = (view.measure,) if view.measure else LOST
     top = highest((period for group in groups for period in group.periods), drawn)
     return {
@@ -105,7 +105,7 @@ def _table(found: Results, view: ResultView, names: Mapping[str, str]) -> dict[s
     }
 
 
-def _listed(context: RequestContext, found: Results, view: ResultView) -> str | None:
+def _build_list_url(context: RequestContext, found: Results, view: ResultView) -> str | None:
     """The address of the list of these notifications. None if the list lacks one of the filters."""
     if not _LISTED.issuperset(view.filters):
         return None

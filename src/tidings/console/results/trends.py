@@ -64,15 +64,16 @@ def trend_of(results: Results, measures: Sequence[Measure], by: Interval, zone: 
             TrendBar(
                 slot=round(place * slot, 2),
                 x=round((place + GAP / 2) * slot, 2),
-                words=f"{_time(period.since, by, zone, weekday=True)}: {_values(results, period, measures)}",
-                segments=list(_segments(period, measures, top / unit)),
+                words=f"{_format_period_start(period.since, by, zone, weekday=True)}: "
+                f"{_format_readings(results, period, measures)}",
+                segments=list(_stack_segments(period, measures, top / unit)),
             )
             for place, period in enumerate(results.periods)
         ],
         slot=round(slot, 2),
         width=round(slot * (1 - GAP), 2),
         lines=[line(value / unit) for value in range(0, top + 1, step)],
-        times=list(_times(results.periods, by, zone)),
+        times=list(_build_time_labels(results.periods, by, zone)),
         limits=[line(limits.warning), line(limits.critical)] if first is COMPLAINED else [],
     )
 
@@ -80,7 +81,7 @@ def trend_of(results: Results, measures: Sequence[Measure], by: Interval, zone: 
 def highest(periods: Iterable[ResultPeriod], measures: Sequence[Measure]) -> float:
     """The height of the highest bar. It is never zero."""
     least = MIN_SHARE if measures[0].is_share else 1
-    return max([least, *(_sum(period, measures) for period in periods)])
+    return max([least, *(_sum_measures(period, measures) for period in periods)])
 
 
 def sparkline(periods: Sequence[ResultPeriod], measures: Sequence[Measure], top: float) -> str:
@@ -89,15 +90,15 @@ def sparkline(periods: Sequence[ResultPeriod], measures: Sequence[Measure], top:
     return "".join(
         f"M{place * slot:.1f} 100v-{max(5, 100 * value / top):.0f}h{slot * (1 - GAP):.1f}V100z"
         for place, period in enumerate(periods)
-        if (value := _sum(period, measures))
+        if (value := _sum_measures(period, measures))
     )
 
 
-def _sum(period: ResultPeriod, measures: Sequence[Measure]) -> float:
+def _sum_measures(period: ResultPeriod, measures: Sequence[Measure]) -> float:
     return sum(one.value(period) or 0 for one in measures)
 
 
-def _segments(period: ResultPeriod, measures: Sequence[Measure], top: float) -> Iterable[Segment]:
+def _stack_segments(period: ResultPeriod, measures: Sequence[Measure], top: float) -> Iterable[Segment]:
     ground = 100.0
     for one in measures:
         if value := one.value(period):
@@ -106,22 +107,22 @@ def _segments(period: ResultPeriod, measures: Sequence[Measure], top: float) -> 
             yield Segment(one.tone, round(ground, 2), round(height, 2))
 
 
-def _values(results: Results, period: ResultPeriod, measures: Sequence[Measure]) -> str:
+def _format_readings(results: Results, period: ResultPeriod, measures: Sequence[Measure]) -> str:
     readings = (one.read(period, results.complaint_limits) for one in measures)
     return ", ".join(f"{one.word} {one.value}{f' ({one.note})' if one.note else ''}" for one in readings)
 
 
-def _times(periods: Sequence[ResultPeriod], by: Interval, zone: ZoneInfo) -> Iterable[Label]:
+def _build_time_labels(periods: Sequence[ResultPeriod], by: Interval, zone: ZoneInfo) -> Iterable[Label]:
     """Labels below the middle of bars: of each day of a week, and otherwise of a few bars."""
     week = by is Interval.DAY and len(periods) <= WEEK
     every = 1 if week else ceil(len(periods) / TIMES)
     for place in range(every // 2, len(periods), every):
         since = periods[place].since
-        words = f"{day_of(since, zone):%a}" if week else _time(since, by, zone)
+        words = f"{day_of(since, zone):%a}" if week else _format_period_start(since, by, zone)
         yield Label(round(100 * (place + 0.5) / len(periods), 2), words)
 
 
-def _time(since: datetime, by: Interval, zone: ZoneInfo, *, weekday: bool = False) -> str:
+def _format_period_start(since: datetime, by: Interval, zone: ZoneInfo, *, weekday: bool = False) -> str:
     if by is Interval.HOUR:
         return f"{since.astimezone(zone):%H:%M}"
     return day_name(since, zone) if weekday else f"{day_of(since, zone):%-d %b}"

@@ -32,7 +32,7 @@ async def schedules(
     found = page.schedules
     return context.render(
         "schedules/list.html",
-        found=[_shown(one) for one in found],
+        found=[_describe_schedule(one) for one in found],
         names=await names_of(context, (one.notification.user_id or "" for one in found)),
         states=[{"status": state.value, "word": label.word} for state, label in STATES.items()],
         chosen=wanted or "",
@@ -43,7 +43,7 @@ async def schedules(
 @routes.get("/{schedule_id:uuid}")
 async def show_schedule(schedule_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """A schedule with its next times."""
-    return await _page(schedule_id, context)
+    return await _render_schedule_page(schedule_id, context)
 
 
 @routes.post("/{schedule_id:uuid}/{action:str}")
@@ -57,16 +57,18 @@ async def change_schedule(
         raise NotFoundException
     changed = await submit(actions[action](schedule_id), only=REFUSED)
     if isinstance(changed, Rejection):
-        return await _page(schedule_id, context, fault=changed.detail)
+        return await _render_schedule_page(schedule_id, context, fault=changed.detail)
     return redirect(f"/schedules/{schedule_id}")
 
 
-async def _page(schedule_id: UUID, context: RequestContext, *, fault: str = "") -> Response[str]:
+async def _render_schedule_page(
+    schedule_id: UUID, context: RequestContext, *, fault: str = ""
+) -> Response[str]:
     schedule = await context.tidings.schedules.read(schedule_id)
     return context.render(
         "schedules/one.html",
         status=409 if fault else 200,
-        **_shown(schedule),
+        **_describe_schedule(schedule),
         names=await names_of(context, [schedule.notification.user_id or ""]),
         path_of=f"/schedules/{schedule_id}",
         over=schedule.status is ScheduleStatus.ENDED,
@@ -75,7 +77,7 @@ async def _page(schedule_id: UUID, context: RequestContext, *, fault: str = "") 
     )
 
 
-def _shown(schedule: Schedule) -> dict[str, Any]:
+def _describe_schedule(schedule: Schedule) -> dict[str, Any]:
     return {
         "schedule": schedule,
         "title": title_of(schedule),

@@ -46,12 +46,12 @@ def recurrence_of(schedule: Schedule) -> str:
     parts = dict(part.partition("=")[::2] for part in schedule.rrule.strip().upper().split(";"))
     parts.pop("WKST", None)
     try:
-        return _sentence(parts, start) if parts.keys() <= _IN_WORDS else schedule.rrule
+        return _describe_rule(parts, start) if parts.keys() <= _IN_WORDS else schedule.rrule
     except KeyError:
         return schedule.rrule
 
 
-def _sentence(parts: Mapping[str, str], start: datetime) -> str:
+def _describe_rule(parts: Mapping[str, str], start: datetime) -> str:
     """The rule in words.
 
     Raises:
@@ -63,23 +63,23 @@ def _sentence(parts: Mapping[str, str], start: datetime) -> str:
         frequency = "WEEKLY"
     period = _PERIODS[frequency]
     words = [f"Every {period}" if interval == 1 else f"Every {interval} {period}s"]
-    words += _days(parts, frequency, start)
+    words += _describe_days(parts, frequency, start)
     if frequency != "HOURLY":
-        words.append(f"at {listed(_clocks(parts, start))}")
+        words.append(f"at {listed(_list_times_of_day(parts, start))}")
     elif "BYHOUR" in parts or "BYMINUTE" in parts:
         raise KeyError(frequency)
-    return " ".join(words) + _end(parts)
+    return " ".join(words) + _describe_end(parts)
 
 
-def _days(parts: Mapping[str, str], frequency: str, start: datetime) -> Iterable[str]:
-    months = listed(month_name[number] for number in _numbers(parts.get("BYMONTH", "")))
+def _describe_days(parts: Mapping[str, str], frequency: str, start: datetime) -> Iterable[str]:
+    months = listed(month_name[number] for number in _parse_numbers(parts.get("BYMONTH", "")))
     if "BYDAY" in parts and "BYMONTHDAY" in parts:
         raise KeyError("BYDAY")
     if "BYDAY" in parts:
-        yield _weekdays(parts["BYDAY"].split(","), monthly=frequency in {"MONTHLY", "YEARLY"})
+        yield _describe_weekdays(parts["BYDAY"].split(","), monthly=frequency in {"MONTHLY", "YEARLY"})
     elif "BYMONTHDAY" in parts:
-        dates = _numbers(parts["BYMONTHDAY"])
-        yield "on the last day" if dates == [-1] else f"on day {listed(map(_date, dates))}"
+        dates = _parse_numbers(parts["BYMONTHDAY"])
+        yield "on the last day" if dates == [-1] else f"on day {listed(map(_format_month_day, dates))}"
     elif frequency == "WEEKLY":
         yield f"on {day_name[start.weekday()]}"
     elif frequency in {"MONTHLY", "YEARLY"}:
@@ -89,7 +89,7 @@ def _days(parts: Mapping[str, str], frequency: str, start: datetime) -> Iterable
         yield f"in {months}"
 
 
-def _weekdays(codes: Sequence[str], *, monthly: bool) -> str:
+def _describe_weekdays(codes: Sequence[str], *, monthly: bool) -> str:
     if codes == [*_DAYS][:5]:
         return "from Monday to Friday"
     days = []
@@ -100,19 +100,19 @@ def _weekdays(codes: Sequence[str], *, monthly: bool) -> str:
     return f"on {listed(days)}"
 
 
-def _date(day: int) -> str:
+def _format_month_day(day: int) -> str:
     if day < 0:
         raise KeyError(day)
     return str(day)
 
 
-def _clocks(parts: Mapping[str, str], start: datetime) -> list[str]:
-    hours = _numbers(parts.get("BYHOUR", str(start.hour)))
-    minutes = _numbers(parts.get("BYMINUTE", str(start.minute)))
+def _list_times_of_day(parts: Mapping[str, str], start: datetime) -> list[str]:
+    hours = _parse_numbers(parts.get("BYHOUR", str(start.hour)))
+    minutes = _parse_numbers(parts.get("BYMINUTE", str(start.minute)))
     return [f"{hour:02}:{minute:02}" for hour in hours for minute in minutes]
 
 
-def _end(parts: Mapping[str, str]) -> str:
+def _describe_end(parts: Mapping[str, str]) -> str:
     if "COUNT" in parts:
         return ", once" if parts["COUNT"] == "1" else f", {parts['COUNT']} times"
     if "UNTIL" in parts:
@@ -121,5 +121,5 @@ def _end(parts: Mapping[str, str]) -> str:
     return ""
 
 
-def _numbers(text: str) -> list[int]:
+def _parse_numbers(text: str) -> list[int]:
     return sorted(int(number) for number in text.split(",") if number)

@@ -39,13 +39,13 @@ routes = Routes("/search")
 @routes.get()
 async def search(context: SignedIn, destination_finder: Finder, q: FromQuery[str] = "") -> Response[Any]:
     """Open the page of the only result, or list all results."""
-    return await _results(context, destination_finder, q)
+    return await _show_results(context, destination_finder, q)
 
 
 @routes.post()
 async def search_for(context: SignedIn, destination_finder: Finder) -> Response[Any]:
     """Open the page of the only result, or list all results."""
-    return await _results(context, destination_finder, context.form.text("q"))
+    return await _show_results(context, destination_finder, context.form.text("q"))
 
 
 @routes.post("/suggestions")
@@ -53,7 +53,7 @@ async def suggest(context: SignedIn, destination_finder: Finder) -> Response[str
     """The best results for a text that is still being typed."""
     text = context.form.text("q").strip()[:MAX_CHARACTERS]
     people, destinations = await asyncio.gather(
-        _people(context, text), destination_finder.find(context, text)
+        _search_people(context, text), destination_finder.find(context, text)
     )
     ids = [Destination("ID", str(one), f"/search?q={one}") for one in ids_in(text)]
     return context.render(
@@ -61,7 +61,7 @@ async def suggest(context: SignedIn, destination_finder: Finder) -> Response[str
     )
 
 
-async def _results(
+async def _show_results(
     context: RequestContext, destination_finder: DestinationFinder, typed: str
 ) -> Response[Any]:
     text = typed.strip()[:MAX_CHARACTERS]
@@ -90,7 +90,7 @@ async def _results(
     )
 
 
-async def _people(context: RequestContext, text: str) -> list[User]:
+async def _search_people(context: RequestContext, text: str) -> list[User]:
     if not text or not context.may(Scope.USERS_READ):
         return []
     return await optional(context.tidings.users.search(text, limit=MAX_PEOPLE), [])

@@ -44,26 +44,26 @@ class DestinationFinder:
 
         With `again`, all names are read again, to find the newest ones too.
         """
-        wanted = [*_words(text)]
+        wanted = [*_split_words(text)]
         if not wanted:
             return []
         destinations = None if again else self._known.get(context.session.id)
         if destinations is None:
-            destinations = self._known[context.session.id] = await _read(context)
+            destinations = self._known[context.session.id] = await _fetch_destinations(context)
         pages = [Destination("Page", name, path) for path, name, scope in NAVIGATION if context.may(scope)]
-        return [one for one in (*destinations, *pages) if _fits(wanted, one)]
+        return [one for one in (*destinations, *pages) if _matches_words(wanted, one)]
 
 
-def _words(text: str) -> Iterable[str]:
+def _split_words(text: str) -> Iterable[str]:
     return filter(None, _WORD.split(text.casefold()))
 
 
-def _fits(wanted: Iterable[str], destination: Destination) -> bool:
-    words = [*_words(f"{destination.name} {destination.detail}")]
+def _matches_words(wanted: Iterable[str], destination: Destination) -> bool:
+    words = [*_split_words(f"{destination.name} {destination.detail}")]
     return all(any(word.startswith(one) for word in words) for one in wanted)
 
 
-async def _read(context: RequestContext) -> list[Destination]:
+async def _fetch_destinations(context: RequestContext) -> list[Destination]:
     async def first(listing: Listing[Any, Any], field: str, scope: Scope) -> list[Any]:
         # A service that is not responding is left out, so that the others can still be found.
         page = await optional(listing.page(limit=MAX_LISTED), None) if context.may(scope) else None

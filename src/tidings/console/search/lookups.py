@@ -102,20 +102,20 @@ async def look_up(context: RequestContext, text: str) -> SearchResults:
     async def ask(kind: str, lookup: Awaitable[Sequence[T]]) -> Sequence[T]:
         return list({one.id: one for one in await attempt(kind, lookup) or ()}.values())
 
-    people = await ask("users", _people(context, text))
+    people = await ask("users", _search_people(context, text))
     if any(_is_exactly(text, one) for one in people):
         return SearchResults(people=people, away=away)
     # The other searches put the text into a URL, so they are left out if it is the name of a known person.
     if people and (_NAME.search(text) or is_phone(text)):
         return SearchResults(
-            people=people, away=away, subjects=await attempt("subjects", _subjects(context, text))
+            people=people, away=away, subjects=await attempt("subjects", _search_subjects(context, text))
         )
     notifications, dead_letters, suppressions, changes, subjects = await asyncio.gather(
-        ask("notifications", _notifications(context, text)),
+        ask("notifications", _search_notifications(context, text)),
         ask("dead letters", _dead_letters(context, text)),
-        ask("the suppression list", _suppressions(context, text)),
-        ask("the audit log", _changes(context, text)),
-        attempt("subjects", _subjects(context, text)),
+        ask("the suppression list", _search_suppressions(context, text)),
+        ask("the audit log", _search_audit_log(context, text)),
+        attempt("subjects", _search_subjects(context, text)),
     )
     return SearchResults(people, notifications, dead_letters, suppressions, changes, away, subjects)
 
@@ -128,14 +128,14 @@ def _is_exactly(text: str, user: User) -> bool:
     return _is_same(address_in(text), user.email) or (" " in text and _is_same(text, user.name))
 
 
-async def _people(context: RequestContext, text: str) -> Sequence[User]:
+async def _search_people(context: RequestContext, text: str) -> Sequence[User]:
     if not context.may("users:read"):
         return ()
     users = context.tidings.users
     address = address_in(text)
     read, found = await asyncio.gather(
-        _known(users.read(one) for one in ids_in(text)),
-        _known([context.tidings.users.search(address or text, limit=MAX_RESULTS)]),
+        _gather_found(users.read(one) for one in ids_in(text)),
+        _gather_found([context.tidings.users.search(address or text, limit=MAX_RESULTS)]),
     )
     people = [*read, *(user for some in found for user in some)]
     exact = [one for one in people if text == one.external_id or _is_same(address, one.email)]
@@ -146,13 +146,13 @@ def _is_same(typed: str | None, stored: str | None) -> bool:
     return typed is not None and stored is not None and typed.casefold() == stored.casefold()
 
 
-async def _notifications(context: RequestContext, text: str) -> Sequence[Notification]:
+async def _search_notifications(context: RequestContext, text: str) -> Sequence[Notification]:
     if not context.may("notifications:read"):
         return ()
     notifications = context.tidings.notifications
     read, found = await asyncio.gather(
-        _known(notifications.read(one) for one in ids_in(text)),
-        _known(
+        _gather_found(notifications.read(one) for one in ids_in(text)),
+        _gather_found(
             one.page(limit=MAX_RESULTS)
             for one in (notifications.find(request_id=text), notifications.find(topic=text))
         ),
@@ -160,7 +160,7 @@ async def _notifications(context: RequestContext, text: str) -> Sequence[Notific
     return [*read, *(one for page in found for one in page.notifications)]
 
 
-async def _subjects(context: RequestContext, text: str) -> SubjectMatches | None:
+async def _search_subjects(context: RequestContext, text: str) -> SubjectMatches | None:
     if not context.may("notifications:read") or ids_in(text):
         return None
     return await or_none(context.tidings.notifications.search(SubjectSearch(text=text, limit=MAX_RESULTS)))
@@ -169,25 +169,27 @@ async def _subjects(context: RequestContext, text: str) -> SubjectMatches | None
 async def _dead_letters(context: RequestContext, text: str) -> Sequence[DeadLetterDetail]:
     if not context.may("dead-letters:read"):
         return ()
-    return await _known(context.tidings.dead_letters.read(one) for one in ids_in(text))
+    return await _gather_found(context.tidings.dead_letters.read(one) for one in ids_in(text))
 
 
-async def _suppressions(context: RequestContext, text: str) -> Sequence[Suppression]:
+async def _search_suppressions(context: RequestContext, text: str) -> Sequence[Suppression]:
     named = {"phone": text} if is_phone(text) else {"email": address_in(text)}
     if not any(named.values()) or not context.may("users:read"):
         return ()
-    found = await _known([context.tidings.suppressions.find(**named).page(limit=MAX_RESULTS)])
+    found = await _gather_found([context.tidings.suppressions.find(**named).page(limit=MAX_RESULTS)])
     return [one for page in found for one in page.suppressions]
 
 
-async def _changes(context: RequestContext, text: str) -> Sequence[AuditEntry]:
+async def _search_audit_log(context: RequestContext, text: str) -> Sequence[AuditEntry]:
     """Changes that the request with this correlation id made."""
     if not (is_correlation_id(text) and context.may("audit-log:read")):
         return ()
-    found = await _known([context.tidings.audit_log.find("all", correlation_id=text).page(limit=MAX_RESULTS)])
+    found = await _gather_found(
+        [context.tidings.audit_log.find("all", correlation_id=text).page(limit=MAX_RESULTS)]
+    )
     return [entry for page in found for entry in page.entries]
 
 
-async def _known(asked: Iterable[Awaitable[A]]) -> list[A]:
+async def _gather_found(asked: Iterable[Awaitable[A]]) -> list[A]:
     """The responses without rejected ones: no record has or can have such an id."""
     return [one for one in await asyncio.gather(*map(or_none, asked)) if one is not None]

@@ -44,7 +44,7 @@ async def senders(context: SignedIn, cursor: FromQuery[str] = "") -> Response[st
 async def ask_for_sender(context: SignedIn) -> Response[str]:
     """The form for a new sender."""
     context.require(Scope.USERS_WRITE)
-    return await _form(context, Form({}))
+    return await _render_sender_form(context, Form({}))
 
 
 @routes.post("/new-sender")
@@ -53,10 +53,12 @@ async def add_sender(context: SignedIn) -> Response[Any]:
     form = context.form
     sender_id = slug_of(form.text("id") or form.text("name"))
     if sender_id is None:
-        return await _form(context, form, faults=without_id(form.text("name")))
+        return await _render_sender_form(context, form, faults=without_id(form.text("name")))
     if await or_none(context.tidings.senders.read(sender_id), only={"unknown_sender"}):
-        return await _form(context, form, faults={"id": f"There is already a sender with the ID {sender_id}"})
-    return await _saved(sender_id, form, context)
+        return await _render_sender_form(
+            context, form, faults={"id": f"There is already a sender with the ID {sender_id}"}
+        )
+    return await _store_sender(sender_id, form, context)
 
 
 @routes.get("/senders/{sender_id:str}")
@@ -65,7 +67,7 @@ async def show_sender(
 ) -> Response[str]:
     """A sender, with a form to change it and a preview of its look."""
     sender = await context.tidings.senders.read(sender_id)
-    return await _form(context, _typed(sender), sender=sender, saved=bool(saved))
+    return await _render_sender_form(context, _fill_form(sender), sender=sender, saved=bool(saved))
 
 
 @routes.post("/senders/{sender_id:str}")
@@ -74,8 +76,8 @@ async def save_sender(sender_id: FromPath[str], context: SignedIn) -> Response[A
     sender = await context.tidings.senders.read(sender_id)
     form = context.form
     if is_outdated(form, sender):
-        return await _form(context, form, sender=sender, faults={"": OUTDATED})
-    return await _saved(sender_id, form, context, sender=sender)
+        return await _render_sender_form(context, form, sender=sender, faults={"": OUTDATED})
+    return await _store_sender(sender_id, form, context, sender=sender)
 
 
 @routes.post("/senders/{sender_id:str}/delete")
@@ -84,11 +86,13 @@ async def delete_sender(sender_id: FromPath[str], context: SignedIn) -> Response
     deleted = await submit(context.tidings.senders.delete(sender_id), only={HTTPStatus.CONFLICT})
     if isinstance(deleted, Rejection):
         sender = await context.tidings.senders.read(sender_id)
-        return await _form(context, _typed(sender), sender=sender, faults={"delete": deleted.detail})
+        return await _render_sender_form(
+            context, _fill_form(sender), sender=sender, faults={"delete": deleted.detail}
+        )
     return redirect("/senders")
 
 
-async def _saved(
+async def _store_sender(
     sender_id: str, form: Form, context: RequestContext, *, sender: Sender | None = None
 ) -> Response[Any]:
     typed = {name: form.text(name).strip() for name in FIELDS}
@@ -104,15 +108,15 @@ async def _saved(
     )
     saved = await submit(context.tidings.senders.put(sender_id, new), only=INVALID)
     if isinstance(saved, Rejection):
-        return await _form(context, form, sender=sender, faults=saved.faults())
+        return await _render_sender_form(context, form, sender=sender, faults=saved.faults())
     return redirect(f"/senders/{sender_id}?saved=yes")
 
 
-def _typed(sender: Sender) -> Form:
+def _fill_form(sender: Sender) -> Form:
     return Form({name: [getattr(sender, name) or ""] for name in FIELDS})
 
 
-async def _form(
+async def _render_sender_form(
     context: RequestContext, typed: Form, *, sender: Sender | None = None, **values: object
 ) -> Response[str]:
     logo = image_source(sender.logo_url) if sender and sender.logo_url else None

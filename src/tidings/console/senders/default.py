@@ -30,7 +30,7 @@ async def show_default_sender(context: SignedIn, saved: FromQuery[str] = "") -> 
     """The brand of the default sender, with a form to change it."""
     brand = await context.tidings.senders.default_brand()
     typed = Form({name: [getattr(brand, name) or ""] for name in FIELDS})
-    return await _form(context, typed, brand, saved=bool(saved))
+    return await _render_brand_form(context, typed, brand, saved=bool(saved))
 
 
 @routes.post()
@@ -39,11 +39,11 @@ async def save_default_sender(context: SignedIn) -> Response[Any]:
     form = context.form
     brand = await context.tidings.senders.default_brand()
     if is_outdated(form, brand):
-        return await _form(context, form, brand, faults={"": OUTDATED})
+        return await _render_brand_form(context, form, brand, faults={"": OUTDATED})
     new = NewBrand(**{name: form.text(name).strip() or None for name in FIELDS})
     saved = await submit(context.tidings.senders.put_default_brand(new), unless=NOT_ALLOWED)
     if isinstance(saved, Rejection):
-        return await _form(context, form, brand, faults=saved.faults())
+        return await _render_brand_form(context, form, brand, faults=saved.faults())
     return redirect("/senders/default?saved=yes")
 
 
@@ -63,7 +63,9 @@ async def _read_partials(context: RequestContext) -> dict[str, WithEtag[Partial]
     return {stored.value.name: stored for stored in found if stored}
 
 
-async def _form(context: RequestContext, typed: Form, brand: Brand, **values: object) -> Response[str]:
+async def _render_brand_form(
+    context: RequestContext, typed: Form, brand: Brand, **values: object
+) -> Response[str]:
     stored = await optional(_read_partials(context), {}) if context.may(Scope.TEMPLATES_READ) else {}
     sources = {name: one.value.source for name, one in stored.items()}
     updated = {name: with_sender_brand(name, source) for name, source in sources.items()}

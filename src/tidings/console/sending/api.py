@@ -51,7 +51,7 @@ def outlook_of(dry: DryRun) -> SendPreview:
 
 
 def _on_channel(dry: DryRun | ChannelOutlook, channel: ChannelOutlook | None) -> SendPreview:
-    provider = _provider(channel.steps if channel else ())
+    provider = _name_first_providers(channel.steps if channel else ())
     by = f" by {provider}" if provider else ""
     match dry.would:
         case Would.SEND:
@@ -71,7 +71,7 @@ def _on_channel(dry: DryRun | ChannelOutlook, channel: ChannelOutlook | None) ->
     return SendPreview("note", "Could not check what would happen: the channel's service is not responding.")
 
 
-def _provider(steps: Iterable[ExplainedStep]) -> str:
+def _name_first_providers(steps: Iterable[ExplainedStep]) -> str:
     """The provider that would be tried first, for each device or destination."""
     first = [step for step in steps if step.step == Step.PROVIDER and step.verdict is Verdict.PASSED]
     names = dict.fromkeys(step.provider or (step.detail or "").partition(":")[0] for step in first)
@@ -83,7 +83,7 @@ async def write(context: SignedIn) -> Response[str]:
     """The form with the values from the address: `user`, `template` and `channel`."""
     context.require(Scope.NOTIFICATIONS_WRITE)
     context.require(Scope.TEMPLATES_READ)
-    return await _page(context, await draft_of(context, Form.of(context.query)))
+    return await _render_send_page(context, await draft_of(context, Form.of(context.query)))
 
 
 @routes.post()
@@ -92,22 +92,22 @@ async def send(context: SignedIn) -> Response[Any]:
     form = context.form
     draft = await draft_of(context, form)
     if form.text("do") != "send":
-        return await _page(context, draft)
+        return await _render_send_page(context, draft)
     wanted = draft.request()
     if wanted is None or draft.missing:
-        return await _page(context, draft, faults={**_missing(draft), **draft.faults})
+        return await _render_send_page(context, draft, faults={**_find_missing_fields(draft), **draft.faults})
     sent = await submit(context.tidings.notifications.send(wanted))
     if not isinstance(sent, Rejection):
         return redirect(f"/notifications/{sent.id}")
     if sent.code == USED:
         fault = "This form has already sent a notification. If you click Send again, it sends another one."
-        return await _page(context, replace(draft, key=str(new_id())), fault=fault)
+        return await _render_send_page(context, replace(draft, key=str(new_id())), fault=fault)
     faults = by_field(sent.errors)
     fault = "" if any(name in draft.typed for name in faults) else sent.detail
-    return await _page(context, draft, faults=faults, fault=fault)
+    return await _render_send_page(context, draft, faults=faults, fault=fault)
 
 
-def _missing(draft: NotificationDraft) -> dict[str, str]:
+def _find_missing_fields(draft: NotificationDraft) -> dict[str, str]:
     faults = {} if draft.template else {"template": "Choose a template"}
     if draft.person is None and draft.new_address is None:
         several = "Several users match. Choose one beside this form"
@@ -115,14 +115,16 @@ def _missing(draft: NotificationDraft) -> dict[str, str]:
     return faults | {name.removesuffix(JSON): "Fill in this field" for name in draft.missing}
 
 
-async def _page(
+async def _render_send_page(
     context: RequestContext,
     draft: NotificationDraft,
     *,
     faults: dict[str, str] | None = None,
     fault: str = "",
 ) -> Response[str]:
-    outlook, preview = await asyncio.gather(_outlook(context, draft), _preview(context, draft))
+    outlook, preview = await asyncio.gather(
+        _predict_outcome(context, draft), _preview_content(context, draft)
+    )
     known = faults if faults is not None else draft.faults
     return context.render(
         "sending/send.html",
@@ -136,7 +138,7 @@ async def _page(
     )
 
 
-async def _outlook(context: RequestContext, draft: NotificationDraft) -> SendPreview | None:
+async def _predict_outcome(context: RequestContext, draft: NotificationDraft) -> SendPreview | None:
     wanted = draft.request()
     if wanted is None:
         return None
@@ -146,7 +148,7 @@ async def _outlook(context: RequestContext, draft: NotificationDraft) -> SendPre
     return outlook_of(dry)
 
 
-async def _preview(context: RequestContext, draft: NotificationDraft) -> Preview | None:
+async def _preview_content(context: RequestContext, draft: NotificationDraft) -> Preview | None:
     if draft.template is None:
         return None
     if wrong := {name: message for name, message in draft.faults.items() if name in draft.typed}:

@@ -64,7 +64,7 @@ class NotificationDraft:
     @property
     def channels(self) -> list[Channel]:
         """The channels for which the template has content."""
-        return _channels(self.template)
+        return _list_channels_with_content(self.template)
 
     @property
     def person(self) -> User | None:
@@ -103,7 +103,7 @@ async def draft_of(context: RequestContext, form: Form, *, version: int | None =
     """The values in a form or an address. If the template was changed, its variables are empty."""
     to = (form.text("person") or form.text("user")).strip()
     listed, people, senders = await asyncio.gather(
-        _templates(context),
+        _fetch_templates(context),
         people_known_as(context.tidings, to),
         senders_of(context),
     )
@@ -111,13 +111,13 @@ async def draft_of(context: RequestContext, form: Form, *, version: int | None =
     authoring = context.tidings.authoring
     found = await authoring.template(template_id, version=version) if is_slug(template_id) else None
     template = found.value if found else None
-    channels = _channels(template)
+    channels = _list_channels_with_content(template)
     wanted = form.text("channel")
     is_named = wanted in channels and form.text("made_for") in {"", template_id}
-    chosen = [] if is_named else _chosen(template)
+    chosen = [] if is_named else _list_default_channels(template)
     channel = chosen[0] if chosen else Channel(wanted) if wanted in channels else (channels or [*Channel])[0]
     has_sender = Channel.EMAIL in (chosen or [channel])
-    send_at, faults = _time(form.text("at"), context)
+    send_at, faults = _parse_send_time(form.text("at"), context)
     draft = NotificationDraft(
         to=to,
         people=people,
@@ -134,17 +134,17 @@ async def draft_of(context: RequestContext, form: Form, *, version: int | None =
         replace_key=form.text("replace_key").strip(),
         faults=faults,
     )
-    return draft if template is None else _filled(draft, template, form)
+    return draft if template is None else _fill_variables(draft, template, form)
 
 
-async def _templates(context: RequestContext) -> Templates:
+async def _fetch_templates(context: RequestContext) -> Templates:
     """The templates to choose from. A broadcast with its own text needs none."""
     if not context.may(Scope.TEMPLATES_READ):
         return Templates(templates=[])
     return await context.tidings.authoring.find().page(limit=TEMPLATES)
 
 
-def _filled(draft: NotificationDraft, template: Template, form: Form) -> NotificationDraft:
+def _fill_variables(draft: NotificationDraft, template: Template, form: Form) -> NotificationDraft:
     shapes = [shape_of(template, channel, template.sample) for channel in draft.chosen or [draft.channel]]
     needed = {name: one for shape in shapes for name, one in shape.members.items() if one.required}
     shape = replace(shapes[0], members={**shapes[0].members, **needed})
@@ -166,18 +166,18 @@ def _filled(draft: NotificationDraft, template: Template, form: Form) -> Notific
     )
 
 
-def _channels(template: Template | None) -> list[Channel]:
+def _list_channels_with_content(template: Template | None) -> list[Channel]:
     languages = template.content.values() if template else ()
     return [channel for channel in Channel if any(getattr(one, channel) for one in languages)]
 
 
-def _chosen(template: Template | None) -> list[Channel]:
+def _list_default_channels(template: Template | None) -> list[Channel]:
     if template is None:
         return []
     return [*template.channels, *([template.fallback.channel] if template.fallback else [])]
 
 
-def _time(text: str, context: RequestContext) -> tuple[datetime | None, dict[str, str]]:
+def _parse_send_time(text: str, context: RequestContext) -> tuple[datetime | None, dict[str, str]]:
     if not text:
         return None, {}
     try:

@@ -54,13 +54,13 @@ async def sign_in(
             status=422,
             next=after,
             fault=fault,
-            kept=_kept(form),
+            kept=_list_kept_fields(form),
             again=form.text("again"),
         )
     cookie = session_cookie(issued.token, secure=is_secure(console), seconds=seconds_of(issued))
     if form.text("again"):
         answer = pages.render(
-            "sessions/send_again.html", again=own_path(form.text("again")), kept=_kept(form)
+            "sessions/send_again.html", again=own_path(form.text("again")), kept=_list_kept_fields(form)
         )
         answer.set_cookie(cookie)
         return answer
@@ -98,5 +98,5 @@ def own_path(path: str) -> str:
     return "/"
 
 
-def _kept(form: Form) -> list[tuple[str, str]]:
+def _list_kept_fields(form: Form) -> list[tuple[str, str]]:
     return kept_fields(form, without={"key", "next", "again"})

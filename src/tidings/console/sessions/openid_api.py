@@ -45,7 +45,7 @@ async def begin(
     try:
         address = await provider.address(begun, _back_to(request, console))
     except Unavailable as away:
-        return _again(pages, f"{away.detail}. Try again in a moment.", status=503)
+        return _render_sign_in_error(pages, f"{away.detail}. Try again in a moment.", status=503)
     cookie = begun_cookie(msgspec.json.encode(begun).decode(), secure=is_secure(console))
     return Redirect(address, status_code=303, cookies=[cookie])
 
@@ -69,10 +69,12 @@ async def finish(
     if not code:
         # Show the reason only if this browser started the sign-in. Otherwise a link could show any text here.
         why = query.get("error_description") or query.get("error") if begun else None
-        return _again(pages, f"You were not signed in{f': {why}' if why else ''}.")
+        return _render_sign_in_error(pages, f"You were not signed in{f': {why}' if why else ''}.")
     # `iss` shows whether the response is from another provider (RFC 9207).
     if begun is None or query.get("iss", provider.issuer) != provider.issuer:
-        return _again(pages, "This sign-in was started in another browser or too long ago. Start again.")
+        return _render_sign_in_error(
+            pages, "This sign-in was started in another browser or too long ago. Start again."
+        )
     try:
         tokens = await provider.tokens(code, begun, _back_to(request, console))
         call = contexts.api("").sessions.start_with_openid(
@@ -80,9 +82,9 @@ async def finish(
         )
         issued = await submit(call)
     except (Unavailable, RemoteUnavailable) as away:
-        return _again(pages, f"{_why(away)}. Try again in a moment.", status=503)
+        return _render_sign_in_error(pages, f"{_describe_outage(away)}. Try again in a moment.", status=503)
     if isinstance(issued, Rejection):
-        return _again(pages, f"{issued.detail}.")
+        return _render_sign_in_error(pages, f"{issued.detail}.")
     # After a redirect from another site, browsers send no strict cookie. So our own page opens the next one.
     answer = pages.render("sessions/signed_in.html", after=own_path(begun.after))
     answer.set_cookie(session_cookie(issued.token, secure=secure, seconds=seconds_of(issued)))
@@ -95,11 +97,11 @@ def _back_to(request: AnyRequest, console: ConsoleSettings) -> str:
     return own.rstrip("/") + RETURN_PATH
 
 
-def _why(away: Unavailable | RemoteUnavailable) -> str:
+def _describe_outage(away: Unavailable | RemoteUnavailable) -> str:
     if isinstance(away, Unavailable):
         return away.detail
     return away.problem.detail if away.problem else "The gateway is not responding"
 
 
-def _again(pages: Pages, fault: str, *, status: int = 422) -> Response[str]:
+def _render_sign_in_error(pages: Pages, fault: str, *, status: int = 422) -> Response[str]:
     return pages.render("sessions/sign_in.html", status=status, next="/", fault=fault)

@@ -41,13 +41,13 @@ routes = Routes("/suppressions")
 @routes.get()
 async def suppressions(context: SignedIn) -> Response[str]:
     """The suppressed addresses and devices, newest first."""
-    return await _matching(context, context.query)
+    return await _render_matching_entries(context, context.query)
 
 
 @routes.post()
 async def find_suppressions(context: SignedIn) -> Response[str]:
     """The entry of an address or a device, or all entries that match the other filters."""
-    return await _matching(context, context.form.typed())
+    return await _render_matching_entries(context, context.form.typed())
 
 
 @routes.get("/of/{user_id:uuid}")
@@ -58,17 +58,17 @@ async def suppression_of(
     user = await context.tidings.users.read(user_id)
     address = (getattr(user, field) if field in SINGLE_FIELDS else user.email) or ""
     if address:
-        found = await context.tidings.suppressions.find(**_named(address)).page(limit=1)
+        found = await context.tidings.suppressions.find(**_build_search_filter(address)).page(limit=1)
         if found.suppressions:
             return redirect(f"/suppressions/{found.suppressions[0].id}")
-    return await _matching(context, {"email": address})
+    return await _render_matching_entries(context, {"email": address})
 
 
 @routes.get("/add")
 async def ask_whom_to_add(context: SignedIn) -> Response[str]:
     """The form for a new entry."""
     context.require(Scope.USERS_WRITE)
-    return _adding(context, Form({"address": [context.query.get("email", "")]}))
+    return _render_add_form(context, Form({"address": [context.query.get("email", "")]}))
 
 
 @routes.post("/add")
@@ -76,32 +76,36 @@ async def add(context: SignedIn) -> Response[Any]:
     """Add an address or a device to the list."""
     form = context.form
     if form.text("do") == "fill":
-        return _adding(context, form)
+        return _render_add_form(context, form)
     text = form.text("address").strip()
     day = form.text("until")
     reason = form.text("reason")
     if len(text) < SHORTEST_TOKEN and kind_of(text) is None:
-        return _adding(context, form, {"address": "Enter an email address, a phone number or a device token"})
+        return _render_add_form(
+            context, form, {"address": "Enter an email address, a phone number or a device token"}
+        )
     try:
         until = datetime.combine(datetime.fromisoformat(day), time.max, context.zone) if day else None
     except ValueError:
-        return _adding(context, form, {"until": "Enter a day such as 2026-01-31, or leave the field empty"})
+        return _render_add_form(
+            context, form, {"until": "Enter a day such as 2026-01-31, or leave the field empty"}
+        )
     new = NewSuppression(
-        **_named(text),
+        **_build_search_filter(text),
         reason=SuppressionReason(reason if reason in ADDABLE else SuppressionReason.MANUAL),
         source=form.text("source").strip()[:LONGEST_REASON] or f"{context.session.person}, in the console",
         expires_at=until,
     )
     entry = await submit(context.tidings.suppressions.add(new), only={INVALID_FIELDS})
     if isinstance(entry, Rejection):
-        return _adding(context, form, entry.faults(lambda path: FIELDS.get(path, "address")))
+        return _render_add_form(context, form, entry.faults(lambda path: FIELDS.get(path, "address")))
     return redirect(f"/suppressions/{entry.id}")
 
 
 @routes.get("/{entry_id:uuid}")
 async def suppression(entry_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """One entry: its reason, with the bounce or complaint if it is known."""
-    return await _entry(context, await context.tidings.suppressions.read(entry_id))
+    return await _render_entry_page(context, await context.tidings.suppressions.read(entry_id))
 
 
 @routes.post("/{entry_id:uuid}/remove")
@@ -112,28 +116,28 @@ async def remove(entry_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     if entry is None:
         return redirect("/suppressions")
     if fault := _fault_in(why):
-        return await _entry(context, entry, why=why, fault=fault)
+        return await _render_entry_page(context, entry, why=why, fault=fault)
     await context.tidings.suppressions.remove(entry_id, why=why)
-    return await _matching(context, {"email": entry.address or entry.token or ""})
+    return await _render_matching_entries(context, {"email": entry.address or entry.token or ""})
 
 
-async def _matching(context: RequestContext, asked: Mapping[str, str]) -> Response[str]:
+async def _render_matching_entries(context: RequestContext, asked: Mapping[str, str]) -> Response[str]:
     """The list with a filter. `email` can also be a phone number or the token of a device."""
     text = asked.get("email", "").strip()
     reason = asked.get("reason")
     expired = bool(asked.get("expired"))
     known = SuppressionReason(reason) if reason in set(SuppressionReason) else None
-    found = context.tidings.suppressions.find(**_named(text), reason=known, expired=expired)
+    found = context.tidings.suppressions.find(**_build_search_filter(text), reason=known, expired=expired)
     both = asyncio.gather(
         found.page(cursor=asked.get("cursor"), limit=ENTRIES),
         people_known_as(context.tidings, text if kind_of(text) else ""),
     )
     result = await submit(both, only={INVALID_FIELDS})
     if isinstance(result, Rejection):
-        return _list(context, text, fault=result.first_error)
+        return _render_list_page(context, text, fault=result.first_error)
     page, people = result
     more = {"reason": known, "expired": "yes" if expired else "", "cursor": page.next_cursor}
-    return _list(
+    return _render_list_page(
         context,
         text,
         entries=page.suppressions,
@@ -145,7 +149,7 @@ async def _matching(context: RequestContext, asked: Mapping[str, str]) -> Respon
     )
 
 
-def _named(text: str) -> dict[str, Any]:
+def _build_search_filter(text: str) -> dict[str, Any]:
     """The search term: an address, a phone number, or the token of a device."""
     return {(kind_of(text) or DEVICE).name: text or None}
 
@@ -160,7 +164,7 @@ def _fault_in(why: str) -> str:
     return ""
 
 
-def _list(context: RequestContext, text: str, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
+def _render_list_page(context: RequestContext, text: str, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
     return context.render_form(
         "suppressions/suppressions.html",
         text=text,
@@ -171,13 +175,15 @@ def _list(context: RequestContext, text: str, **values: Any) -> Response[str]:  
     )
 
 
-def _adding(context: RequestContext, typed: Form, faults: dict[str, str] | None = None) -> Response[str]:
+def _render_add_form(
+    context: RequestContext, typed: Form, faults: dict[str, str] | None = None
+) -> Response[str]:
     return context.render_form(
         "suppressions/add.html", typed=typed.typed(), faults=faults or {}, reasons=ADDABLE
     )
 
 
-async def _entry(
+async def _render_entry_page(
     context: RequestContext, entry: Suppression, *, why: str = "", fault: str = ""
 ) -> Response[str]:
     words, about = words_of_source(entry)
@@ -188,13 +194,13 @@ async def _entry(
         words_of_exception=words_of_exception,
         words=words,
         about=about,
-        notification=await _notification(context, about),
+        notification=await _fetch_source_notification(context, about),
         why=why,
         fault=fault,
     )
 
 
-async def _notification(context: RequestContext, about: UUID | None) -> Notification | None:
+async def _fetch_source_notification(context: RequestContext, about: UUID | None) -> Notification | None:
     """The notification that bounced or caused a complaint; None after it was deleted by retention."""
     if about is None or not context.may("notifications:read"):
         return None

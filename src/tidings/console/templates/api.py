@@ -72,7 +72,7 @@ async def read_template(
     cursor: FromQuery[str | None] = None,
 ) -> Response[str]:
     """The published version, or an older one, with the history."""
-    return await _page(context, template_id, version=version, locale=locale, cursor=cursor)
+    return await _render_template_page(context, template_id, version=version, locale=locale, cursor=cursor)
 
 
 @routes.get("/{template_id:str}/compare")
@@ -116,9 +116,9 @@ async def roll_back(template_id: FromPath[str], context: SignedIn) -> Response[A
     )
     if isinstance(restored, Rejection):
         fault = "Another version was published after you opened this page. Check it before you go back."
-        return await _page(context, template_id, fault=fault)
+        return await _render_template_page(context, template_id, fault=fault)
     if notes := [one.message for one in restored.value.warnings if one.code == "partial_changed"]:
-        return await _page(context, template_id, notes=notes)
+        return await _render_template_page(context, template_id, notes=notes)
     return redirect(f"/templates/{template_id}")
 
 
@@ -136,7 +136,7 @@ async def restore(template_id: FromPath[str], context: SignedIn) -> Redirect:
     return redirect(f"/templates/{template_id}")
 
 
-async def _page(
+async def _render_template_page(
     context: RequestContext,
     template_id: str,
     *,
@@ -151,7 +151,7 @@ async def _page(
     authoring = context.tidings.authoring
     newest, older, draft, history, use = await gather(
         authoring.template(template_id),
-        _older(context, template_id, version),
+        _fetch_version(context, template_id, version),
         authoring.draft(template_id),
         authoring.versions(template_id).page(cursor=cursor, limit=20),
         _template_use(context, template_id),
@@ -202,5 +202,7 @@ async def _template_use(context: RequestContext, template_id: str) -> dict[str, 
     }
 
 
-async def _older(context: RequestContext, template_id: str, version: int | None) -> WithEtag[Template] | None:
+async def _fetch_version(
+    context: RequestContext, template_id: str, version: int | None
+) -> WithEtag[Template] | None:
     return await context.tidings.authoring.template(template_id, version=version) if version else None

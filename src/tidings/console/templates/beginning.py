@@ -42,7 +42,7 @@ routes = Routes("/new-template")
 async def ask(context: SignedIn, copy: FromQuery[str] = "") -> Response[str]:
     """The choice between a ready-made template, a copy and an empty one."""
     context.require(Scope.TEMPLATES_WRITE)
-    return await _ask(context, source=COPY if copy else EMPTY, copied=copy)
+    return await _render_new_template_form(context, source=COPY if copy else EMPTY, copied=copy)
 
 
 @routes.post()
@@ -54,18 +54,22 @@ async def begin(context: SignedIn) -> Response[Any]:
         typed["source"] = COPY  # a typed name counts, even if the first choice is still selected
     new_id = slug_of(form.text("id"))
     if typed["source"] == COPY and not is_slug(typed["copied"]):
-        return await _ask(context, new_id=form.text("id"), fault="Enter the template to copy", **typed)
+        return await _render_new_template_form(
+            context, new_id=form.text("id"), fault="Enter the template to copy", **typed
+        )
     if new_id is None:
-        return await _ask(context, new_id=form.text("id"), name_fault=NO_NAME, **typed)
-    new = NewTemplate(id=new_id, published_by=context.session.person, **await _content(context, **typed))
+        return await _render_new_template_form(context, new_id=form.text("id"), name_fault=NO_NAME, **typed)
+    new = NewTemplate(
+        id=new_id, published_by=context.session.person, **await _build_initial_content(context, **typed)
+    )
     created = await submit(context.tidings.authoring.create(new, draft=True), only={"template_exists"})
     if isinstance(created, Rejection):
         fault = "A template with this name already exists, perhaps in the archive"
-        return await _ask(context, new_id=new_id, name_fault=fault, **typed)
+        return await _render_new_template_form(context, new_id=new_id, name_fault=fault, **typed)
     return redirect(f"/templates/{new_id}/edit")
 
 
-async def _content(context: RequestContext, source: str, copied: str) -> dict[str, Any]:
+async def _build_initial_content(context: RequestContext, source: str, copied: str) -> dict[str, Any]:
     """The content of the new template."""
     if source == EMPTY:
         email = EmailContent(subject="Hello {{ name }}", html=FIRST_WORDS)
@@ -89,7 +93,7 @@ def words_of(template: Template) -> dict[str, Any]:
     return {name: getattr(template, name) for name in TemplateContent.__struct_fields__}
 
 
-async def _ask(context: RequestContext, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
+async def _render_new_template_form(context: RequestContext, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
     ids = [one.id for one in (await context.tidings.authoring.find().page(limit=200)).templates]
     return context.render(
         "templates/new.html",

@@ -64,7 +64,7 @@ class FieldChange:
 
 def changes_in(fields: Sequence[FieldDifference]) -> list[FieldChange]:
     """Each changed field, from unified diffs."""
-    return [_change(one.field, one.diff.split("\n")) for one in fields]
+    return [_build_field_change(one.field, one.diff.split("\n")) for one in fields]
 
 
 def changes_between(names: Sequence[str], old: Fields, new: Fields) -> list[FieldChange]:
@@ -72,7 +72,9 @@ def changes_between(names: Sequence[str], old: Fields, new: Fields) -> list[Fiel
 
     Its time only depends on their length, unlike that of a real diff.
     """
-    return [_change(name, list(_replaced(old.get(name, ""), new.get(name, "")))) for name in names]
+    return [
+        _build_field_change(name, list(_build_diff(old.get(name, ""), new.get(name, "")))) for name in names
+    ]
 
 
 def name_of(field: str) -> str:
@@ -86,21 +88,21 @@ def name_of(field: str) -> str:
     return f"{language_name(locale)}: {f'{channel} ' if channel in OTHERS else ''}{label}"
 
 
-def _change(field: str, diff: Sequence[str]) -> FieldChange:
-    lines = list(islice(_lines(diff), MAX_LINES))
+def _build_field_change(field: str, diff: Sequence[str]) -> FieldChange:
+    lines = list(islice(_parse_diff(diff), MAX_LINES))
     return FieldChange(name_of(field), lines, max(0, len(diff) - MAX_LINES))
 
 
-def _lines(diff: Sequence[str]) -> Iterator[ChangedLine]:
+def _parse_diff(diff: Sequence[str]) -> Iterator[ChangedLine]:
     """If lines were replaced by as many others, compare them word by word."""
     start = 0
     while start < len(diff):
         line = diff[start]
-        gone = _run(diff, start, "-")
-        come = _run(diff, start + gone, "+") if gone else 0
+        gone = _count_consecutive_lines(diff, start, "-")
+        come = _count_consecutive_lines(diff, start + gone, "+") if gone else 0
         if gone and gone == come:
             pairs = [
-                _pair(diff[start + one][1:], diff[start + gone + one][1:])
+                _mark_changed_words(diff[start + one][1:], diff[start + gone + one][1:])
                 for one in range(min(gone, MAX_LINES))
             ]
             yield from (old for old, _ in pairs)
@@ -112,13 +114,13 @@ def _lines(diff: Sequence[str]) -> Iterator[ChangedLine]:
         start += 1
 
 
-def _run(diff: Sequence[str], start: int, sign: str) -> int:
+def _count_consecutive_lines(diff: Sequence[str], start: int, sign: str) -> int:
     return next((end for end in range(start, len(diff)) if not diff[end].startswith(sign)), len(diff)) - start
 
 
-def _pair(old: str, new: str) -> tuple[ChangedLine, ChangedLine]:
-    start = _whole(old, _common(old, new))
-    end = _whole(old[::-1], _common(old[start:][::-1], new[start:][::-1]))
+def _mark_changed_words(old: str, new: str) -> tuple[ChangedLine, ChangedLine]:
+    start = _trim_to_word_boundary(old, _measure_common_prefix(old, new))
+    end = _trim_to_word_boundary(old[::-1], _measure_common_prefix(old[start:][::-1], new[start:][::-1]))
     first, second = (
         ChangedLine(sign, text[:start], text[start : len(text) - end], text[len(text) - end :])
         for sign, text in (("-", old), ("+", new))
@@ -126,24 +128,24 @@ def _pair(old: str, new: str) -> tuple[ChangedLine, ChangedLine]:
     return first, second
 
 
-def _whole(text: str, end: int) -> int:
+def _trim_to_word_boundary(text: str, end: int) -> int:
     """The common beginning or end of two lines, up to a word boundary."""
     while 0 < end < len(text) and text[end - 1].isalnum():
         end -= 1
     return end
 
 
-def _common(one: Sequence[str], other: Sequence[str]) -> int:
+def _measure_common_prefix(one: Sequence[str], other: Sequence[str]) -> int:
     """The length of the common beginning."""
     pairs = enumerate(zip(one, other, strict=False))
     return next((place for place, (left, right) in pairs if left != right), min(len(one), len(other)))
 
 
-def _replaced(old: str, new: str) -> Iterator[str]:
+def _build_diff(old: str, new: str) -> Iterator[str]:
     before = old.split("\n") if old else []
     after = new.split("\n") if new else []
-    start = _common(before, after)
-    end = _common(before[start:][::-1], after[start:][::-1])
+    start = _measure_common_prefix(before, after)
+    end = _measure_common_prefix(before[start:][::-1], after[start:][::-1])
     yield from (f" {line}" for line in before[max(0, start - AROUND) : start])
     yield from (f"-{line}" for line in before[start : len(before) - end])
     yield from (f"+{line}" for line in after[start : len(after) - end])

@@ -48,16 +48,18 @@ class Merge:
 
 def mark_of(fields: Fields) -> str:
     """Digests of the texts that the form started with, so that the form does not contain them twice."""
-    return json.dumps({name: _digest(text) for name, text in fields.items() if text}, separators=(",", ":"))
+    return json.dumps(
+        {name: _hash_text(text) for name, text in fields.items() if text}, separators=(",", ":")
+    )
 
 
 def merge(mark: str, mine: Fields, theirs: Fields) -> Merge:
     """Merge my fields with the saved ones. `mark` contains the digests of the common texts."""
-    base = _read(mark)
+    base = _parse_mark(mark)
     names = [*dict.fromkeys((*theirs, *mine))]
     changed = [name for name in names if mine.get(name, "") != theirs.get(name, "")]
-    by_me = {name for name in changed if base.get(name, "") != _digest(mine.get(name, ""))}
-    by_them = {name for name in changed if base.get(name, "") != _digest(theirs.get(name, ""))}
+    by_me = {name for name in changed if base.get(name, "") != _hash_text(mine.get(name, ""))}
+    by_them = {name for name in changed if base.get(name, "") != _hash_text(theirs.get(name, ""))}
     merged = {name: (mine if name in by_me else theirs).get(name, "") for name in names}
     return Merge(
         theirs=[name for name in changed if name in by_them - by_me],
@@ -72,12 +74,12 @@ def draft_of(fields: Fields, mark: str) -> TemplateContent:
     A template service of release 1.0 rejects `expires_after`, even as null.
     """
     content = content_of(fields)
-    if content.expires_after or "expires_after" in _read(mark):
+    if content.expires_after or "expires_after" in _parse_mark(mark):
         return content
     return structs.replace(content, expires_after=UNSET)
 
 
-def _read(mark: str) -> Mapping[str, str]:
+def _parse_mark(mark: str) -> Mapping[str, str]:
     """If the mark cannot be read, all fields count as changed by both."""
     try:
         found = json.loads(mark)
@@ -86,7 +88,7 @@ def _read(mark: str) -> Mapping[str, str]:
     return found if isinstance(found, dict) else {}
 
 
-def _digest(text: str) -> str:
+def _hash_text(text: str) -> str:
     return blake2b(text.encode(errors="replace"), digest_size=_DIGEST_BYTES).hexdigest() if text else ""
 
 
@@ -107,7 +109,7 @@ class EditConflict:
 @routes.get("/edit")
 async def edit(template_id: FromPath[str], context: SignedIn) -> Response[str]:
     """The draft, or the published version as the start of one."""
-    latest = await _latest(context, template_id)
+    latest = await _fetch_draft_or_newest(context, template_id)
     fields = fields_of(latest.value)
     return await editor_page(
         context, template_id, fields, latest=latest, tag=latest.etag, mark=mark_of(fields)
@@ -128,10 +130,10 @@ async def save(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     if action in {"samples", "translate"}:
         return await complete(context, template_id, form, translate=action == "translate")
     if action == "merge":
-        theirs = await _latest(context, template_id)
+        theirs = await _fetch_draft_or_newest(context, template_id)
         fields = merge(form.text("mark"), fields, fields_of(theirs.value)).fields
         tag = form.text("theirs")
-    values = await _save(context, template_id, fields, tag=tag, mark=form.text("mark"))
+    values = await _save_draft(context, template_id, fields, tag=tag, mark=form.text("mark"))
     status = 200 if "saved" in values else 422
     if context.region == STATE:
         return context.render(
@@ -151,7 +153,7 @@ async def discard(template_id: FromPath[str], context: SignedIn) -> Redirect:
     return redirect(f"/templates/{template_id}" if exists else "/templates")
 
 
-async def _latest(context: RequestContext, template_id: str) -> WithEtag[Template]:
+async def _fetch_draft_or_newest(context: RequestContext, template_id: str) -> WithEtag[Template]:
     """The draft, or the newest version if there is none."""
     if not is_slug(template_id):
         raise NotFoundException
@@ -163,7 +165,7 @@ async def _latest(context: RequestContext, template_id: str) -> WithEtag[Templat
     return latest
 
 
-async def _save(
+async def _save_draft(
     context: RequestContext, template_id: str, fields: Fields, *, tag: str, mark: str
 ) -> dict[str, Any]:
     """Save the draft, and return the values for the page."""
@@ -177,7 +179,7 @@ async def _save(
     if isinstance(saved, Rejection):
         if saved.code != "changed_meanwhile":
             return {"faults": listed(faults_in(saved)), "tag": tag, "mark": mark}
-        theirs = await _latest(context, template_id)
+        theirs = await _fetch_draft_or_newest(context, template_id)
         stored = fields_of(theirs.value)
         merged = merge(mark, fields, stored)
         conflict = EditConflict(theirs.value, merged, changes_between(merged.both, stored, fields))

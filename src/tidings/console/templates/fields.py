@@ -87,7 +87,7 @@ def fields_of(template: Template | TemplateContent) -> dict[str, str]:
         local = template.content[locale]
         fields |= {f"{locale}.email.{name}": text for name, text in _email_fields(local.email).items()}
         for channel in OTHERS:
-            written = _fields(channel, local.on(channel))
+            written = _build_channel_fields(channel, local.on(channel))
             fields |= {f"{locale}.{channel}.{name}": text for name, text in written.items()}
     return fields
 
@@ -95,7 +95,7 @@ def fields_of(template: Template | TemplateContent) -> dict[str, str]:
 def with_all_fields(fields: Fields) -> dict[str, str]:
     """The fields of a form, with an empty text for each that is missing."""
     parts = [f"email.{name}" for name in EMAIL]
-    parts += [f"{channel}.{name}" for channel in OTHERS for name in _fields(channel, None)]
+    parts += [f"{channel}.{name}" for channel in OTHERS for name in _build_channel_fields(channel, None)]
     locales = locales_in(fields) or [fields.get("default_locale") or "en"]
     names = [*SETTINGS, *(f"{locale}.{part}" for locale in locales for part in parts)]
     return dict.fromkeys(names, "") | dict(fields)
@@ -130,18 +130,20 @@ def content_of(fields: Fields) -> TemplateContent:
         faults.append(SourceFault("when_ambiguous", "Choose one of the options"))
     settings: dict[str, Any] = {}
     for name in ("schema", "sample"):
-        with _collected(faults):
-            if (value := _object(name, fields.get(name, ""))) is not None:
+        with _collect_faults(faults):
+            if (value := _parse_json_object(name, fields.get(name, ""))) is not None:
                 settings[name] = value
-    with _collected(faults):
+    with _collect_faults(faults):
         settings |= channels_in(fields)
-    with _collected(faults):
+    with _collect_faults(faults):
         settings |= _expiry_in(fields)
     content: dict[str, LocalContent] = {}
     for locale in locales_in(fields):
-        parts: dict[str, Any] = {"email": _email(fields, f"{locale}.email.")}
-        with _collected(faults):
-            parts |= {channel: _written(channel, fields, f"{locale}.{channel}.") for channel in OTHERS}
+        parts: dict[str, Any] = {"email": _read_email_content(fields, f"{locale}.email.")}
+        with _collect_faults(faults):
+            parts |= {
+                channel: _read_channel_content(channel, fields, f"{locale}.{channel}.") for channel in OTHERS
+            }
         if any(parts.values()):
             content[locale] = LocalContent(**parts)
     if faults:
@@ -161,7 +163,7 @@ def content_of(fields: Fields) -> TemplateContent:
 
 
 @contextmanager
-def _collected(faults: list[SourceFault]) -> Iterator[None]:
+def _collect_faults(faults: list[SourceFault]) -> Iterator[None]:
     """Add the errors of the block to `faults`."""
     try:
         yield
@@ -215,7 +217,7 @@ def _email_fields(email: EmailContent | None) -> dict[str, str]:
     }
 
 
-def _email(fields: Fields, prefix: str) -> EmailContent | None:
+def _read_email_content(fields: Fields, prefix: str) -> EmailContent | None:
     subject, preheader, form, source, text = (fields.get(prefix + name, "") for name in EMAIL)
     if not any(part.strip() for part in (subject, preheader, source, text)):
         return None
@@ -237,7 +239,7 @@ def in_json(channel: str) -> list[str]:
     return [field.name for field in msgspec.structs.fields(SOURCE[Channel(channel)]) if field.name not in own]
 
 
-def _fields(channel: Channel, part: Incoming | None) -> dict[str, str]:
+def _build_channel_fields(channel: Channel, part: Incoming | None) -> dict[str, str]:
     """The content for a channel that has no HTML."""
     written = {} if part is None else cast("dict[str, Any]", given(part))
     more = {name: value for name, value in written.items() if name in in_json(channel)}
@@ -245,13 +247,13 @@ def _fields(channel: Channel, part: Incoming | None) -> dict[str, str]:
     return texts | button_texts(channel, written.get(ACTIONS, ())) | {MORE: pretty(more) if more else ""}
 
 
-def _written(channel: Channel, fields: Fields, prefix: str) -> Incoming | None:
+def _read_channel_content(channel: Channel, fields: Fields, prefix: str) -> Incoming | None:
     names = OTHERS[channel].fields
     kind = SOURCE[channel]
     typed: dict[str, Any] = {name: text for name in names if (text := fields.get(prefix + name, "")).strip()}
     if buttons := buttons_in(channel, fields, prefix):
         typed[ACTIONS] = buttons
-    extra = _object(prefix + MORE, fields.get(prefix + MORE, "")) or {}
+    extra = _parse_json_object(prefix + MORE, fields.get(prefix + MORE, "")) or {}
     if not typed and not extra:
         return None
     known = in_json(channel)
@@ -267,12 +269,12 @@ def _written(channel: Channel, fields: Fields, prefix: str) -> Incoming | None:
     return cast("Incoming", msgspec.structs.replace(parts, **(dict.fromkeys(required, "") | typed)))
 
 
-def _object(field: str, text: str) -> dict[str, Any] | None:
+def _parse_json_object(field: str, text: str) -> dict[str, Any] | None:
     """The JSON object in a field; None if the field is empty."""
     if not text.strip():
         return None
     try:
-        value = json.loads(text, parse_constant=_refuse)
+        value = json.loads(text, parse_constant=_reject_json_constant)
     except json.JSONDecodeError as error:
         raise UnreadableFields(SourceFault(field, f"This is not JSON: {error.msg}", error.lineno)) from error
     except (ValueError, RecursionError) as error:
@@ -282,7 +284,7 @@ def _object(field: str, text: str) -> dict[str, Any] | None:
     return value
 
 
-def _refuse(word: str) -> None:
+def _reject_json_constant(word: str) -> None:
     raise ValueError(f"{word} is not a number")
 
 
@@ -367,7 +369,7 @@ def button_field(index: int, part: str) -> str:
 @cache
 def buttons_of(channel: str) -> Sequence[Mapping[str, str]]:
     """For each button that the channel can have, the names of its fields."""
-    actions = _actions(channel)
+    actions = _inspect_button_type(channel)
     most = actions[1] if actions else 0
     return [{part: button_field(index, part) for part in BUTTON_PARTS} for index in range(most)]
 
@@ -387,7 +389,7 @@ def buttons_in(channel: str, fields: Mapping[str, str], prefix: str) -> list[Any
     Raises:
         UnreadableFields: a button has only a title or only a link.
     """
-    actions = _actions(channel)
+    actions = _inspect_button_type(channel)
     buttons = []
     for names in buttons_of(channel):
         typed = {
@@ -402,7 +404,7 @@ def buttons_in(channel: str, fields: Mapping[str, str], prefix: str) -> list[Any
 
 
 @cache
-def _actions(channel: str) -> tuple[type[Any], int] | None:
+def _inspect_button_type(channel: str) -> tuple[type[Any], int] | None:
     """The type of the channel's buttons, and how many it can have; None if they are written as JSON."""
     source = inspect.type_info(SOURCE[Channel(channel)])
     for field in getattr(source, "fields", ()):

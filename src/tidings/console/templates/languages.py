@@ -42,31 +42,31 @@ def language_code(text: str) -> str | None:
     """The tag of a typed language: a tag, an English name, or the language's own name."""
     name = text.strip().casefold()
     code = text.strip().replace("_", "-")
-    if name in _english():
-        return _english()[name]
+    if name in _index_english_names():
+        return _index_english_names()[name]
     language = code.partition("-")[0]
     if language.isascii() and language.isalpha() and len(language) in {2, 3}:
         return code
-    return _own().get(name)
+    return _index_native_names().get(name)
 
 
 @lru_cache(maxsize=1)
-def _english() -> dict[str, str]:
+def _index_english_names() -> dict[str, str]:
     languages = Locale("en").languages
     written = {name.casefold(): code for code, name in languages.items() if localedata.exists(code)}
     return written | {language_name(code).casefold(): code for code in KNOWN}
 
 
 @lru_cache(maxsize=1)
-def _own() -> dict[str, str]:
+def _index_native_names() -> dict[str, str]:
     names = ((Locale.parse(code, sep="-").get_display_name(), code) for code in KNOWN)
     return {name.casefold(): code for name, code in names if name}
 
 
 def languages_in(fields: Fields) -> list[TemplateLanguage]:
     """The languages in the form, the default one first."""
-    parts = {code: set(_parts(fields, code)) for code in locales_in(fields)}
-    most = list(dict.fromkeys(part for code in parts for part in _parts(fields, code)))
+    parts = {code: set(_list_filled_parts(fields, code)) for code in locales_in(fields)}
+    most = list(dict.fromkeys(part for code in parts for part in _list_filled_parts(fields, code)))
     return [
         TemplateLanguage(
             code=code,
@@ -77,7 +77,7 @@ def languages_in(fields: Fields) -> list[TemplateLanguage]:
     ]
 
 
-def _parts(fields: Fields, code: str) -> Iterator[str]:
+def _list_filled_parts(fields: Fields, code: str) -> Iterator[str]:
     if fields.get(f"{code}.email.subject") or fields.get(f"{code}.email.source"):
         yield "email"
     if fields.get(f"{code}.email.text"):

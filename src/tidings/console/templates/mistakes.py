@@ -36,9 +36,9 @@ def outdated_plain_texts(old: Mapping[str, LocalContent], new: Mapping[str, Loca
         after = local.email
         if before is None or after is None or not after.text:
             continue
-        had = _texts(before)
-        has = _texts(after)
-        plain = _tidy(after.text)
+        had = _extract_texts(before)
+        has = _extract_texts(after)
+        plain = _collapse_whitespace(after.text)
         shown = " ".join(has)
         removed = [text for text in had if text not in has][:MAX_COMPARED]
         left = next((text for text in removed if text in plain and text not in shown), None)
@@ -50,13 +50,13 @@ def outdated_plain_texts(old: Mapping[str, LocalContent], new: Mapping[str, Loca
             yield f"{name}: the words or links of the email have changed, but its plain text has not."
 
 
-def _texts(email: EmailContent) -> dict[str, None]:
+def _extract_texts(email: EmailContent) -> dict[str, None]:
     """The texts and links of an email, each once and in order."""
     parts = email.markdown.split("\n") if email.markdown else _NOT_TEXT.split(email.mjml or email.html or "")
-    return dict.fromkeys(text for part in parts if (text := _tidy(unescape(part or ""))))
+    return dict.fromkeys(text for part in parts if (text := _collapse_whitespace(unescape(part or ""))))
 
 
-def _tidy(text: str) -> str:
+def _collapse_whitespace(text: str) -> str:
     return " ".join(text.split())
 
 

@@ -28,7 +28,7 @@ routes = Routes("/partials/{name:str}/publish")
 @routes.get()
 async def review_all(name: FromPath[str], context: SignedIn, cursor: FromQuery[str] = "") -> Response[str]:
     """The differences that publishing all templates with a partial would make."""
-    return await _page(context, name, cursor, published=[], failed={})
+    return await _render_review_page(context, name, cursor, published=[], failed={})
 
 
 @routes.post()
@@ -44,24 +44,24 @@ async def publish_all(name: FromPath[str], context: SignedIn) -> Response[str]:
     published = list[str]()
     for chosen in form.texts("template")[:MAX_TEMPLATES]:
         template_id, _, seen = chosen.partition(" ")
-        done = await submit(_publish(context, template_id, seen, note), unless=NOT_ALLOWED)
+        done = await submit(_publish_if_unchanged(context, template_id, seen, note), unless=NOT_ALLOWED)
         if isinstance(done, Rejection):
             failed[template_id] = done.detail
         elif done:
             published.append(template_id)
         else:
             failed[template_id] = "It was changed after you opened this page. Check it again"
-    return await _page(context, name, form.text("cursor"), published=published, failed=failed)
+    return await _render_review_page(context, name, form.text("cursor"), published=published, failed=failed)
 
 
-async def _publish(context: RequestContext, template_id: str, seen: str, note: str) -> bool:
+async def _publish_if_unchanged(context: RequestContext, template_id: str, seen: str, note: str) -> bool:
     """Whether the template is published with the differences that the person has seen."""
     authoring = context.tidings.authoring
     newest = await authoring.template(template_id)
     difference = await authoring.compare(template_id)
     if not difference.fields:  # an earlier attempt was interrupted after this template
         return True
-    if newest is None or _digest(difference) != seen:
+    if newest is None or _hash_difference(difference) != seen:
         return False
     content = TemplateContent(**words_of(newest.value))
     await authoring.publish(
@@ -70,11 +70,11 @@ async def _publish(context: RequestContext, template_id: str, seen: str, note: s
     return True
 
 
-def _digest(difference: TemplateDifference) -> str:
+def _hash_difference(difference: TemplateDifference) -> str:
     return sha256(msgspec.json.encode(difference.fields)).hexdigest()
 
 
-async def _page(
+async def _render_review_page(
     context: RequestContext, name: str, cursor: str, published: Sequence[str], failed: dict[str, str]
 ) -> Response[str]:
     if not is_slug(name):
@@ -89,10 +89,10 @@ async def _page(
         "templates/publish_all.html",
         status=422 if failed else 200,
         partial_name=name,
-        templates=[{"id": one.id, "seen": _digest(one)} for one in changed],
+        templates=[{"id": one.id, "seen": _hash_difference(one)} for one in changed],
         cursor=cursor,
         more=found.next_cursor and address_of(f"/partials/{name}/publish", cursor=found.next_cursor),
-        changes=_shared(changed),
+        changes=_group_differences(changed),
         breaking=[(one.id, change) for one in changed for change in one.breaking],
         drafts=[one.id for one in found.templates if one.version and one.draft],
         published=published,
@@ -100,7 +100,7 @@ async def _page(
     )
 
 
-def _shared(differences: Sequence[TemplateDifference]) -> list[dict[str, Any]]:
+def _group_differences(differences: Sequence[TemplateDifference]) -> list[dict[str, Any]]:
     """Each difference once, with the templates in which it is the same."""
     found: dict[tuple[str, str], dict[str, Any]] = {}
     for one in differences:

@@ -45,23 +45,23 @@ async def edit_partial(name: FromPath[str], context: SignedIn) -> Response[str]:
     """A partial with the templates that use it."""
     if not is_slug(name):
         raise NotFoundException
-    return await _page(context, name)
+    return await _render_partial_page(context, name)
 
 
 @routes.post("/{name:str}")
 async def save_partial(name: FromPath[str], context: SignedIn) -> Response[Any]:
     """Save a partial; or delete it if no template uses it."""
-    done = await submit(_save(context, name), unless=NOT_ALLOWED)
+    done = await submit(_save_or_delete_partial(context, name), unless=NOT_ALLOWED)
     if not isinstance(done, Rejection):
         return done
     met = done.code == "changed_meanwhile"
     faults = [] if met else [fault | {"place": "Source"} for fault in listed(faults_in(done))]
     typed = context.form.text("source")
     tag = context.form.text("tag")
-    return await _page(context, name, typed=typed, tag=tag, met=met, faults=faults)
+    return await _render_partial_page(context, name, typed=typed, tag=tag, met=met, faults=faults)
 
 
-async def _save(context: RequestContext, name: str) -> Response[Any]:
+async def _save_or_delete_partial(context: RequestContext, name: str) -> Response[Any]:
     form = context.form
     authoring = context.tidings.authoring
     tag = form.text("tag")
@@ -70,12 +70,12 @@ async def _save(context: RequestContext, name: str) -> Response[Any]:
         await authoring.delete_partial(name, if_match=tag or None)
         return redirect("/partials")
     if not tag and await authoring.partial(name):
-        return await _page(context, name, typed=typed, met=True)
+        return await _render_partial_page(context, name, typed=typed, met=True)
     await authoring.put_partial(name, typed, if_match=tag or None)
     return redirect(f"/partials/{name}")
 
 
-async def _page(
+async def _render_partial_page(
     context: RequestContext,
     name: str,
     *,

@@ -50,35 +50,41 @@ class Appearance:
     @property
     def warnings(self) -> list[dict[str, object]]:
         """Probable mistakes, in the format of errors."""
-        return listed([fault for _, fault in self._warned()])
+        return listed([fault for _, fault in self._collect_warnings()])
 
     @property
     def left_tags(self) -> bool:
         """Whether placeholders of another system would be sent unchanged."""
-        return any(code == "merge_tag" for code, _ in self._warned())
+        return any(code == "merge_tag" for code, _ in self._collect_warnings())
 
     @property
     def hints(self) -> list[str]:
         """The warnings that matter when the template is sent. An unused sample value does not."""
         return [
             f"{name_of(fault.field)}: {fault.message}" if fault.field else fault.message
-            for code, fault in self._warned()
+            for code, fault in self._collect_warnings()
             if code != "unused_variable"
         ]
 
-    def _warned(self) -> Iterator[tuple[str, SourceFault]]:
+    def _collect_warnings(self) -> Iterator[tuple[str, SourceFault]]:
         for one in self.rendered.warnings if self.rendered else ():
             if one.code not in QUIET:
                 yield one.code, SourceFault(field_at(one.field), _WHERE.sub("", one.message, count=1))
         yield from (("never_shown", fault) for fault in self.unshown)
         email = self.rendered.email if self.rendered else None
-        if self.rendered and email and email.html and email.text and _differs(email.text, email.html):
+        if (
+            self.rendered
+            and email
+            and email.html
+            and email.text
+            and _differs_from_html(email.text, email.html)
+        ):
             field = f"{self.rendered.locales[Channel.EMAIL]}.email.text"
             message = "the text differs from the email. Clear it to generate it from the email"
             yield "other_text", SourceFault(field, message)
 
 
-def _differs(text: str, html: str) -> bool:
+def _differs_from_html(text: str, html: str) -> bool:
     """Whether few words of the plain text are in the HTML, which happens if only one of them was replaced."""
     words = set(_LONG_WORD.findall(text.lower()))
     email = html.lower()
@@ -214,13 +220,13 @@ def email_page(found: Appearance, *, images: bool = False) -> Response[str]:
     """The rendered email for a frame, or the errors that prevent it."""
     if found.rendered is None:
         faults = "\n".join(fault.message for fault in found.faults)
-        return letter(_words(faults.replace("`", "")), readable=True)
+        return letter(_wrap_text_in_html(faults.replace("`", "")), readable=True)
     email = found.rendered.email
-    html = (email.html if email else None) or _words(email.text if email else "")
+    html = (email.html if email else None) or _wrap_text_in_html(email.text if email else "")
     return letter(html, images=images, readable=True)
 
 
-def _words(text: str | None) -> str:
+def _wrap_text_in_html(text: str | None) -> str:
     escaped = (text or "").replace("&", "&amp;").replace("<", "&lt;")
     return (
         "<!doctype html><title>Appearance</title><meta name='color-scheme' content='light dark'>"

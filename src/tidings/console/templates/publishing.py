@@ -37,7 +37,7 @@ routes = Routes("/templates/{template_id:str}")
 @routes.get("/publish")
 async def review(template_id: FromPath[str], context: SignedIn, locale: FromQuery[str] = "") -> Response[str]:
     """The changes that publishing the draft would make, and the requests that it would break."""
-    return await _review(context, template_id, locale=locale)
+    return await _render_review_page(context, template_id, locale=locale)
 
 
 @routes.get("/publish/email")
@@ -60,20 +60,24 @@ async def publish(template_id: FromPath[str], context: SignedIn) -> Response[Any
     form = context.form
     note = form.text("note").strip()
     tag = form.text("tag") or None
-    if not form.text("again") and not form.text("confirmed") and (await _rejections(context, template_id)):
+    if (
+        not form.text("again")
+        and not form.text("confirmed")
+        and (await _fetch_rejections(context, template_id))
+    ):
         fault = "Tick the box to confirm that requests will be rejected, or change the draft"
-        return await _review(context, template_id, note=note, fault=fault)
-    call = _publish(context, template_id, note=note or None, tag=tag, again=bool(form.text("again")))
+        return await _render_review_page(context, template_id, note=note, fault=fault)
+    call = _publish_template(context, template_id, note=note or None, tag=tag, again=bool(form.text("again")))
     published = await submit(call, unless=NOT_ALLOWED)
     if isinstance(published, Rejection):
         fault = published.detail
         if published.code == "changed_meanwhile":
             fault = "The draft was changed after you opened this page. Check it again."
-        return await _review(context, template_id, note=note, fault=fault)
+        return await _render_review_page(context, template_id, note=note, fault=fault)
     return redirect(f"/templates/{template_id}")
 
 
-async def _publish(
+async def _publish_template(
     context: RequestContext, template_id: str, *, note: str | None, tag: str | None, again: bool
 ) -> WithEtag[Template]:
     """Publish the draft; or, with `again`, the live version with the newest partials."""
@@ -96,7 +100,7 @@ async def show_hints(template_id: FromPath[str], context: SignedIn) -> Response[
     return context.render("templates/hints.html", hints=hints)
 
 
-async def _review(
+async def _render_review_page(
     context: RequestContext, template_id: str, *, locale: str = "", note: str = "", fault: str = ""
 ) -> Response[str]:
     if not is_slug(template_id):
@@ -106,11 +110,11 @@ async def _review(
         context.tidings.authoring.template(template_id),
         # If no version was published, there is nothing to compare with.
         or_none(context.tidings.authoring.compare(template_id), only={"unknown_version"}),
-        _rejections(context, template_id),
+        _fetch_rejections(context, template_id),
         _unfinished_broadcasts(context, template_id),
     )
     shown = draft or newest
-    languages = _languages(shown.value, difference) if shown else []
+    languages = _list_email_languages(shown.value, difference) if shown else []
     chosen = locale if locale in languages else next(iter(languages), "")
     email = shown.value.content[chosen].email if shown and chosen else None
     outdated = outdated_plain_texts(newest.value.content, draft.value.content) if draft and newest else ()
@@ -143,7 +147,7 @@ async def _unfinished_broadcasts(context: RequestContext, template_id: str) -> l
     return [one for page in pages for one in page.broadcasts if one.notification.template_id == template_id]
 
 
-def _languages(template: Template, difference: TemplateDifference | None) -> list[str]:
+def _list_email_languages(template: Template, difference: TemplateDifference | None) -> list[str]:
     """The languages with an email, beginning with those that differ from the live version."""
     fields = difference.fields if difference else ()
     changed = {one.field.removeprefix("content.").partition(".")[0] for one in fields}
@@ -151,7 +155,7 @@ def _languages(template: Template, difference: TemplateDifference | None) -> lis
     return sorted(emails, key=lambda code: (code not in changed, code != template.default_locale, code))
 
 
-async def _rejections(context: RequestContext, template_id: str) -> RejectedRequests | None:
+async def _fetch_rejections(context: RequestContext, template_id: str) -> RejectedRequests | None:
     """The recent requests that the draft would reject; None if there are none, or no response."""
     if not context.may(Scope.NOTIFICATIONS_READ):
         return None
@@ -169,13 +173,14 @@ async def _hints_on(context: RequestContext, draft: Template) -> list[str]:
     same = [
         f"{language_name(code)} has the same text as {language_name(first)}"
         for code in languages
-        if code != first and _body(draft.content[code]) == _body(draft.content.get(first))
+        if code != first
+        and _list_body_texts(draft.content[code]) == _list_body_texts(draft.content.get(first))
     ]
     unshown = Appearance(unshown=[*unshown_in(draft.content)])
     return [*dict.fromkeys([*unshown.hints, *same, *(hint for one in found for hint in one.hints)])]
 
 
-def _body(local: LocalContent | None) -> Sequence[str | None]:
+def _list_body_texts(local: LocalContent | None) -> Sequence[str | None]:
     """The text that remains in the first language if only the subject is translated."""
     parts = [one for channel in Channel if (one := local.on(channel))] if local else []
     fields = parts[0].fields() if parts else {}

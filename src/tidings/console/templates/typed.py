@@ -23,44 +23,44 @@ def typed_fields(form: Form) -> dict[str, str]:
     """The fields of the template, with its sample as JSON."""
     fields = {name: form.text(name) for name in form.fields if name in SETTINGS or is_of_language(name)}
     if any(name.startswith(ROOT) for name in form.fields):
-        fields[SAMPLE] = _sample(form)
+        fields[SAMPLE] = _read_sample(form)
     return fields
 
 
 def sample_fields(text: str) -> Sequence[FormField] | None:
     """A field for each value of a sample; None if JSON is easier to read."""
-    sample = _read(text)
+    sample = _parse_sample(text)
     if sample is None:
         return None
     shape = shape_like(sample)
     return fields_of(shape, dict(typed_of(shape, sample)), {})
 
 
-def _sample(form: Form) -> str:
+def _read_sample(form: Form) -> str:
     """The sample that the form started with, with the typed values.
 
     If a value does not have the type of its field, it becomes text, so that nothing is lost.
     """
     text = form.text(SAMPLE)
-    before = _read(text)
+    before = _parse_sample(text)
     if before is None:
         return text
     typed = {name: form.text(name) for name in form.fields if name.startswith(ROOT)}
     sample, faults = values_of(shape_like(before), typed)
     for path in faults:
-        steps = _steps(path)
-        holder = _at(sample, steps[:-1])
+        steps = _split_path(path)
+        holder = _follow_path(sample, steps[:-1])
         if isinstance(holder, dict):
             holder[steps[-1]] = typed.get(path) or typed.get(path + JSON) or 0
     action, _, path = form.text("do").partition(" ")
     if path:
-        _change(sample, action, _steps(path))
+        _add_or_remove_row(sample, action, _split_path(path))
     return pretty(sample) if sample else ""
 
 
-def _change(sample: dict[str, Any], action: str, steps: list[str | int]) -> None:
+def _add_or_remove_row(sample: dict[str, Any], action: str, steps: list[str | int]) -> None:
     """Add a row to a list, like the last one, or remove one. One row always stays, as an example."""
-    rows = _at(sample, steps if action == "add" else steps[:-1])
+    rows = _follow_path(sample, steps if action == "add" else steps[:-1])
     if not isinstance(rows, list) or not rows:
         return
     if action == "add":
@@ -69,11 +69,11 @@ def _change(sample: dict[str, Any], action: str, steps: list[str | int]) -> None
         del rows[steps[-1]]
 
 
-def _steps(path: str) -> list[str | int]:
+def _split_path(path: str) -> list[str | int]:
     return [int(found[2]) if found[2] else found[1] for found in _STEP.finditer(path.removeprefix(ROOT))]
 
 
-def _at(value: Any, steps: Sequence[str | int]) -> Any:  # noqa: ANN401 - any JSON
+def _follow_path(value: Any, steps: Sequence[str | int]) -> Any:  # noqa: ANN401 - any JSON
     for step in steps:
         try:
             value = value[step]
@@ -82,7 +82,7 @@ def _at(value: Any, steps: Sequence[str | int]) -> Any:  # noqa: ANN401 - any JS
     return value
 
 
-def _read(text: str) -> dict[str, Any] | None:
+def _parse_sample(text: str) -> dict[str, Any] | None:
     if len(text) > MAX_CHARACTERS:
         return None
     try:

@@ -43,7 +43,7 @@ class FormField:
 
 def fields_of(shape: Shape, typed: Typed, faults: Mapping[str, str]) -> Sequence[FormField]:
     """The fields for all variables. Values that the template does not use are in a last field."""
-    fields = list(_field(shape, typed, faults, ROOT, "").fields)
+    fields = list(_build_field(shape, typed, faults, ROOT, "").fields)
     if ROOT + JSON in typed or ROOT in faults:
         hint = "The template does not use them."
         fields.append(_json_field(typed, faults, ROOT, "Other variables", hint, required=False))
@@ -58,7 +58,7 @@ def by_field(faults: Sequence[FieldFault]) -> dict[str, str]:
     return found
 
 
-def _field(shape: Shape, typed: Typed, faults: Mapping[str, str], path: str, label: str) -> FormField:
+def _build_field(shape: Shape, typed: Typed, faults: Mapping[str, str], path: str, label: str) -> FormField:
     label = shape.label or label
     if path != ROOT and (shape.kind is FieldKind.JSON or path + JSON in typed):
         return _json_field(typed, faults, path, label, shape.hint, required=shape.required)
@@ -69,13 +69,13 @@ def _field(shape: Shape, typed: Typed, faults: Mapping[str, str], path: str, lab
     match shape.kind:
         case FieldKind.GROUP:
             fields = [
-                _field(member, typed, faults, f"{path}.{key}", in_words(key).capitalize())
+                _build_field(member, typed, faults, f"{path}.{key}", in_words(key).capitalize())
                 for key, member in shape.members.items()
             ]
         case FieldKind.LIST if shape.item is not None:
             text = str(rows_of(typed, path))
             fields = [
-                _field(shape.item, typed, faults, f"{path}[{row}]", f"{label} {row + 1}")
+                _build_field(shape.item, typed, faults, f"{path}[{row}]", f"{label} {row + 1}")
                 for row in range(rows_of(typed, path))
             ]
         case FieldKind.TRUTH:
@@ -142,12 +142,12 @@ def emptied(samples: Typed) -> dict[str, str]:
 def with_examples(fields: Sequence[FormField], samples: Typed) -> list[FormField]:
     """The fields with their sample values as placeholders."""
     return [
-        replace(one, example=_example(one.name, samples), fields=with_examples(one.fields, samples))
+        replace(one, example=_find_sample_value(one.name, samples), fields=with_examples(one.fields, samples))
         for one in fields
     ]
 
 
-def _example(name: str, samples: Typed) -> str:
+def _find_sample_value(name: str, samples: Typed) -> str:
     """The sample value of a field. For rows that the sample does not have, it is that of the first row."""
     return samples.get(name) or samples.get(_ROW.sub("[0]", name), "")
 
@@ -167,4 +167,4 @@ def unfilled(shape: Shape, typed: Typed, samples: Typed, name: str = ROOT) -> It
         return
     may_be_empty = not shape.required or shape.nullable or samples.get(name) == ""
     if not may_be_empty and not typed.get(name, "").strip():
-        yield name, _example(name, samples)
+        yield name, _find_sample_value(name, samples)

@@ -47,26 +47,26 @@ class Shape:
 def shape_of(template: Template, channel: Channel, values: Mapping[str, Any]) -> Shape:
     """A template's variables on a channel. The shape of others comes from `values` or the sample."""
     schema = template.schema or {}
-    members = dict(_read(schema, schema, 0).members)
+    members = dict(_build_shape(schema, schema, 0).members)
     needed = template.variables.get(channel, [])
     for name in [*needed, *(name for name in template.sample if not template.schema)]:
         if name not in members and name not in template.provided:
-            like = _like(values.get(name, template.sample.get(name, "")))
-            members[name] = _read(like, like, 1, required=name in needed)
+            like = _infer_schema(values.get(name, template.sample.get(name, "")))
+            members[name] = _build_shape(like, like, 1, required=name in needed)
     return Shape(FieldKind.GROUP, members=members)
 
 
 def shape_like(values: Mapping[str, Any]) -> Shape:
     """The shape of these values, all of them required."""
-    likes = {name: _like(value) for name, value in values.items()}
-    return Shape(FieldKind.GROUP, members={name: _read(like, like, 1) for name, like in likes.items()})
+    likes = {name: _infer_schema(value) for name, value in values.items()}
+    return Shape(FieldKind.GROUP, members={name: _build_shape(like, like, 1) for name, like in likes.items()})
 
 
-def _read(schema: object, whole: Mapping[str, Any], depth: int, *, required: bool = True) -> Shape:
+def _build_shape(schema: object, whole: Mapping[str, Any], depth: int, *, required: bool = True) -> Shape:
     if not isinstance(schema, dict) or depth > DEEPEST:
         return Shape(FieldKind.JSON, required=required)
-    schema, nullable = _resolved(schema, whole)
-    kind = _kind(schema)
+    schema, nullable = _resolve_references(schema, whole)
+    kind = _choose_field_kind(schema)
     members = {}
     item = None
     if kind is FieldKind.GROUP:
@@ -74,9 +74,11 @@ def _read(schema: object, whole: Mapping[str, Any], depth: int, *, required: boo
         known = schema["properties"]
         # Required fields first, in their order: PostgreSQL does not keep the order of properties.
         names = [*(name for name in needed if name in known), *(name for name in known if name not in needed)]
-        members = {name: _read(known[name], whole, depth + 1, required=name in needed) for name in names}
+        members = {
+            name: _build_shape(known[name], whole, depth + 1, required=name in needed) for name in names
+        }
     if kind is FieldKind.LIST:
-        item = _read(schema["items"], whole, depth + 1)
+        item = _build_shape(schema["items"], whole, depth + 1)
     return Shape(
         kind,
         label=str(schema.get("title", "")),
@@ -90,7 +92,7 @@ def _read(schema: object, whole: Mapping[str, Any], depth: int, *, required: boo
     )
 
 
-def _resolved(schema: dict[str, Any], whole: Mapping[str, Any]) -> tuple[dict[str, Any], bool]:
+def _resolve_references(schema: dict[str, Any], whole: Mapping[str, Any]) -> tuple[dict[str, Any], bool]:
     """The schema with its references resolved, and whether it also allows null."""
     nullable = False
     for _ in range(DEEPEST):
@@ -115,7 +117,7 @@ def _resolved(schema: dict[str, Any], whole: Mapping[str, Any]) -> tuple[dict[st
     return schema, nullable
 
 
-def _kind(schema: Mapping[str, Any]) -> FieldKind:
+def _choose_field_kind(schema: Mapping[str, Any]) -> FieldKind:
     kind = FieldKind.JSON
     match schema:
         case {"enum": _} | {"const": _}:
@@ -133,7 +135,7 @@ def _kind(schema: Mapping[str, Any]) -> FieldKind:
     return kind
 
 
-def _like(value: object) -> dict[str, Any]:
+def _infer_schema(value: object) -> dict[str, Any]:
     """A schema for values like this one."""
     match value:
         case bool():
@@ -145,9 +147,9 @@ def _like(value: object) -> dict[str, Any]:
         case dict() if value:
             return {
                 "type": "object",
-                "properties": {name: _like(one) for name, one in value.items()},
+                "properties": {name: _infer_schema(one) for name, one in value.items()},
                 "required": list(value),
             }
-        case [first, *others] if all(_like(one) == _like(first) for one in others):
-            return {"type": "array", "items": _like(first)}
+        case [first, *others] if all(_infer_schema(one) == _infer_schema(first) for one in others):
+            return {"type": "array", "items": _infer_schema(first)}
     return {}

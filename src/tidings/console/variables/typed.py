@@ -27,7 +27,7 @@ Typed = Mapping[str, str]
 def typed_of(shape: Shape, value: object, name: str = ROOT) -> Iterator[tuple[str, str]]:
     """The text to type for this value."""
     match shape.kind, value:
-        case FieldKind.GROUP, dict() if name == ROOT or _fits(shape, value):
+        case FieldKind.GROUP, dict() if name == ROOT or _fits_shape(shape, value):
             for key, member in shape.members.items():
                 if key in value:
                     yield from typed_of(member, value[key], f"{name}.{key}")
@@ -40,16 +40,16 @@ def typed_of(shape: Shape, value: object, name: str = ROOT) -> Iterator[tuple[st
         case _, None if shape.nullable or shape.secret:  # a deleted secret has to be typed again
             return
         case _:
-            text = _text(shape, value)
+            text = _format_scalar(shape, value)
             yield (name + JSON, as_json(value)) if text is None else (name, text)
 
 
-def _fits(shape: Shape, group: Mapping[str, object]) -> bool:
+def _fits_shape(shape: Shape, group: Mapping[str, object]) -> bool:
     """Whether form fields can show the value. An optional group without values becomes no group at all."""
     return group.keys() <= shape.members.keys() and (shape.required or bool(group))
 
 
-def _text(shape: Shape, value: object) -> str | None:
+def _format_scalar(shape: Shape, value: object) -> str | None:
     """The fields of one value; None if it can only be typed as JSON."""
     match shape.kind, value:
         case FieldKind.TRUTH, bool():

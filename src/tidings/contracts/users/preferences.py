@@ -84,7 +84,7 @@ def never_end(hours: Iterable[QuietHours]) -> bool:
     """Whether quiet hours follow one another all week, so that nothing could ever be sent."""
     spans = []
     for one in hours:
-        start, end = _minute(one.start), _minute(one.end)
+        start, end = _parse_minute_of_day(one.start), _parse_minute_of_day(one.end)
         lasting = (end - start) % DAY_MINUTES or DAY_MINUTES
         begins = [number * DAY_MINUTES + start for number, day in enumerate(Weekday) if day in one.days]
         # The last night of a week reaches into the next one.
@@ -97,7 +97,7 @@ def never_end(hours: Iterable[QuietHours]) -> bool:
     return quiet_until >= 7 * DAY_MINUTES
 
 
-def _minute(time_of_day: str) -> int:
+def _parse_minute_of_day(time_of_day: str) -> int:
     return int(time_of_day[:2]) * 60 + int(time_of_day[3:])
 
 

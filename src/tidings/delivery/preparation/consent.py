@@ -78,7 +78,7 @@ def check_consent(
     entries = contact.suppression_terms_on(channel)
     if obstacle and obstacle.is_suppression:
         trace.note(Step.SUPPRESSION, Verdict.STOPPED, obstacle.reason)
-        return _suppress(obstacle, category, passing=_describe_passing(entries, at))
+        return _build_suppressed_outcome(obstacle, category, passing=_describe_passing(entries, at))
     if entries:
         exceptions = [_describe_exception(one) for one in entries if one.allows]
         trace.note(Step.SUPPRESSION, Verdict.SKIPPED, "; ".join(exceptions) or REQUIRED)
@@ -89,7 +89,7 @@ def check_consent(
         return None
     _trace_preferences(obstacle, message, category, channel, trace)
     if obstacle:
-        return _suppress(obstacle, category)
+        return _build_suppressed_outcome(obstacle, category)
     if message.priority is Priority.CRITICAL or shows_nothing:
         trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, SHOWS_NOTHING if shows_nothing else "it is critical")
         return None
@@ -114,7 +114,9 @@ def _describe_passing(entries: list[SuppressionTerms], at: datetime) -> str | No
     return _SECURITY_PASSES if find_suppression(entries, SECURITY, at=at) is None else None
 
 
-def _suppress(obstacle: Obstacle, category: Category, *, passing: str | None = None) -> Suppressed:
+def _build_suppressed_outcome(
+    obstacle: Obstacle, category: Category, *, passing: str | None = None
+) -> Suppressed:
     detail = obstacle.message
     if passing:
         detail += f". {passing} would be sent"

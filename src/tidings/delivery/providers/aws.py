@@ -46,7 +46,7 @@ class AwsProvider(HttpProvider[Content, Target]):
         self._current_key = self._new_keys()
         self._used_keys: list[AwsKey] = []
 
-    async def _authorise(self, request: ApiRequest) -> ApiRequest | Refused:
+    async def _authorise_request(self, request: ApiRequest) -> ApiRequest | Refused:
         """Sign the request with the current key (Signature Version 4)."""
         try:
             key = await self._current_key()

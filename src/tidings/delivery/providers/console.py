@@ -24,7 +24,7 @@ class ConsoleProvider(Provider[Content, Target]):
     async def send(
         self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody
     ) -> ProviderResponse:
-        text = self._text(outbound)
+        text = self._format_message(outbound)
         if isinstance(text, Refused):
             return text
         await before_body()
@@ -38,11 +38,11 @@ class ConsoleProvider(Provider[Content, Target]):
     async def probe(self) -> ProbeResult:
         return ProbeResult("It sends nothing, and needs no credentials")
 
-    def _text(self, outbound: OutboundMessage[Content, Target]) -> str | Refused:
+    def _format_message(self, outbound: OutboundMessage[Content, Target]) -> str | Refused:
         """The text to print, or the reason why a real provider would reject the message."""
-        line = {"notification_id": outbound.message.notification_id, **self._fields(outbound)}
+        line = {"notification_id": outbound.message.notification_id, **self._select_fields(outbound)}
         return msgspec.json.encode(line).decode()
 
-    def _fields(self, outbound: OutboundMessage[Content, Target]) -> dict[str, object]:
+    def _select_fields(self, outbound: OutboundMessage[Content, Target]) -> dict[str, object]:
         """The fields of the JSON object that is printed, besides the notification's id."""
         return {"to": outbound.target, "content": outbound.content}

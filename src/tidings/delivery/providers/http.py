@@ -162,7 +162,7 @@ class HttpProvider(Provider[Content, Target]):
     def _ping_request(self) -> ApiRequest:
         """The cheapest request that shows whether the provider responds and accepts our credentials."""
 
-    async def _authorise(self, request: ApiRequest) -> ApiRequest | Refused:
+    async def _authorise_request(self, request: ApiRequest) -> ApiRequest | Refused:
         """Add short-lived credentials, such as a token, to the request. `Refused` if there are none."""
         return request
 
@@ -177,11 +177,11 @@ class HttpProvider(Provider[Content, Target]):
         self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody
     ) -> ProviderResponse:
         written = await self._build_request(outbound)
-        request = written if isinstance(written, Refused) else await self._authorise(written)
+        request = written if isinstance(written, Refused) else await self._authorise_request(written)
         if isinstance(request, Refused):
             return request
         await before_body()
-        return await self._post(request, outbound)
+        return await self._post_message(request, outbound)
 
     async def ping(self) -> None:
         """Send a small request that needs the credentials. After a rejection, wait a minute before the next.
@@ -192,7 +192,7 @@ class HttpProvider(Provider[Content, Target]):
         """
         if monotonic() < self._rejected_until:
             raise ConnectionError(self._rejection)
-        request = await self._authorise(self._ping_request())
+        request = await self._authorise_request(self._ping_request())
         if isinstance(request, Refused):
             raise ConnectionError(request.detail)
         try:
@@ -208,7 +208,7 @@ class HttpProvider(Provider[Content, Target]):
 
     async def probe(self) -> ProbeResult | Refused:
         """Test the credentials with the request of a ping. A failure is returned as `Refused`."""
-        request = await self._authorise(self._ping_request())
+        request = await self._authorise_request(self._ping_request())
         if isinstance(request, Refused):
             return request
         try:
@@ -245,7 +245,7 @@ class HttpProvider(Provider[Content, Target]):
             detail = f"The request was sent, but got no response: {_describe_error(error)}"
             return self._build_refusal(ErrorOwner.AMBIGUOUS, detail)
 
-    async def _post(
+    async def _post_message(
         self, request: ApiRequest, outbound: OutboundMessage[Content, Target]
     ) -> ProviderResponse:
         """Send the request of a claimed message, and interpret the response."""

@@ -26,9 +26,9 @@ _BETWEEN_RECEIPTS = timedelta(milliseconds=1)
 class SandboxProvider(Provider[Content, Target]):
     """A provider for test notifications, which accepts messages without sending them.
 
-    Subclasses override `_refusal` or `_receipts` to simulate failures for reserved test recipients. If
-    `publish` is given, it is called with simulated delivery receipts. These are processed like real ones,
-    except that they never put an address on the suppression list.
+    Subclasses override `_simulate_rejection` or `_simulate_receipts` to simulate failures for reserved test
+    recipients. If `publish` is given, it is called with simulated delivery receipts. These are processed like
+    real ones, except that they never put an address on the suppression list.
     """
 
     name = SANDBOX
@@ -42,7 +42,7 @@ class SandboxProvider(Provider[Content, Target]):
     ) -> ProviderResponse:
         """Accept or reject the message. Sending it again repeats the same receipts."""
         await before_body()
-        if refused := self._refusal(outbound.target):
+        if refused := self._simulate_rejection(outbound.target):
             return refused
         notification_id = outbound.message.notification_id
         accepted_at = now()
@@ -56,7 +56,7 @@ class SandboxProvider(Provider[Content, Target]):
                     provider=self.name,
                     detail=NOTHING_SENT,
                 )
-                for number, kind in enumerate(self._receipts(outbound.target), start=1)
+                for number, kind in enumerate(self._simulate_receipts(outbound.target), start=1)
             ]
             try:
                 await self._publish(receipts)
@@ -68,10 +68,10 @@ class SandboxProvider(Provider[Content, Target]):
     async def probe(self) -> ProbeResult:
         return ProbeResult("It sends nothing, and needs no credentials")
 
-    def _refusal(self, _target: Target, /) -> Refused | None:
+    def _simulate_rejection(self, _target: Target, /) -> Refused | None:
         """The simulated rejection for a reserved test recipient; None to accept the message."""
         return None
 
-    def _receipts(self, _target: Target, /) -> Sequence[ReceiptKind]:
+    def _simulate_receipts(self, _target: Target, /) -> Sequence[ReceiptKind]:
         """The delivery receipts to simulate after a message to this recipient was accepted."""
         return (ReceiptKind.DELIVERED,)

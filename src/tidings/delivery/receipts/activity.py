@@ -67,7 +67,7 @@ class WebhookActivity:
     async def _store_records(
         self, provider: str, details: Mapping[tuple[WebhookResult, str], str], masked: str
     ) -> None:
-        key = self._key(provider)
+        key = self._build_redis_key(provider)
         with unless_redis_fails("webhook_activity_unavailable"):
             async with self._redis.pipeline(transaction=False) as pipe:
                 for (result, kind), detail in details.items():
@@ -80,15 +80,15 @@ class WebhookActivity:
     async def read_since(self, provider: str, since: datetime) -> list[WebhookRecord] | None:
         """A provider's records and the last misaddressed one, newest first; None if Redis fails."""
         try:
-            stored = await self._redis.hvals(self._key(provider))
-            stored += await self._redis.hvals(self._key(UNKNOWN_PROVIDER))
+            stored = await self._redis.hvals(self._build_redis_key(provider))
+            stored += await self._redis.hvals(self._build_redis_key(UNKNOWN_PROVIDER))
         except UNREACHABLE as error:
             log.warning("webhook_activity_unavailable", error=redis_reason(error))
             return None
         records = (msgspec.json.decode(one, type=WebhookRecord) for one in stored)
         return sorted((one for one in records if one.at >= since), key=attrgetter("at"), reverse=True)
 
-    def _key(self, provider: str) -> str:
+    def _build_redis_key(self, provider: str) -> str:
         return f"webhook-activity:{self._channel}:{provider}"
 
 

@@ -27,7 +27,7 @@ def texts_at(value: object, path: str) -> Sequence[str]:
     """The texts and numbers at a path such as `messages.0.status`; none if there is nothing."""
     found = [value]
     for name in path.split("."):
-        found = [inner for outer in found for inner in _inside(outer, name)]
+        found = [inner for outer in found for inner in _select_children(outer, name)]
     return [text for one in found if (text := as_text(one)) is not None]
 
 
@@ -53,7 +53,7 @@ def listed(values: Any) -> Sequence[Any]:  # noqa: ANN401 - one value or several
     return values if isinstance(values, list) else [values]
 
 
-def _inside(value: object, name: str) -> Sequence[object]:
+def _select_children(value: object, name: str) -> Sequence[object]:
     if isinstance(value, dict):
         return [value[name]] if name in value else []
     if not isinstance(value, list):

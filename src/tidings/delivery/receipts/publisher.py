@@ -36,10 +36,10 @@ def receipts_publisher(broker: Broker, channel: Channel) -> PublishEvents:
         by_address = [event for event in events if isinstance(event, AddressReceipt)]
         changes = [event for event in events if isinstance(event, SubscriptionChange)]
         replies = [event for event in events if isinstance(event, NewReply)]
-        reports = [ReceiptReport(receipts=chunk) for chunk in _chunks(receipts)]
-        reports += [ReceiptReport(receipts=[], by_address=chunk) for chunk in _chunks(by_address)]
+        reports = [ReceiptReport(receipts=chunk) for chunk in _split_into_chunks(receipts)]
+        reports += [ReceiptReport(receipts=[], by_address=chunk) for chunk in _split_into_chunks(by_address)]
         # In one report, a reply's keyword is applied before the reply becomes visible.
-        pairs = zip_longest(_chunks(changes), _chunks(replies))
+        pairs = zip_longest(_split_into_chunks(changes), _split_into_chunks(replies))
         reports += [_build_subscription_report(changed or [], kept or []) for changed, kept in pairs]
         if reports:
             await broker.publish(RECEIPTS_QUEUES[channel], [new_message(one) for one in reports])
@@ -59,5 +59,5 @@ def _build_subscription_report(
     )
 
 
-def _chunks(events: list[T]) -> list[list[T]]:
+def _split_into_chunks(events: list[T]) -> list[list[T]]:
     return [events[start : start + EVENTS_PER_REPORT] for start in range(0, len(events), EVENTS_PER_REPORT)]

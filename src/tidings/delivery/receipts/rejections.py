@@ -30,7 +30,7 @@ class RejectedWebhooks:
         self._unmatched = Incidents()
         self._refused_suppressions = Incidents()
         self._unknown = Incidents()
-        self.check = DiagnosticCheck(Subject(Area.PROVIDERS, "webhooks"), self._examine, quick=True)
+        self.check = DiagnosticCheck(Subject(Area.PROVIDERS, "webhooks"), self._examine_webhooks, quick=True)
 
     def count_invalid(self, provider: str, reason: str) -> None:
         """Count a webhook with a wrong signature."""
@@ -61,7 +61,7 @@ class RejectedWebhooks:
         if WEBHOOK_NAME.fullmatch(name):
             self._unknown.note(name)
 
-    async def _examine(self) -> Iterable[Finding]:
+    async def _examine_webhooks(self) -> Iterable[Finding]:
         """Report the recently rejected webhooks as findings for `tidings doctor`."""
         found = list(self._examine_events())
         for one in self._invalid.recent():

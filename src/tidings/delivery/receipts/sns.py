@@ -119,9 +119,9 @@ class SnsVerifier:
                 "GET", url, limit_bytes=ANSWER_BYTES, seconds=RESPONSE_TIMEOUT
             )
         except (ForbiddenAddress, TooLarge, Unreachable) as error:
-            raise _unavailable(str(error)) from error
+            raise _build_unavailable_error(str(error)) from error
         if response.status >= HTTPStatus.MULTIPLE_CHOICES:
-            raise _unavailable(f"{response.status} at {url[:200]}")
+            raise _build_unavailable_error(f"{response.status} at {url[:200]}")
         return response.body
 
     def _is_amazon_url(self, url: str) -> bool:
@@ -140,7 +140,7 @@ def simulated_hosts(configs: Iterable[ProviderConfig]) -> frozenset[str]:
     return frozenset(urlsplit(prefix).netloc for prefix in prefixes if prefix)
 
 
-def _unavailable(why: str) -> Unavailable:
+def _build_unavailable_error(why: str) -> Unavailable:
     """The error to raise if Amazon SNS is not responding."""
     return Unavailable(f"Amazon SNS is not responding: {why}", code="sns_unavailable", retry_after=10)
 

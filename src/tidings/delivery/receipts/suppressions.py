@@ -116,10 +116,12 @@ class SuppressionUpdater:
         match kind:
             case ReceiptKind.HARD_BOUNCE:
                 await self._memory.note_dead(address, latest.at)
-                await self._suppress(latest, SuppressionReason.HARD_BOUNCE, _describe_source(latest))
+                await self._suppress_address(latest, SuppressionReason.HARD_BOUNCE, _describe_source(latest))
             case ReceiptKind.COMPLAINT:
                 for complaint in receipts:  # each may be about another category
-                    await self._suppress(complaint, SuppressionReason.COMPLAINT, _describe_source(complaint))
+                    await self._suppress_address(
+                        complaint, SuppressionReason.COMPLAINT, _describe_source(complaint)
+                    )
             case ReceiptKind.SOFT_BOUNCE if self._rules.soft_bounces_count:
                 await self._count_soft_bounces(address, receipts)
             case ReceiptKind.DELIVERED:
@@ -136,9 +138,9 @@ class SuppressionUpdater:
             latest = bounces[-1]
             await self._memory.note_dead(address, latest.at)
             source = f"{SOFT_BOUNCE_LIMIT} soft bounces within 7 days; the last: {_describe_source(latest)}"
-            await self._suppress(latest, SuppressionReason.HARD_BOUNCE, source)
+            await self._suppress_address(latest, SuppressionReason.HARD_BOUNCE, source)
 
-    async def _suppress(self, receipt: AnyReceipt, reason: SuppressionReason, source: str) -> None:
+    async def _suppress_address(self, receipt: AnyReceipt, reason: SuppressionReason, source: str) -> None:
         address = receipt.address
         notification_id = receipt.notification_id
         try:

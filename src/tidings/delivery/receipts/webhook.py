@@ -124,7 +124,7 @@ def decode_json(body: bytes | str, kind: type[T]) -> T:
         # https://github.com/anymail/django-anymail/pull/363
         return msgspec.convert(_without_nulls(msgspec.json.decode(replace_lone_surrogates(text))), kind)
     except _UNREADABLE as error:
-        raise _malformed(error) from error
+        raise _build_malformed_error(error) from error
 
 
 def decode_json_array(body: bytes, kind: type[T]) -> list[T | Unreadable]:
@@ -136,7 +136,7 @@ def decode_json_array(body: bytes, kind: type[T]) -> list[T | Unreadable]:
     try:
         events = msgspec.json.decode(replace_lone_surrogates(body), type=list[msgspec.Raw])
     except _UNREADABLE as error:
-        raise _malformed(error) from error
+        raise _build_malformed_error(error) from error
     return [_decode_element(raw, kind) for raw in events]
 
 
@@ -176,6 +176,6 @@ def _without_nulls(value: Any) -> Any:  # noqa: ANN401 - any JSON
     return value
 
 
-def _malformed(error: Exception) -> Malformed:
+def _build_malformed_error(error: Exception) -> Malformed:
     """The error to raise if the body of a webhook cannot be decoded."""
     return Malformed(f"The webhook cannot be read: {error}", code="malformed_webhook")

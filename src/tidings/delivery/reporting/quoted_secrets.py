@@ -62,7 +62,7 @@ class SecretRedactor:
         if len(pieces) > MAX_PIECES:
             fingerprints = _UNKNOWN
         else:
-            fingerprints = b"".join(sorted(_fingerprint(key, notification_id, one) for one in pieces))
+            fingerprints = b"".join(sorted(_compute_fingerprint(key, notification_id, one) for one in pieces))
         with unless_redis_fails("quoted_secrets_unavailable"):
             await self._redis.set(_redis_key(notification_id), fingerprints, ex=KEPT_SECONDS)
 
@@ -101,7 +101,7 @@ class SecretRedactor:
         for size in range(SHORTEST_PIECE, LONGEST_PIECE + 1):
             for start in range(len(plain) - size + 1):
                 piece = plain[start : start + size]
-                if any(_fingerprint(key, notification_id, piece) in wanted for key in self._keys):
+                if any(_compute_fingerprint(key, notification_id, piece) in wanted for key in self._keys):
                     quoted.update(range(positions[start], positions[start + size - 1] + 1))
         return "".join(
             character if position not in quoted else "" if position - 1 in quoted else HIDDEN
@@ -135,7 +135,7 @@ def _looks_like_secret(word: str) -> bool:
     return bool(_LIKE_A_SECRET.search(word)) and not _STATUS.fullmatch(word)
 
 
-def _fingerprint(key: bytes, notification_id: UUID, piece: str) -> bytes:
+def _compute_fingerprint(key: bytes, notification_id: UUID, piece: str) -> bytes:
     """A short keyed hash of a piece of a secret, salted with the notification's id."""
     text = piece.casefold().encode(errors="replace")
     return blake2b(text, key=key, salt=notification_id.bytes, digest_size=_FINGERPRINT_BYTES).digest()

@@ -179,7 +179,7 @@ class Budget:
         request = _SlotRequest(
             _LANES[priority], max_wait, share, counts=not is_counted, paced=batch_size == 1
         )
-        reservation = await self._reserve(request, priority)
+        reservation = await self._reserve_slot(request, priority)
         if reservation is None:
             return False
         if batch_size == 1:
@@ -208,10 +208,10 @@ class Budget:
         """
         share = self.shares.get(priority, 0)
         request = _SlotRequest(_LANES[priority], max_wait, share, counts=not dry_run, paced=not dry_run)
-        reservation = await self._reserve(request, priority)
+        reservation = await self._reserve_slot(request, priority)
         return None if reservation is None else reservation.seconds
 
-    async def _reserve(self, request: _SlotRequest, priority: Priority) -> _Reservation | None:
+    async def _reserve_slot(self, request: _SlotRequest, priority: Priority) -> _Reservation | None:
         """Reserve a slot in Redis. If there is none, remember until when the budget is used up."""
         if not self.is_limited:
             return _FREE

@@ -32,7 +32,7 @@ def domain_checks(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
             checks.append(known_finding(Subject(Area.DNS, domain.name).ok(detail)))
             continue
         allowed = [config for name, config in configs.items() if domain.allows(name)]
-        checks.append(_dmarc(records, domain.name))
+        checks.append(_build_dmarc_check(records, domain.name))
         # Other providers have their own return paths and keys, and use these to verify the domain.
         servers = [config for config in allowed if isinstance(config, SmtpConfig)]
         for server in servers:
@@ -42,14 +42,18 @@ def domain_checks(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
         if servers or any(isinstance(config, MailgunConfig) for config in allowed):
             signer = domain.signer
             relayed = bool(servers)
-            checks.append(_dkim(records, signer) if signer else _unsigned(records, domain, relayed=relayed))
+            checks.append(
+                _build_dkim_check(records, signer)
+                if signer
+                else _build_unsigned_check(records, domain, relayed=relayed)
+            )
     for name, relays in returns.items():
         mailbox = (settings.ehlo_name or name) if name in mailboxes else None
-        checks += [_spf(records, name, relays), _mail_servers(records, name, mailbox)]
+        checks += [_build_spf_check(records, name, relays), _mail_servers(records, name, mailbox)]
     return checks
 
 
-def _spf(records: DnsRecords, name: str, relays: Sequence[str]) -> DiagnosticCheck:
+def _build_spf_check(records: DnsRecords, name: str, relays: Sequence[str]) -> DiagnosticCheck:
     async def judged(subject: Subject) -> Finding:
         texts = await records.texts(name)
         return replace(rules.judge_spf(subject, name, texts), record=spf_record(name, texts, relays))
@@ -57,7 +61,7 @@ def _spf(records: DnsRecords, name: str, relays: Sequence[str]) -> DiagnosticChe
     return _dns_check(f"SPF of {name}", judged, spf_record(name, (), relays))
 
 
-def _dkim(records: DnsRecords, signer: DkimSigner) -> DiagnosticCheck:
+def _build_dkim_check(records: DnsRecords, signer: DkimSigner) -> DiagnosticCheck:
     name = signer.record_name.lower()
     key = signer.public_key
 
@@ -68,26 +72,26 @@ def _dkim(records: DnsRecords, signer: DkimSigner) -> DiagnosticCheck:
     return _dns_check(f"DKIM at {name}", judged, dkim_record(name, (), key))
 
 
-def _dmarc(records: DnsRecords, name: str) -> DiagnosticCheck:
+def _build_dmarc_check(records: DnsRecords, name: str) -> DiagnosticCheck:
     async def judged(subject: Subject) -> Finding:
-        policy_domain, found = await _policies(records, name)
+        policy_domain, found = await _find_dmarc_records(records, name)
         finding = rules.judge_dmarc(subject, name, policy_domain, found)
         return replace(finding, record=dmarc_record(policy_domain or name, found))
 
     return _dns_check(f"DMARC of {name}", judged, dmarc_record(name, ()))
 
 
-def _unsigned(records: DnsRecords, domain: SendingDomain, *, relayed: bool) -> DiagnosticCheck:
+def _build_unsigned_check(records: DnsRecords, domain: SendingDomain, *, relayed: bool) -> DiagnosticCheck:
     """The check of a domain without a key. The policy only counts with a relay, because Mailgun signs."""
 
     async def judged(subject: Subject) -> Finding:
-        policy_domain, found = await _policies(records, domain.name) if relayed else (None, ())
+        policy_domain, found = await _find_dmarc_records(records, domain.name) if relayed else (None, ())
         return rules.judge_unsigned(subject, domain.name, policy_domain, found, domain.key_setting)
 
     return _dns_check(f"DKIM of {domain.name}", judged, None)
 
 
-async def _policies(records: DnsRecords, name: str) -> tuple[str | None, Sequence[str]]:
+async def _find_dmarc_records(records: DnsRecords, name: str) -> tuple[str | None, Sequence[str]]:
     """The DMARC records with their domain. Without its own record, a domain uses that of its parent."""
     labels = name.split(".")
     for above in range(len(labels) - 1):

@@ -30,7 +30,9 @@ def spf_record(domain: str, texts: Sequence[str], relays: Iterable[str]) -> DnsR
     found = spf_records(texts)
     terms = dict.fromkeys(term for text in found for term in text.split()[1:])
     ends = [term for term in terms if term.lower().lstrip("+-~?") == "all"]
-    named = [term for term in terms if term not in ends] or list(dict.fromkeys(map(_mechanism, relays)))
+    named = [term for term in terms if term not in ends] or list(
+        dict.fromkeys(map(_choose_spf_mechanism, relays))
+    )
     redirects = any(term.lower().startswith("redirect=") for term in named)
     strict = next((term for term in ends if term[0] in "-~"), "~all")
     value = " ".join(["v=spf1", *named, *([] if redirects else [strict])])
@@ -63,7 +65,7 @@ def mail_server_record(domain: str, hosts: Sequence[str], mailbox: str | None) -
     return DnsRecord(kind="MX", type="MX", name=domain, value=value, found=found)
 
 
-def _mechanism(relay: str) -> str:
+def _choose_spf_mechanism(relay: str) -> str:
     host = relay.lower().rstrip(".")
     if known := next((term for end, term in _RELAYS.items() if f".{host}".endswith(end)), None):
         return known

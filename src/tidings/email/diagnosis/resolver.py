@@ -31,7 +31,7 @@ class DnsRecords:
     """
 
     def __init__(self, server: str | None) -> None:
-        self._nameserver = None if server is None else _address(server)
+        self._nameserver = None if server is None else _parse_nameserver(server)
         self._semaphore = asyncio.Semaphore(AT_ONCE)
 
     async def texts(self, name: str) -> list[str]:
@@ -40,7 +40,7 @@ class DnsRecords:
         Raises:
             DnsUnresponsive: no response.
         """
-        answer = await self._query(name, RdataType.TXT)
+        answer = await self._query_records(name, RdataType.TXT)
         return [b"".join(one.strings).decode(errors="replace") for one in answer or ()]
 
     async def mail_servers(self, name: str) -> list[str]:
@@ -49,21 +49,21 @@ class DnsRecords:
         Raises:
             DnsUnresponsive: no response.
         """
-        answer = await self._query(name, RdataType.MX)
+        answer = await self._query_records(name, RdataType.MX)
         return [one.exchange.to_text(omit_final_dot=True).strip(".") for one in answer or ()]
 
-    async def _query(self, name: str, kind: RdataType) -> Answer | None:
+    async def _query_records(self, name: str, kind: RdataType) -> Answer | None:
         if is_reserved(name):  # it cannot be registered, so there is no need to ask resolvers
             return None
         try:
             async with self._semaphore:
-                return await self._resolver().resolve(from_text(name), kind, search=False)
+                return await self._create_resolver().resolve(from_text(name), kind, search=False)
         except (NXDOMAIN, NoAnswer):
             return None
         except (DNSException, OSError) as error:
             raise DnsUnresponsive(f"The DNS is not responding for {name} ({type(error).__name__})") from error
 
-    def _resolver(self) -> Resolver:
+    def _create_resolver(self) -> Resolver:
         # Create one each time, because the system's resolvers may have changed.
         resolver = Resolver(configure=self._nameserver is None)
         resolver.lifetime = ANSWER_SECONDS
@@ -73,7 +73,7 @@ class DnsRecords:
         return resolver
 
 
-def _address(server: str) -> tuple[str, int]:
+def _parse_nameserver(server: str) -> tuple[str, int]:
     try:
         parts = urlsplit(f"//{server}")
         return str(ip_address(parts.hostname or "")), parts.port or 53

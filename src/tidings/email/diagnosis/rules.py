@@ -47,7 +47,7 @@ def judge_dkim(subject: Subject, name: str, texts: Sequence[str], public_key: by
 
     `public_key` is in DER format (SubjectPublicKeyInfo), or has the 32 bytes of an Ed25519 key.
     """
-    records = [tags for text in texts if "p" in (tags := _tags(text))]
+    records = [tags for text in texts if "p" in (tags := _parse_tags(text))]
     remedy = f'Publish this TXT record at {name}: "{dkim_value(public_key)}"'
     if not records:
         return subject.error("There is no public key, so every signature fails", remedy)
@@ -75,7 +75,7 @@ def judge_dmarc(subject: Subject, domain: str, found_at: str | None, texts: Sequ
     if len(records) > 1:
         detail = f"There are {len(records)} DMARC records at {found_at}, so receivers ignore all of them"
         return subject.error(detail, "Leave one")
-    policy = _tags(records[0]).get("p", "").lower()
+    policy = _parse_tags(records[0]).get("p", "").lower()
     if policy not in {"none", "quarantine", "reject"}:
         return subject.error(f"The DMARC record at {found_at} has no policy (`p`)", remedy)
     return subject.ok(f"The policy is {policy}, at {found_at}")
@@ -87,7 +87,7 @@ def judge_unsigned(
     """Check what the DMARC policy means for emails that Tidings does not sign (RFC 7489, section 6.3)."""
     detail = "Tidings does not sign emails, because it has no key"
     records = dmarc_records(texts)
-    tags = _tags(records[0]) if len(records) == 1 else {}
+    tags = _parse_tags(records[0]) if len(records) == 1 else {}
     policy = ((tags.get("sp") if found_at != domain else None) or tags.get("p", "")).lower()
     if policy not in _CONSEQUENCES:
         remedy = f"Check that your mail server signs for the domain, or set {key_setting}"
@@ -100,7 +100,7 @@ def judge_unsigned(
 
 
 def dmarc_records(texts: Sequence[str]) -> list[str]:
-    return [text for text in texts if _tags(text).get("v") == "DMARC1"]
+    return [text for text in texts if _parse_tags(text).get("v") == "DMARC1"]
 
 
 def judge_mail_servers(subject: Subject, hosts: Sequence[str], *, bounce_mailbox: bool) -> Finding:
@@ -115,7 +115,7 @@ def judge_mail_servers(subject: Subject, hosts: Sequence[str], *, bounce_mailbox
     return subject.warning(detail, "Publish an MX record, or send from a domain that has one")
 
 
-def _tags(record: str) -> dict[str, str]:
+def _parse_tags(record: str) -> dict[str, str]:
     """The tags of a DKIM or DMARC record: `v=DKIM1; k=rsa; p=...`."""
     pairs = (part.partition("=") for part in record.split(";"))
     return {name.strip().lower(): value.strip() for name, equals, value in pairs if equals}

@@ -44,14 +44,14 @@ async def write_emails(
     Large files and many slow signatures are left to a thread. It signs on another core, because
     `cryptography` releases the GIL. For fewer signatures, the thread would cost more than it saves.
     """
-    write = partial(_drafts, outbounds, relay_headers, feedback_id=feedback_id)
+    write = partial(_write_drafts, outbounds, relay_headers, feedback_id=feedback_id)
     if have_large_files(outbounds):
-        return await encode_in_thread(lambda: _finished(write()))
+        return await encode_in_thread(lambda: _finish_drafts(write()))
     drafts = write()
     signers = [outbound.content.sender.domain.signer for outbound in outbounds]
     if sum(signer.is_slow for signer in signers if signer) >= _THREAD_FROM_SIGNATURES:
-        return await asyncio.to_thread(_finished, drafts)
-    return _finished(drafts)
+        return await asyncio.to_thread(_finish_drafts, drafts)
+    return _finish_drafts(drafts)
 
 
 def write_email(outbound: OutboundEmail, *, signed: bool = True, feedback_id: bool = True) -> bytes:
@@ -67,11 +67,11 @@ def write_email(outbound: OutboundEmail, *, signed: bool = True, feedback_id: bo
         UnicodeError: an address is not valid.
         ValueError: callers may not set a custom header.
     """
-    draft = _draft(outbound, [], signed=signed, feedback_id=feedback_id)
+    draft = _write_draft(outbound, [], signed=signed, feedback_id=feedback_id)
     return draft() if callable(draft) else draft
 
 
-def _draft(outbound: OutboundEmail, for_relay: Headers, *, signed: bool, feedback_id: bool) -> Draft:
+def _write_draft(outbound: OutboundEmail, for_relay: Headers, *, signed: bool, feedback_id: bool) -> Draft:
     entity = content_entity(outbound.message.notification_id, outbound.content)
     headers = [*headers_of(outbound), *entity.headers]
     if for_relay:
@@ -90,29 +90,31 @@ def _draft(outbound: OutboundEmail, for_relay: Headers, *, signed: bool, feedbac
     return lambda: b"".join([sign(), *unsigned])
 
 
-def _drafts(
+def _write_drafts(
     outbounds: Sequence[OutboundEmail], relay_headers: RelayHeaders, *, feedback_id: bool
 ) -> list[Draft | Exception]:
     drafts: list[Draft | Exception] = []
     for outbound in outbounds:
         try:
-            drafts.append(_draft(outbound, relay_headers(outbound), signed=True, feedback_id=feedback_id))
+            drafts.append(
+                _write_draft(outbound, relay_headers(outbound), signed=True, feedback_id=feedback_id)
+            )
         except Exception as error:  # noqa: BLE001 - it must not fail the other emails
-            drafts.append(_kept(error))
+            drafts.append(_drop_traceback_unless_bug(error))
     return drafts
 
 
-def _finished(drafts: Sequence[Draft | Exception]) -> list[bytes | Exception]:
+def _finish_drafts(drafts: Sequence[Draft | Exception]) -> list[bytes | Exception]:
     emails: list[bytes | Exception] = []
     for draft in drafts:
         try:
             emails.append(draft() if callable(draft) else draft)
         except Exception as error:  # noqa: BLE001 - as above
-            emails.append(_kept(error))
+            emails.append(_drop_traceback_unless_bug(error))
     return emails
 
 
-def _kept(error: Exception) -> Exception:
+def _drop_traceback_unless_bug(error: Exception) -> Exception:
     """Only a bug keeps its traceback, which keeps all emails in memory."""
     return error.with_traceback(None) if isinstance(error, ValueError) else error
 
@@ -123,19 +125,19 @@ def headers_of(outbound: OutboundEmail) -> Headers:
     sender = outbound.content.sender
     parts = parts_of(outbound)
     shown = from_of(outbound)
-    to = _shown(parts.shown_to) if parts.shown_to else None
+    to = _format_shown_addresses(parts.shown_to) if parts.shown_to else None
     headers = [
         ("From", _from(shown.name, shown.address)),
         ("To", to or mailbox(outbound.contact.name or "", ascii_address(outbound.target))),
         ("Subject", unstructured(outbound.content.email.subject)),
-        ("Date", _date(int(message.begins_at.timestamp()))),
+        ("Date", _format_date(int(message.begins_at.timestamp()))),
         ("Message-ID", sender.message_id(message.notification_id)),
         _MIME_VERSION,
     ]
     if replies := parts.replies:
-        headers.append(("Reply-To", _listed(replies)))
+        headers.append(("Reply-To", _format_addresses(replies)))
     if parts.cc or parts.shown_cc:
-        headers.append(("Cc", _listed(parts.cc) or _shown(parts.shown_cc)))
+        headers.append(("Cc", _format_addresses(parts.cc) or _format_shown_addresses(parts.shown_cc)))
     headers += automatic_headers(outbound)
     for name, value in parts.headers.items():
         headers.append((name, custom(name, value)))
@@ -150,7 +152,7 @@ def automatic_headers(outbound: OutboundEmail) -> Headers:
     headers: list[tuple[str, str]] = []
     own = set(map(str.lower, parts_of(outbound).headers))
     if outbound.unsubscribe_url:
-        headers += (("List-Unsubscribe", _angled(outbound.unsubscribe_url)), _ONE_CLICK)
+        headers += (("List-Unsubscribe", _bracket_url(outbound.unsubscribe_url)), _ONE_CLICK)
         category = outbound.content.category
         sender = outbound.content.sender
         if category and "list-id" not in own:
@@ -181,16 +183,16 @@ def addresses(outbound: OutboundEmail) -> list[str]:
     return list(dict.fromkeys(map(ascii_address, (reader_of(outbound), *copies_of(outbound).values()))))
 
 
-def _listed(others: Iterable[str]) -> str:
+def _format_addresses(others: Iterable[str]) -> str:
     return ",\r\n ".join(map(ascii_address, others))
 
 
-def _shown(recipients: Iterable[ShownAddress]) -> str:
+def _format_shown_addresses(recipients: Iterable[ShownAddress]) -> str:
     """Addresses that the request wants to see in a header, each on a line."""
     return ",\r\n ".join([mailbox(one.name, ascii_address(one.address)) for one in recipients])
 
 
-def _angled(url: str) -> str:
+def _bracket_url(url: str) -> str:
     if not url.isascii() or not url.isprintable() or " " in url or "<" in url or ">" in url:
         raise ValueError("The link to unsubscribe holds what no URL can hold")
     return f"<{url}>"
@@ -206,5 +208,5 @@ def _list_id(category: str, name: str, domain: str) -> str:
 
 
 @lru_cache(maxsize=256)
-def _date(second: int) -> str:
+def _format_date(second: int) -> str:
     return format_datetime(datetime.fromtimestamp(second, UTC))

@@ -62,7 +62,7 @@ def _all_survive(pieces: list[bytes | None]) -> TypeGuard[Lines]:
     return all(pieces)
 
 
-def _unchanged(lines: str) -> bytes | None:
+def _encode_7bit(lines: str) -> bytes | None:
     """Lines in ASCII; None if transport could damage them, or if they could contain a boundary."""
     is_long = len(lines) > LINE_BYTES and max(map(len, lines.split("\n"))) > LINE_BYTES
     if is_long or "=_" in lines or "\0" in lines or "From " in lines:
@@ -70,7 +70,7 @@ def _unchanged(lines: str) -> bytes | None:
     return lines.encode().replace(b"\n", b"\r\n")
 
 
-def _quoted(piece: str) -> bytes:
+def _encode_quoted_printable(piece: str) -> bytes:
     """A piece in quoted-printable. If it ends inside a line, it ends in a soft line break."""
     data = piece.encode()
     # The letter reserves a place in the line for the soft line break.
@@ -82,5 +82,5 @@ def _quoted(piece: str) -> bytes:
     return (b"\n" + quoted).replace(b"\nFrom ", b"\nF=\nrom ")[1:].replace(b"\n", b"\r\n")
 
 
-_UNCHANGED = ExpiringCache(_unchanged)
-_QUOTED = ExpiringCache(_quoted)
+_UNCHANGED = ExpiringCache(_encode_7bit)
+_QUOTED = ExpiringCache(_encode_quoted_printable)

@@ -46,12 +46,12 @@ def content_entity(notification_id: UUID, letter: ComposedEmail) -> Entity:
             attached.append(_file_entity(file, "attachment", boundary))
     body = None if html is None else _text_entity("html", html)
     if body is not None and shown:
-        body = _multipart('related; type="text/html"', f"{boundary}r", [body, *shown])
+        body = _build_multipart('related; type="text/html"', f"{boundary}r", [body, *shown])
     text = letter.email.text
     if text is not None or body is None:
         plain = _text_entity("plain", text or "")
-        body = plain if body is None else _multipart("alternative", f"{boundary}a", [plain, body])
-    return _multipart("mixed", f"{boundary}m", [body, *attached]) if attached else body
+        body = plain if body is None else _build_multipart("alternative", f"{boundary}a", [plain, body])
+    return _build_multipart("mixed", f"{boundary}m", [body, *attached]) if attached else body
 
 
 def head_of(headers: Headers) -> str:
@@ -102,7 +102,7 @@ def _content_type(content_type: str) -> str:
     return content_type.replace(";", ";\r\n ")
 
 
-def _multipart(kind: str, boundary: str, parts: Sequence[Entity]) -> Entity:
+def _build_multipart(kind: str, boundary: str, parts: Sequence[Entity]) -> Entity:
     body: Lines = []
     for part in parts:
         body.append(f"--{boundary}\r\n{head_of(part.headers)}".encode())

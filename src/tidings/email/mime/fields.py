@@ -23,7 +23,7 @@ def unstructured(text: str) -> str:
     shown = on_one_line(text)
     if _is_plain(shown):
         return shown
-    return _folded(shown.split(" ")) if _FOLDABLE.fullmatch(shown) else _encoded_words(shown)
+    return _fold_words(shown.split(" ")) if _FOLDABLE.fullmatch(shown) else _encoded_words(shown)
 
 
 def mailbox(name: str, address: str) -> str:
@@ -50,7 +50,11 @@ def custom(name: str, value: str) -> str:
     """
     check_header(name, value)
     # Encoded words are for people. ASCII in X-... headers stays unchanged, for programs.
-    return _folded(value.split()) if is_structured(name) or value.isascii() else _encoded_words(value.strip())
+    return (
+        _fold_words(value.split())
+        if is_structured(name) or value.isascii()
+        else _encoded_words(value.strip())
+    )
 
 
 def parameter(name: str, value: str) -> str:
@@ -73,7 +77,7 @@ def _is_plain(line: str) -> bool:
     return len(line) <= _PLAIN_CHARS and line.isascii() and "=?" not in line
 
 
-def _folded(message: Iterable[str]) -> str:
+def _fold_words(message: Iterable[str]) -> str:
     lines: list[str] = []
     line = ""
     for word in message:
@@ -86,10 +90,10 @@ def _folded(message: Iterable[str]) -> str:
 
 
 def _encoded_words(text: str) -> str:
-    return "\r\n ".join(f"=?utf-8?b?{b64encode(chunk).decode()}?=" for chunk in _chunks(text))
+    return "\r\n ".join(f"=?utf-8?b?{b64encode(chunk).decode()}?=" for chunk in _split_into_chunks(text))
 
 
-def _chunks(text: str) -> Iterator[bytes]:
+def _split_into_chunks(text: str) -> Iterator[bytes]:
     chunk = b""
     for letter in text:  # a character must not be split (RFC 2047, section 5)
         encoded = letter.encode()

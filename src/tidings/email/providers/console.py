@@ -12,15 +12,15 @@ from tidings.email.providers.recipients import EmailFields, Unaddressable
 class EmailConsoleProvider(ConsoleProvider[ComposedEmail, str]):
     """Prints headers, text and the names of files. If there is no text, it prints the HTML."""
 
-    def _text(self, outbound: OutboundEmail) -> str | Refused:
+    def _format_message(self, outbound: OutboundEmail) -> str | Refused:
         try:
-            return "\n".join(self._lines(outbound)) + "\n"
+            return "\n".join(self._format_lines(outbound)) + "\n"
         except Unaddressable as error:
             return Refused(self.name, ErrorOwner.RECIPIENT, str(error))
         except ValueError as error:
             return Refused(self.name, ErrorOwner.CONTENT, str(error))
 
-    def _lines(self, outbound: OutboundEmail) -> Iterator[str]:
+    def _format_lines(self, outbound: OutboundEmail) -> Iterator[str]:
         email = EmailFields(outbound)
         headers = {
             "From": str(email.sender),

@@ -20,7 +20,7 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
     accepts_empty_files: ClassVar[bool] = True
 
     @abstractmethod
-    def _request(self, outbound: OutboundEmail) -> ApiRequest:
+    def _write_request(self, outbound: OutboundEmail) -> ApiRequest:
         """The request that sends this email. This may be called in another thread.
 
         Raises:
@@ -41,22 +41,24 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
         # The headers name each cc, also if copies are sent apart.
         shown = (sender.address, *parts.cc, *parts.replies)
         if not all(map(self.can_reach, (*shown, reader_of(outbound), *copies_of(outbound).values()))):
-            return self._unsuited("It does not accept non-ASCII letters before the @")
+            return self._refuse_unsupported_email("It does not accept non-ASCII letters before the @")
         for file in outbound.content.files:
             if not (file.content or self.accepts_empty_files):
-                return self._unsuited(f"It does not accept empty attachments, such as {file.filename}")
+                return self._refuse_unsupported_email(
+                    f"It does not accept empty attachments, such as {file.filename}"
+                )
         try:
-            request = await built(outbound, self._request)
+            request = await built(outbound, self._write_request)
         except Unaddressable as error:
             return self._build_refusal(ErrorOwner.RECIPIENT, str(error))
         except ValueError as error:
             return self._build_refusal(ErrorOwner.CONTENT, str(error))
         if self.max_bytes is not None and len(request.body) > self.max_bytes:
             detail = f"With its files in base64 the email has {len(request.body)} bytes, and it takes at most"
-            return self._unsuited(f"{detail} {self.max_bytes}")
+            return self._refuse_unsupported_email(f"{detail} {self.max_bytes}")
         return request
 
-    def _unsuited(self, detail: str) -> Refused:
+    def _refuse_unsupported_email(self, detail: str) -> Refused:
         return replace(self._build_refusal(ErrorOwner.CONTENT, detail), elsewhere=True)
 
 

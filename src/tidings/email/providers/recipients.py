@@ -48,7 +48,7 @@ def recipients(outbound: OutboundEmail) -> Recipients:
     copies = copies_of(outbound).items()
     seen = {to.address.casefold()}
     cc, bcc = ([one for key, one in copies if key.startswith(field)] for field in ("cc", "bcc"))
-    return Recipients(to, _unseen(cc, seen), _unseen(bcc, seen))
+    return Recipients(to, _deduplicate_addresses(cc, seen), _deduplicate_addresses(bcc, seen))
 
 
 class EmailFields:
@@ -83,7 +83,7 @@ def reference_of(outbound: OutboundEmail, whom: Recipients, paths: ReturnPath) -
     return write_reference(outbound.message.notification_id, to, paths, outbound.only_copy)
 
 
-def _unseen(addresses: list[str], seen: set[str]) -> list[str]:
+def _deduplicate_addresses(addresses: list[str], seen: set[str]) -> list[str]:
     new = []
     for address in map(ascii_address, addresses):
         if address.casefold() not in seen:

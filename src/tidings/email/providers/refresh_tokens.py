@@ -30,7 +30,7 @@ class TokenStore:
 
     async def read(self, given: str) -> str | None:
         """The newest token that replaces `given`, if it is known."""
-        name = _name(given)
+        name = _hash_token(given)
         [sealed] = await self._cache.get_many([name])
         if sealed is not None:
             with suppress(Unsealable):
@@ -39,7 +39,7 @@ class TokenStore:
 
     async def write(self, given: str, newest: str) -> None:
         """Store the newest token that replaces `given`."""
-        name = _name(given)
+        name = _hash_token(given)
         sealed = seal(self._secrets[0], name, newest.encode(), purpose=PURPOSE)
         await self._cache.set_many({name: sealed}, seconds=KEPT_SECONDS)
 
@@ -65,5 +65,5 @@ class RefreshToken:
             await self._store.write(self._given, newest)
 
 
-def _name(given: str) -> str:
+def _hash_token(given: str) -> str:
     return sha256(given.encode()).hexdigest()

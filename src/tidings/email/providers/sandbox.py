@@ -19,7 +19,7 @@ EVENTS = {
 class EmailSandboxProvider(SandboxProvider[ComposedEmail, str]):
     """Reports the events that a magic address asks for. Emails to all others are delivered."""
 
-    def _receipts(self, target: str) -> Sequence[ReceiptKind]:
+    def _simulate_receipts(self, target: str) -> Sequence[ReceiptKind]:
         return EVENTS[_magic_name(target) or "delivered"]
 
 

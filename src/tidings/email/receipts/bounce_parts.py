@@ -65,7 +65,7 @@ class BounceMail:
 
 def parse_bounce_mail(mail: bytes) -> BounceMail:
     """The parts of an email, whatever its line ends, and even if it is cut off."""
-    parts = list(islice(_walk(mail.replace(b"\r\n", b"\n").replace(b"\r", b"\n").lstrip()), MAX_PARTS))
+    parts = list(islice(_walk_parts(mail.replace(b"\r\n", b"\n").replace(b"\r", b"\n").lstrip()), MAX_PARTS))
     texts: list[tuple[str, str]] = []
     reports: defaultdict[str, list[Fields]] = defaultdict(list)
     returned = ""
@@ -81,7 +81,9 @@ def parse_bounce_mail(mail: bytes) -> BounceMail:
     if not (texts or reports or returned):
         texts.append(("plain", _text_of(parts[0])))  # a multipart without its boundaries
     plain = [text for subtype, text in texts if subtype != "html" and text.strip()]
-    explanation, rest = _parted("\n".join(plain or [_without_tags(text) for _, text in texts]))
+    explanation, rest = _split_off_returned_email(
+        "\n".join(plain or [_without_tags(text) for _, text in texts])
+    )
     status_blocks = reports["delivery-status"]
     feedback = reports["feedback-report"]
     return BounceMail(parts[0], explanation[:_TEXT_CHARS], status_blocks, feedback, returned or rest)
@@ -106,7 +108,7 @@ def _no_fields() -> Fields:
     return defaultdict(lambda: [""])
 
 
-def _walk(raw: bytes, depth: int = _MAX_DEPTH) -> Iterator[Part]:
+def _walk_parts(raw: bytes, depth: int = _MAX_DEPTH) -> Iterator[Part]:
     """This part and the parts in it, except those of a returned email."""
     part = BytesHeaderParser(policy=compat32).parsebytes(raw)
     if len(str(part.get("content-type", ""))) > _LONGEST_TYPE:
@@ -115,16 +117,16 @@ def _walk(raw: bytes, depth: int = _MAX_DEPTH) -> Iterator[Part]:
     if part.get_content_maintype() != "multipart" or not depth:
         return
     _, _, body = raw.partition(b"\n\n")
-    boundary = _parameter(part, "boundary").rstrip()
-    pieces = _pieces(body, boundary.encode("utf-8", "surrogateescape")) if boundary else []
+    boundary = _read_type_parameter(part, "boundary").rstrip()
+    pieces = _split_at_boundary(body, boundary.encode("utf-8", "surrogateescape")) if boundary else []
     if not pieces and (first := _FIRST_PART.search(body)):
-        pieces = _pieces(body, first[1])  # gateways may change or remove a boundary in the header
+        pieces = _split_at_boundary(body, first[1])  # gateways may change or remove a boundary in the header
     for piece in pieces:
         if piece.strip():
-            yield from _walk(piece.removeprefix(b"\n"), depth - 1)
+            yield from _walk_parts(piece.removeprefix(b"\n"), depth - 1)
 
 
-def _pieces(body: bytes, boundary: bytes) -> list[bytes]:
+def _split_at_boundary(body: bytes, boundary: bytes) -> list[bytes]:
     line = re.compile(rb"^--" + re.escape(boundary) + rb"(?:--)?[ \t]*$", re.MULTILINE)
     return line.split(body, maxsplit=MAX_PARTS)[1:]
 
@@ -132,7 +134,7 @@ def _pieces(body: bytes, boundary: bytes) -> list[bytes]:
 def _text_of(part: Part) -> str:
     payload = part.get_payload(decode=True)
     raw = payload if isinstance(payload, bytes) else b""
-    return text_in(raw, _parameter(part, "charset"))
+    return text_in(raw, _read_type_parameter(part, "charset"))
 
 
 def text_in(raw: bytes, charset: str | None) -> str:
@@ -140,7 +142,7 @@ def text_in(raw: bytes, charset: str | None) -> str:
     return decode(raw, codec_for(charset or "") or "utf_8", "replace")
 
 
-def _parameter(part: Part, name: str) -> str:
+def _read_type_parameter(part: Part, name: str) -> str:
     """A parameter of the content type; empty if it is missing or damaged."""
     try:
         value = part.get_param(name, "")
@@ -155,7 +157,7 @@ def _without_tags(html: str) -> str:
     return "\n".join(line for line in lines if line.strip())
 
 
-def _parted(text: str) -> tuple[str, str]:
+def _split_off_returned_email(text: str) -> tuple[str, str]:
     """The server's text, and the returned email in the same text."""
     lines = text.split("\n")
     for number, line in enumerate(lines):

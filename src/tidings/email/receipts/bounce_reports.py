@@ -57,16 +57,18 @@ def read_bounce(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
 def receipts_in(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
     """Like `read_bounce`, but a bug raises."""
     found = list(
-        islice(_findings(_unwrapped(parse_bounce_mail(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS)
+        islice(
+            _read_findings(_unwrap_report(parse_bounce_mail(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS
+        )
     )
     # If a report names the address, other addresses in it belong to copies of the email.
     ours = [finding for finding in found if finding[1]]
     if not ours and not bounced.is_shared:
         ours = found
-    return [_receipt(bounced, *finding) for finding in ours]
+    return [_build_receipt(bounced, *finding) for finding in ours]
 
 
-def _unwrapped(mail: BounceMail) -> BounceMail:
+def _unwrap_report(mail: BounceMail) -> BounceMail:
     """The report itself, if a gateway forwards it as an attachment."""
     kind = mail.returned_headers["content-type"][0].lower()
     wraps = mail.headers.get_content_maintype() == "multipart" and not mail.status_blocks
@@ -76,25 +78,25 @@ def _unwrapped(mail: BounceMail) -> BounceMail:
     return inside if inside.status_blocks else mail
 
 
-def _findings(mail: BounceMail, bounced: Bounced) -> Iterator[bounce_words.Finding]:
+def _read_findings(mail: BounceMail, bounced: Bounced) -> Iterator[bounce_words.Finding]:
     blocks = [block for block in mail.status_blocks or fields_of(mail.text) if _says_what_happened(block)]
     for complaint in mail.feedback[:_MAX_COMPLAINTS]:
-        yield from _complaint(complaint, mail, bounced)
+        yield from _read_complaint(complaint, mail, bounced)
     # Outlook.com's junk mail reports (JMRP) are the email itself, with a header that names the recipient who
     # complained.
     complainants = bounce_words.addresses_in(mail.returned_headers["x-hmxmroriginalrecipient"][0])
     for address in filter(bounced.fits, complainants):
         yield verdicts.COMPLAINT, address, "complaint: junk mail report"
-    yield from _deliveries(blocks, mail, bounced)
+    yield from _read_status_blocks(blocks, mail, bounced)
     if not blocks and not mail.feedback:
         yield from bounce_words.read_words(mail, bounced)
 
 
-def _complaint(fields: Fields, mail: BounceMail, bounced: Bounced) -> Iterator[bounce_words.Finding]:
+def _read_complaint(fields: Fields, mail: BounceMail, bounced: Bounced) -> Iterator[bounce_words.Finding]:
     kind = fields["feedback-type"][0].casefold()
     if kind not in _COMPLAINTS:
         return
-    named = [_address(value) for value in fields["original-rcpt-to"] if value]
+    named = [_parse_address(value) for value in fields["original-rcpt-to"] if value]
     if named and not any(bounced.fits(one) or _REDACTED.search(one) for one in named):
         return
     # If a reporter leaves out the address, it may still be in the returned headers. With several readers,
@@ -104,12 +106,14 @@ def _complaint(fields: Fields, mail: BounceMail, bounced: Bounced) -> Iterator[b
     yield verdicts.COMPLAINT, next(known, None), f"complaint: {kind}"
 
 
-def _deliveries(blocks: list[Fields], mail: BounceMail, bounced: Bounced) -> Iterator[bounce_words.Finding]:
+def _read_status_blocks(
+    blocks: list[Fields], mail: BounceMail, bounced: Bounced
+) -> Iterator[bounce_words.Finding]:
     """The findings in the blocks that may be about the email's recipient. Those that name it come first."""
     copies = bounce_words.copies_of(mail)
     chosen: list[tuple[Fields, str | None]] = []
     for fields in blocks:
-        original, final = (_address(fields[f"{which}-recipient"][0]) for which in ("original", "final"))
+        original, final = (_parse_address(fields[f"{which}-recipient"][0]) for which in ("original", "final"))
         address = next((one for one in (original, final) if one and bounced.fits(one)), None)
         # Without an original recipient, an unknown final recipient is an address to which the email was
         # forwarded, unless it got a copy.
@@ -124,21 +128,21 @@ def _deliveries(blocks: list[Fields], mail: BounceMail, bounced: Bounced) -> Ite
     # OpenSMTPD, and Exim for its own errors, give the reason only in the text.
     words = bounce_words.paragraph_for_address(passage)
     for fields, address in sorted(chosen, key=lambda one: one[1] is None)[:_MAX_RECIPIENTS]:
-        if verdict := _verdict(fields, address, explanation, quoted):
+        if verdict := _judge_status_block(fields, address, explanation, quoted):
             yield verdict, address, f"{fields['status'][0]} {fields['diagnostic-code'][0] or words}"
 
 
 def _says_what_happened(fields: Fields) -> bool:
     """Whether a block is about a recipient instead of the whole message."""
-    return _action(fields) in _ACTIONS or ("final-recipient" in fields and fields["status"][0] != "")
+    return _read_action(fields) in _ACTIONS or ("final-recipient" in fields and fields["status"][0] != "")
 
 
-def _action(fields: Fields) -> str:
+def _read_action(fields: Fields) -> str:
     action = _ACTION.search(fields["action"][0].lower())
     return action[0] if action else ""
 
 
-def _verdict(
+def _judge_status_block(
     fields: Fields, address: str | None, explanation: str, quoted: str
 ) -> verdicts.MailboxVerdict | None:
     """The outcome for a recipient. `relayed` and `expanded` mean that there will be no further reports.
@@ -146,7 +150,7 @@ def _verdict(
     Some servers use other words, such as `error`, or none. Then the status decides. `quoted` is the
     reason in the `explanation`, for reports without one in their fields.
     """
-    action = _action(fields)
+    action = _read_action(fields)
     status = fields["status"][0]
     diagnostic = fields["diagnostic-code"][0]
     if action == "delayed":
@@ -161,7 +165,9 @@ def _verdict(
     )
 
 
-def _receipt(bounced: Bounced, verdict: verdicts.MailboxVerdict, address: str | None, detail: str) -> Receipt:
+def _build_receipt(
+    bounced: Bounced, verdict: verdicts.MailboxVerdict, address: str | None, detail: str
+) -> Receipt:
     digest = sha256(f"{verdict.kind}\0{address}\0{detail}".encode(errors="replace")).hexdigest()[:32]
     return Receipt(
         event_id=f"{bounced.notification_id}:{digest}{bounced.copy or ''}",
@@ -176,7 +182,7 @@ def _receipt(bounced: Bounced, verdict: verdicts.MailboxVerdict, address: str | 
     )
 
 
-def _address(field: str) -> str:
+def _parse_address(field: str) -> str:
     r"""The address in a field such as `rfc822; ada@example.com` or `utf-8; j\x{F6}rg@example.com`."""
     address = field.rpartition(";")[2].strip().strip("<>")
     return _UNITEXT.sub(lambda found: chr(int(found[1], 16)), address)

@@ -73,7 +73,7 @@ _GAVE_UP = re.compile(
 def read_words(mail: BounceMail, bounced: Bounced) -> Iterator[Finding]:
     """The findings in a mail server's text; none if a person or an automatic reply wrote it."""
     address, about, around = passage_about(mail.text, bounced)
-    text = f"{_decoded(mail, 'subject')}\n{mail.text}"
+    text = f"{_decode_mail_header(mail, 'subject')}\n{mail.text}"
     if not _is_bounce(mail, text, address, bounced):
         return
     failed = addresses_in(str(mail.headers.get("x-failed-recipients", "")))
@@ -156,8 +156,8 @@ def addresses_in(text: str) -> list[str]:
 
 def _is_bounce(mail: BounceMail, text: str, address: str | None, bounced: Bounced) -> bool:
     """Whether a server reports a failure. An automatic reply comes from the recipient's own address."""
-    subject = _decoded(mail, "subject")
-    sender = _decoded(mail, "from")
+    subject = _decode_mail_header(mail, "subject")
+    sender = _decode_mail_header(mail, "from")
     if any(name in mail.headers for name in _AUTO_REPLY_HEADERS) or _AUTO_REPLY.search(subject):
         return False
     if "x-failed-recipients" in mail.headers:
@@ -171,7 +171,7 @@ def _is_bounce(mail: BounceMail, text: str, address: str | None, bounced: Bounce
     return bool(failure or _FAILURE.search(text) or _DELAY.search(text) or cause_in(mail.text) in _REASONS)
 
 
-def _decoded(mail: BounceMail, name: str) -> str:
+def _decode_mail_header(mail: BounceMail, name: str) -> str:
     header = str(mail.headers.get(name, ""))[:1_000]
     try:
         pieces = decode_header(header)

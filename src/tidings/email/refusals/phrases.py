@@ -59,15 +59,15 @@ _OWN_SENTENCES = re.compile(
 """Large providers write these only for a missing mailbox, but after the body or with a general code."""
 
 
-def _wording(*phrases: str) -> tuple[re.Pattern[str], ...]:
-    """Phrases in lower case with one space between words, as in the result of `_plain`."""
+def _compile_phrases(*phrases: str) -> tuple[re.Pattern[str], ...]:
+    """Phrases in lower case with one space between words, as in the result of `_normalise_text`."""
     return tuple(map(re.compile, phrases))
 
 
 _PHRASES: Final = (
     (
         Cause.CONNECTIONS,
-        _wording(
+        _compile_phrases(
             r"(?:concurrent|simultaneous) (?:smtp )?(?:connection|session)",
             r"too many (?:\w+ ){0,2}(?:connections|sessions)|connections? limit (?:exceeded|reached)",
             r"sender thread limit|concurrency limit",
@@ -75,21 +75,21 @@ _PHRASES: Final = (
     ),
     (
         Cause.BUSY,
-        _wording(
+        _compile_phrases(
             r"at a rate that|too quickly|receiving (?:e ?)?mail too",
             r"message receive limit|recipient thread limit",
         ),
     ),
     (
         Cause.QUOTA,
-        _wording(
+        _compile_phrases(
             r"submission ?quota|sending quota|\be ?mail quota exceeded|limit for message recipients",
             r"\bdaily (?:\w+ ){0,5}(?:limit|quota)\b|\b24 hour limit",
         ),
     ),
     (
         Cause.SYSTEM,
-        _wording(
+        _compile_phrases(
             r"try again later|not found try again|gr[ae]y ?list",
             r"temporar(?:y|ily) (?:locked|deferred|unavailable)",
             r"temporary (?:\w+ )?(?:system|server|authentication) (?:problem|failure|error)",
@@ -98,14 +98,14 @@ _PHRASES: Final = (
     ),
     (
         Cause.RESTRICTED,
-        _wording(
+        _compile_phrases(
             r"not authenticated (?:by organi[sz]ation|for (?:group|mailbox|public folder))",
             r"allowed senders list|mailing list expansion prohibited|recipient preferences",
         ),
     ),
     (
         Cause.SENDER,
-        _wording(
+        _compile_phrases(
             r"sender (?:address|domain|verif|rejected|denied)|of sender address|sending domain",
             r"(?<!recipient )verification failed for",  # Exim, before the reason why it rejects the sender
             r"sender s (?:e ?mail |mailbox |system )?(?:address|domain)",
@@ -120,7 +120,7 @@ _PHRASES: Final = (
     ),
     (
         Cause.RATE,
-        _wording(
+        _compile_phrases(
             r"relay limit exceeded|rate limit|throttl|unusual rate|exceeded permitted limits",
             r"too many (?:messages(?! on)|e ?mails|mails)",
             r"too many (?:\w+ ){0,3}(?:recipients|rcpts?|addresses|users|errors)\b",
@@ -128,7 +128,7 @@ _PHRASES: Final = (
     ),
     (
         Cause.ACCOUNT,
-        _wording(
+        _compile_phrases(
             r"relay(?:ing)? (?:access )?(?:is )?(?:denied|not|prohibited)|credentials for relay",
             r"(?:unable|not allowed|not permitted|permitted|allowed|not configured) to relay",
             r"(?:helo|ehlo) (?:command |argument )?(?:rejected|is invalid|invalid)|bad helo|client host",
@@ -141,19 +141,19 @@ _PHRASES: Final = (
             r"(?:user ?name|login) (?:or|and) password",
         ),
     ),
-    (Cause.SENDER, _wording(r"authentic")),
-    (Cause.RESTRICTED, _wording(r"(?:accept|receive) (?:\w+ ){0,3}(?:external|outside)\b")),
+    (Cause.SENDER, _compile_phrases(r"authentic")),
+    (Cause.RESTRICTED, _compile_phrases(r"(?:accept|receive) (?:\w+ ){0,3}(?:external|outside)\b")),
     (
         Cause.TOO_LARGE,
-        _wording(
+        _compile_phrases(
             r"message (?:is )?too (?:large|big)|message (?:size|length)|exceed\w{0,9} storage allocation"
         ),
     ),
     # Microsoft 365 adds these words to any error of our own mailbox, such as "mailbox full".
-    (Cause.ACCOUNT, _wording(r"storedrv (?:submission|mailbox logon failure)")),
+    (Cause.ACCOUNT, _compile_phrases(r"storedrv (?:submission|mailbox logon failure)")),
     (
         Cause.CONTENT,
-        _wording(
+        _compile_phrases(
             r"\b(?:black|block|deny) ?list|blocked|\bbanned|\brbl\b|reputation|refused to talk",
             r"accept (?:any )?(?:e ?)?mail from|(?<!user )\b(?:is|are|been) listed\b|dnsbl",
             r"\b(?:from|to|b?cc|id|sender) (?:header|field)|header (?:address|syntax|field|line|from|to)",
@@ -164,7 +164,7 @@ _PHRASES: Final = (
     ),
     (
         Cause.FULL,
-        _wording(
+        _compile_phrases(
             r"quota|(?:box|folder|account|storage) (?:is |ist )?(?:almost )?(?:full|voll)\b|full mailbox",
             r"no room|out of storage|enough (?:disk |storage )?space|disk space|storage (?:space|limit)",
             r"exceed(?:s|ed) (?:the )?(?:allowed|local|storage|mailbox)|too much mail|mailbox size",
@@ -174,7 +174,7 @@ _PHRASES: Final = (
     ),
     (
         Cause.GONE,
-        _wording(
+        _compile_phrases(
             r"\b(?:unknown|no such|invalid|illegal|non ?existent|not a valid|not a known|no valid) "
             rf"{_WHICH}{_WHO}\b(?! error)",
             rf"\b{_WHO} (?:\w+ ){{0,2}}(?:unknown|invalid|undefined|nonexistent)\b",
@@ -196,7 +196,7 @@ _PHRASES: Final = (
     ),
     (
         Cause.DISABLED,
-        _wording(
+        _compile_phrases(
             r"\b(?:account|mailbox) (?:\w+ ){0,8}"
             r"(?:disabled|inactive|deactivated|locked|frozen|suspended|expired|closed)",
             r"(?:disabled|inactive|deactivated|suspended) (?:recipient|user|account|mailbox|e ?mail)",
@@ -204,7 +204,7 @@ _PHRASES: Final = (
     ),
     (
         Cause.UNAVAILABLE,
-        _wording(
+        _compile_phrases(
             r"mailbox (?:is )?(?:unavailable|not available)|\baddress rejected",
             r"rejected recipient|recipient rejected",
         ),
@@ -220,13 +220,13 @@ def without_label(text: str) -> str:
 
 def cause_in(text: str) -> Cause | None:
     """The cause that a text names; None if it contains no known phrase."""
-    plain = _plain(text[:_READ_CHARS])
+    plain = _normalise_text(text[:_READ_CHARS])
     return next((cause for cause, wording in _PHRASES if any(one.search(plain) for one in wording)), None)
 
 
 def names_no_domain(text: str) -> bool:
     """Whether the text says that a domain does not exist or accepts no emails."""
-    return re.search("|".join(_NO_DOMAIN), _plain(text[:_READ_CHARS])) is not None
+    return re.search("|".join(_NO_DOMAIN), _normalise_text(text[:_READ_CHARS])) is not None
 
 
 def misses_dns_record(text: str) -> bool:
@@ -234,7 +234,7 @@ def misses_dns_record(text: str) -> bool:
 
     They mean the sender's domain after MAIL, and the recipient's after RCPT.
     """
-    return _NO_DNS_RECORD in _plain(text[:_READ_CHARS])
+    return _NO_DNS_RECORD in _normalise_text(text[:_READ_CHARS])
 
 
 def names_recipient(text: str, recipients: Iterable[str]) -> bool:
@@ -251,7 +251,7 @@ def names_recipient(text: str, recipients: Iterable[str]) -> bool:
 
 def is_unmistakable(text: str) -> bool:
     """Whether the text is about the recipient's mailbox, whatever its code and the stage suggest."""
-    return _UNMISTAKABLE.search(_plain(text[:_READ_CHARS])) is not None
+    return _UNMISTAKABLE.search(_normalise_text(text[:_READ_CHARS])) is not None
 
 
 def is_known_for_missing_mailbox(text: str) -> bool:
@@ -259,7 +259,7 @@ def is_known_for_missing_mailbox(text: str) -> bool:
     return _OWN_SENTENCES.search(" ".join(text[:_READ_CHARS].lower().split())) is not None
 
 
-def _plain(text: str) -> str:
+def _normalise_text(text: str) -> str:
     """The text without host names, which may contain any word.
 
     Links and Exchange's `STOREDRV` stay, because they name the cause.

@@ -78,7 +78,7 @@ def cause_of(text: str, status: str = "", *, after_body: bool = False) -> Cause 
     if phrases.is_known_for_missing_mailbox(reply) and phrases.cause_in(reply) is Cause.GONE:
         return Cause.GONE
     own = code_in(reply)
-    cause = _weighed(reply, own, own or code_in(status))
+    cause = _weigh_text_against_code(reply, own, own or code_in(status))
     if not after_body or own[2:] in _ONLY_FOR_MAILBOXES:
         return cause
     if cause is not None and (cause is Cause.FULL or cause.mailbox is Mailbox.NOT_TO_BLAME):
@@ -87,7 +87,7 @@ def cause_of(text: str, status: str = "", *, after_body: bool = False) -> Cause 
     return Cause.UNAVAILABLE if phrases.is_unmistakable(reply) else Cause.CONTENT
 
 
-def _weighed(reply: str, own: str, code: str) -> Cause | None:
+def _weigh_text_against_code(reply: str, own: str, code: str) -> Cause | None:
     named = phrases.cause_in(reply)
     coded = cause_of_code(code)
     if named is None or (coded in _SURE and (named not in _SURE or (own and named is not Cause.CONNECTIONS))):
@@ -100,10 +100,10 @@ def _weighed(reply: str, own: str, code: str) -> Cause | None:
         # A closed account with a wrong address does not exist.
         is_clearer = named is Cause.UNAVAILABLE or (named is Cause.DISABLED and own[2:4] == "1.")
         return coded if is_clearer else named
-    return _despite(code, reply, named, is_own=bool(own)) or coded
+    return _blame_mailbox_despite_code(code, reply, named, is_own=bool(own)) or coded
 
 
-def _despite(code: str, reply: str, named: Cause, *, is_own: bool) -> Cause | None:
+def _blame_mailbox_despite_code(code: str, reply: str, named: Cause, *, is_own: bool) -> Cause | None:
     """The part of the blame for the mailbox that a code about something else leaves."""
     # For a reply without a code, reporting servers invent a status of the system, network or protocol.
     if code[2:] in _ALSO_FOR_MAILBOXES or (not is_own and code[2] in "345"):
@@ -115,7 +115,7 @@ def _despite(code: str, reply: str, named: Cause, *, is_own: bool) -> Cause | No
     return Cause.BUSY if named is Cause.FULL else None  # whoever's quota it is, a retry may succeed
 
 
-def _listed() -> Iterator[tuple[str, Cause]]:
+def _expand_code_ranges() -> Iterator[tuple[str, Cause]]:
     for cause, codes in _CODES.items():
         for code in codes.split():
             subject, _, details = code.rpartition(".")
@@ -124,7 +124,7 @@ def _listed() -> Iterator[tuple[str, Cause]]:
                 yield f"{subject}.{detail}", cause
 
 
-_CAUSES: Final = dict(_listed())
+_CAUSES: Final = dict(_expand_code_ranges())
 
 
 def cause_of_code(code: str) -> Cause | None:

@@ -71,26 +71,26 @@ class RemoteRefusal:
         return self.cause is Cause.UNAVAILABLE and cause_in(reason) is None
 
     @cached_property
-    def _all(self) -> str:
+    def _full_text(self) -> str:
         return f"{self.reply}\n{self.explanation}".lower()
 
     @property
     def _is_bare_no_mailbox(self) -> bool:
         """Whether a server without enhanced codes rejected the recipient and gave no other reason."""
-        if self._code or cause_in(without_label(self.reply)) is not Cause.UNAVAILABLE:
+        if self._status_code or cause_in(without_label(self.reply)) is not Cause.UNAVAILABLE:
             return False
         # the latter is from qmail
-        to_recipient = "rcpt to" in self._all or "does not like recipient" in self._all
+        to_recipient = "rcpt to" in self._full_text or "does not like recipient" in self._full_text
         return to_recipient and _NO_MAILBOX.search(self.reply) is not None
 
     @cached_property
-    def _code(self) -> str:
+    def _status_code(self) -> str:
         return code_in(without_label(self.reply)) or code_in(self.status)
 
     @property
     def _misses_another_domain(self) -> bool:
         """Whether the missing domain may be the sender's. The recipient's exists if its server replied."""
-        if self.address is None or not self.is_quoted or self._code[2:] in NO_DOMAIN_CODES:
+        if self.address is None or not self.is_quoted or self._status_code[2:] in NO_DOMAIN_CODES:
             return False
         domain = self.address.rpartition("@")[2].lower()
         return names_no_domain(self.reply) and domain not in self.reply.lower()
@@ -102,7 +102,7 @@ class RemoteRefusal:
         if named is None or self.address is None:
             return False
         # The domain may be in another spelling, and the server may have removed a `+tag`.
-        return _mailbox(named[1]) != _mailbox(self.address)
+        return _extract_mailbox_name(named[1]) != _extract_mailbox_name(self.address)
 
     @property
     def _is_temporary(self) -> bool:
@@ -113,8 +113,8 @@ class RemoteRefusal:
     @property
     def _is_after_body(self) -> bool:
         """Whether the report says that the server had accepted the recipient."""
-        is_reply_to_data = _DATA.search(self._all) and not _NO_RECIPIENT.search(self._all)
-        return bool(is_reply_to_data or _END_OF_DATA.search(self._all))
+        is_reply_to_data = _DATA.search(self._full_text) and not _NO_RECIPIENT.search(self._full_text)
+        return bool(is_reply_to_data or _END_OF_DATA.search(self._full_text))
 
     @property
     def _is_elsewhere(self) -> bool:
@@ -125,5 +125,5 @@ class RemoteRefusal:
         return not asked[1].lower().startswith(self.address.rpartition("@")[2].lower())
 
 
-def _mailbox(address: str) -> str:
+def _extract_mailbox_name(address: str) -> str:
     return address.rpartition("@")[0].partition("+")[0].casefold()

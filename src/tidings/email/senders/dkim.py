@@ -84,16 +84,18 @@ class DkimSigner:
         present = {name.lower(): value for name, value in headers}
         signed = tuple(filter(present.__contains__, SIGNED))
         body_hash = b64encode(sha256(_relaxed_body(body)).digest()).decode()
-        value = f"{self._opening}t={int(time())};\r\n h={_folded(signed)};\r\n bh={body_hash};\r\n b="
+        value = (
+            f"{self._opening}t={int(time())};\r\n h={_fold_header_names(signed)};\r\n bh={body_hash};\r\n b="
+        )
         to_sign = _relaxed_headers([*[(name, present[name]) for name in signed], ("dkim-signature", value)])
-        return partial(self._header, value, to_sign)
+        return partial(self._build_signature_header, value, to_sign)
 
-    def _header(self, value: str, to_sign: bytes) -> bytes:
-        signature = b64encode(self._signature(to_sign)).decode()
+    def _build_signature_header(self, value: str, to_sign: bytes) -> bytes:
+        signature = b64encode(self._compute_signature(to_sign)).decode()
         chunks = [signature[at : at + _LINE_CHARS] for at in range(0, len(signature), _LINE_CHARS)]
         return f"DKIM-Signature: {value}{_NEXT_LINE.join(chunks)}\r\n".encode()
 
-    def _signature(self, data: bytes) -> bytes:
+    def _compute_signature(self, data: bytes) -> bytes:
         if isinstance(self._key, Ed25519PrivateKey):
             return self._key.sign(sha256(data).digest())  # RFC 8463, section 3: PureEdDSA over the hash
         return self._key.sign(data, PKCS1v15(), SHA256())
@@ -129,7 +131,7 @@ _RELAXED = ExpiringCache(_relaxed_lines)
 
 
 @lru_cache(maxsize=256)
-def _folded(names: tuple[str, ...]) -> str:
+def _fold_header_names(names: tuple[str, ...]) -> str:
     oversigned = ("from", *names)
     lines = [":".join(oversigned[start : start + 5]) for start in range(0, len(oversigned), 5)]
     return f":{_NEXT_LINE}".join(lines)

@@ -48,12 +48,12 @@ def open_domain(name: str, config: EmailDomainConfig, key_setting: str) -> Sendi
     Raises:
         SettingsError: the key cannot be read or used, or another value is not valid.
     """
-    signer = _signer(name, config, key_setting)
+    signer = _load_signer(name, config, key_setting)
     providers = None if config.providers is None else frozenset(config.providers)
     return SendingDomain(name, signer, key_setting, _bounce_domain(config.bounce_domain), providers)
 
 
-def _signer(name: str, config: EmailDomainConfig, key_setting: str) -> DkimSigner | None:
+def _load_signer(name: str, config: EmailDomainConfig, key_setting: str) -> DkimSigner | None:
     if config.dkim_key_file is None:
         return None
     try:

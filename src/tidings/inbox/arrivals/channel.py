@@ -33,18 +33,18 @@ class InboxChannel(DeliveryChannel[FiledMessage, UUID]):
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> FiledMessage | None:
         """The message in the requested language, the user's, or the template's default."""
-        content = await self._rendered(template, message, contact, provided)
+        content = await self._render_content(template, message, contact, provided)
         if content is None:
             return None
         if not message.secrets:
             return FiledMessage(template.category, content)
         try:
-            for_others = await self._rendered(template, hidden(message), contact, provided)
+            for_others = await self._render_content(template, hidden(message), contact, provided)
         except RenderError:  # the template calculates with a secret, for example
             for_others = None
         return FiledMessage(template.category, content, for_others or RenderedInbox.saying(HIDDEN))
 
-    async def _rendered(
+    async def _render_content(
         self, template: CompiledTemplate, message: DeliveryMessage, contact: Contact, provided: AddedValues
     ) -> RenderedInbox | None:
         if message.content is not None:

@@ -55,7 +55,7 @@ class InboxProvider(Provider[FiledMessage, UUID]):
     def __init__(self, store: ArrivalStore, on_arrival: Callable[[Sequence[Arrived]], None]) -> None:
         self._store = store
         self._on_arrival = on_arrival
-        self._batches: Batcher[Arrival, bool] = Batcher(self._add, max_size=MAX_PER_NOTIFY)
+        self._batches: Batcher[Arrival, bool] = Batcher(self._store_arrivals, max_size=MAX_PER_NOTIFY)
         self._locked: dict[Person, float] = {}
 
     async def send(self, outbound: OutboundInbox, before_body: BeforeBody) -> ProviderResponse:
@@ -100,7 +100,7 @@ class InboxProvider(Provider[FiledMessage, UUID]):
         """Wait for messages that are being stored."""
         await self._batches.join()
 
-    async def _add(self, arrivals: list[Arrival]) -> Sequence[bool]:
+    async def _store_arrivals(self, arrivals: list[Arrival]) -> Sequence[bool]:
         """Whether each message is stored. If a lock stops the shared statement, each inbox is tried alone."""
         self._locked = {person: end for person, end in self._locked.items() if end > monotonic()}
         shared = [one for one in arrivals if (one.user_id, one.sandbox) not in self._locked]

@@ -34,12 +34,12 @@ class EngagementStore(SqlStore):
         async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_OLDEST, AT_ONCE)
             if rows:
-                await reporter.report(*map(_event, rows), linger=0)
+                await reporter.report(*map(_to_status_event, rows), linger=0)
                 await connection.execute(_DELETE, [row["number"] for row in rows])
         return len(rows) == AT_ONCE
 
 
-def _event(row: asyncpg.Record) -> StatusEvent:
+def _to_status_event(row: asyncpg.Record) -> StatusEvent:
     return StatusEvent(
         notification_id=row["notification_id"],
         status=Status.DELIVERED,

@@ -97,13 +97,13 @@ async def read_inbox(
     person = _owner_of(request.user)
     position = position_before(before)
     if if_none_match is not None:
-        tag = _tag(request, await item_store.version(person))
+        tag = _build_etag(request, await item_store.version(person))
         if is_known(if_none_match, tag):
             return not_modified(tag)
     listed = await item_store.page(
         Part(person, topic, category), status, before=position, after=after, limit=limit, with_secrets=True
     )
-    return Response(listed.page, headers={"ETag": _tag(request, listed.version), **PRIVATE})
+    return Response(listed.page, headers={"ETag": _build_etag(request, listed.version), **PRIVATE})
 
 
 @routes.get(
@@ -122,7 +122,7 @@ async def count_messages(
 ) -> Response[InboxCounts | None]:
     """Returns the number for the bell. With `If-None-Match`, asking often costs little."""
     person = _owner_of(request.user)
-    tag = _tag(request, await item_store.version(person))
+    tag = _build_etag(request, await item_store.version(person))
     if is_known(if_none_match, tag):
         return not_modified(tag)
     [counts] = await item_store.counts([Part(person, topic, category)])
@@ -243,7 +243,7 @@ def _owner_of(caller: Principal) -> Person:
     return Person(UUID(caller.owner), caller.sandbox)
 
 
-def _tag(request: AuthenticatedRequest, version: Version) -> str:
+def _build_etag(request: AuthenticatedRequest, version: Version) -> str:
     """The tag of a response. Two people who share a browser must never get the other one's messages."""
     asked = (request.user.owner, request.user.sandbox, request.scope["path"], request.scope["query_string"])
     return f'"{version.revision}-{version.expired}-{sha256(repr(asked).encode()).hexdigest()[:16]}"'

@@ -60,7 +60,7 @@ async def read_inbox_of_user(
     sandbox: Sandbox = False,
 ) -> InboxPage:
     """Lists messages as the user sees them, but with dots for secrets. Nothing is marked."""
-    person = _person(user_id, request, sandbox=sandbox)
+    person = _identify_person(user_id, request, sandbox=sandbox)
     await _apply_merges(merger, person.user_id)
     position = position_before(before)
     listed = await item_store.page(Part(person, topic, category), status, before=position, limit=limit)
@@ -80,7 +80,9 @@ async def count_messages_of_user(
 ) -> InboxCounts:
     """Returns the number for the bell, for pages that your server renders."""
     await _apply_merges(merger, USER.id_of(user_id))
-    [counts] = await item_store.counts([Part(_person(user_id, request, sandbox=sandbox), topic, category)])
+    [counts] = await item_store.counts(
+        [Part(_identify_person(user_id, request, sandbox=sandbox), topic, category)]
+    )
     return counts
 
 
@@ -105,5 +107,5 @@ async def _apply_merges(merger: InboxMerger, user_id: UUID) -> None:
     await merger.complete_inbox(user_id)
 
 
-def _person(user_id: str, request: AuthenticatedRequest, *, sandbox: bool) -> Person:
+def _identify_person(user_id: str, request: AuthenticatedRequest, *, sandbox: bool) -> Person:
     return Person(USER.id_of(user_id), sandbox or request.user.sandbox)

@@ -68,7 +68,7 @@ class ItemStore(SqlStore):
     async def counts(self, parts: Sequence[Part]) -> list[InboxCounts]:
         """The counts of several inboxes, in the same order."""
         async with self._database.connection() as connection:
-            return await _counts(connection, parts)
+            return await _fetch_counts(connection, parts)
 
     async def page(
         self,
@@ -87,11 +87,11 @@ class ItemStore(SqlStore):
         """
         statement = _PAGE.format(selected="true" if selection is None else _SELECTED[selection])
         rows = await self._database.fetch(
-            statement, *_columns([part._replace(category=None)]), part.category, before, after, limit + 1
+            statement, *_to_columns([part._replace(category=None)]), part.category, before, after, limit + 1
         )
         found = [row for row in rows if row["id"] is not None]
         following = str(found[limit - 1]["arrived"]) if len(found) > limit else None
-        items = [_item(row, with_secrets=with_secrets) for row in found[:limit]]
+        items = [_to_item(row, with_secrets=with_secrets) for row in found[:limit]]
         page = InboxPage(items=items, next=following, counts=_counts_in(rows[0]))
         return ListedPage(page, Version(rows[0]["revision"], rows[0]["expired"]))
 
@@ -105,7 +105,7 @@ class ItemStore(SqlStore):
         async with self._database.transaction(timeout=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             await connection.execute(_CHANGE_ONE, *person, *marks, item_id)
-            return await _changed(connection, part, item_id)
+            return await _fetch_changed_item(connection, part, item_id)
 
     async def click(self, part: Part, item_id: UUID, action: str | None) -> ChangedItem:
         """Mark a message as read, and report that its link was opened or that a button was pressed.
@@ -122,7 +122,7 @@ class ItemStore(SqlStore):
             )
             if action is not None:
                 await connection.execute(_PRESS, *person, item_id, action)
-            changed = await _changed(connection, part, item_id)
+            changed = await _fetch_changed_item(connection, part, item_id)
             buttons = [one.id for one in changed.item.actions]
             if action is not None and action not in buttons:
                 known = f"Its buttons are {', '.join(buttons)}" if buttons else "Leave `action` out"
@@ -146,7 +146,7 @@ class ItemStore(SqlStore):
             await connection.execute(_LOCK, *person)
             last = up_to and MESSAGE.found(await connection.fetchval(_POSITION, *person, up_to), up_to)
             await connection.execute(_CHANGE_MANY, *person, *marks, last, ids, part.category, part.topic)
-            [counts] = await _counts(connection, [part._replace(category=None)])
+            [counts] = await _fetch_counts(connection, [part._replace(category=None)])
             return counts
 
     async def withdraw(self, user_id: UUID, item_id: UUID, *, only_tests: bool, actor: str) -> None:
@@ -169,26 +169,26 @@ class ItemStore(SqlStore):
             await connection.execute(_HIDE_ALL, user_id)
 
 
-async def _counts(connection: Connection, parts: Sequence[Part]) -> list[InboxCounts]:
-    return [_counts_in(row) for row in await connection.fetch(_COUNTS, *_columns(parts))]
+async def _fetch_counts(connection: Connection, parts: Sequence[Part]) -> list[InboxCounts]:
+    return [_counts_in(row) for row in await connection.fetch(_COUNTS, *_to_columns(parts))]
 
 
-def _columns(parts: Sequence[Part]) -> list[list[object]]:
+def _to_columns(parts: Sequence[Part]) -> list[list[object]]:
     rows = [(*part.person, part.topic, part.category) for part in parts]
     return [[row[column] for row in rows] for column in range(4)]
 
 
-async def _changed(connection: Connection, part: Part, item_id: UUID) -> ChangedItem:
+async def _fetch_changed_item(connection: Connection, part: Part, item_id: UUID) -> ChangedItem:
     row = MESSAGE.found(await connection.fetchrow(_ITEM, *part.person, item_id), item_id)
-    [counts] = await _counts(connection, [part])
-    return ChangedItem(item=_item(row, with_secrets=True), counts=counts)
+    [counts] = await _fetch_counts(connection, [part])
+    return ChangedItem(item=_to_item(row, with_secrets=True), counts=counts)
 
 
 def _counts_in(row: asyncpg.Record) -> InboxCounts:
     return InboxCounts(**{name: row[name] for name in ("unseen", "unread", "revision", "newest")})
 
 
-def _item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
+def _to_item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
     kept = msgspec.json.decode(row["content"], type=KeptInbox)
     content = kept if with_secrets else with_inert_links(kept.without_secrets or kept)
     times = ("created_at", "expires_at", "seen_at", "read_at", "archived_at")
@@ -209,7 +209,7 @@ def _item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
     )
 
 
-def _within(topic: str, category: str) -> str:
+def _build_part_condition(topic: str, category: str) -> str:
     """The condition for the messages of a `Part`, from two expressions."""
     return f"""
     ({topic} is null or items.topic = {topic} or right({topic}, 1) = '/' and items.topic ^@ {topic})
@@ -217,7 +217,10 @@ def _within(topic: str, category: str) -> str:
     """
 
 
-_ASKED = f"user_id = asked.user_id and sandbox = asked.sandbox and {_within('asked.topic', 'asked.category')}"
+_ASKED = (
+    "user_id = asked.user_id and sandbox = asked.sandbox "
+    f"and {_build_part_condition('asked.topic', 'asked.category')}"
+)
 _VISIBLE = "not hidden and (expires_at is null or expires_at > now())"
 _UNREAD = "read_at is null and archived_at is null"
 _UNSEEN = "seen_at is null and archived_at is null"
@@ -266,7 +269,7 @@ select * from ({_COUNTS}) as counts left join (
         {_PRESSED}
     from items
     where user_id = ($1::uuid[])[1] and sandbox = ($2::boolean[])[1] and {{selected}} and {_VISIBLE}
-        and {_within("($3::text[])[1]", "$5::text")}
+        and {_build_part_condition("($3::text[])[1]", "$5::text")}
         and ($6::bigint is null or arrived < $6) and ($7::bigint is null or arrived > $7)
     order by arrived desc limit $8
 ) as listed on true
@@ -306,7 +309,7 @@ select {NOTIFY} from moved having count(*) > 0
 _CHANGE_ONE = _CHANGE.format(chosen="id = $6")
 _CHANGE_MANY = _CHANGE.format(
     chosen="($6::bigint is null or arrived <= $6) and ($7::uuid[] is null or id = any($7)) "
-    f"and {_within('$9::text', '$8::text')}"
+    f"and {_build_part_condition('$9::text', '$8::text')}"
 )
 _PRESS = f"""
 with pressed as (

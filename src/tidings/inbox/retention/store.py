@@ -30,8 +30,8 @@ class RetentionStore(SqlStore):
     async def hide_expired(self) -> bool:
         """Remove the content of messages that have expired. Returns whether there may be more."""
         async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
-            people = _people(await connection.fetch(_WITH_EXPIRED, MAX_PER_NOTIFY))
-            await _change(connection, people, _HIDE)
+            people = _to_sorted_people(await connection.fetch(_WITH_EXPIRED, MAX_PER_NOTIFY))
+            await _change_inboxes(connection, people, _HIDE)
         return bool(people)
 
     async def delete_old(self, *, days: int) -> bool:
@@ -40,8 +40,8 @@ class RetentionStore(SqlStore):
             return False
         before = now() - timedelta(days=days)
         async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
-            people = _people(await connection.fetch(_WITH_OLD, before, MAX_PER_NOTIFY))
-            await _change(connection, people, _DELETE_OLD, before)
+            people = _to_sorted_people(await connection.fetch(_WITH_OLD, before, MAX_PER_NOTIFY))
+            await _change_inboxes(connection, people, _DELETE_OLD, before)
         return bool(people)
 
     async def trim(self, people: Iterable[Person], *, most: int) -> None:
@@ -49,7 +49,7 @@ class RetentionStore(SqlStore):
         everyone = sorted(set(people))
         for start in range(0, len(everyone), MAX_PER_NOTIFY):
             async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
-                await _change(connection, everyone[start : start + MAX_PER_NOTIFY], _TRIM, most)
+                await _change_inboxes(connection, everyone[start : start + MAX_PER_NOTIFY], _TRIM, most)
 
     async def last_received(self) -> int:
         """The number of the last erasure that was received."""
@@ -78,11 +78,13 @@ class RetentionStore(SqlStore):
             await connection.execute("delete from erased where look_again_at > until")
 
 
-def _people(rows: Iterable[asyncpg.Record]) -> list[Person]:
+def _to_sorted_people(rows: Iterable[asyncpg.Record]) -> list[Person]:
     return sorted(Person(*row) for row in rows)
 
 
-async def _change(connection: Connection, people: Sequence[Person], statement: str, *values: object) -> None:
+async def _change_inboxes(
+    connection: Connection, people: Sequence[Person], statement: str, *values: object
+) -> None:
     if people:
         keys = [one.user_id for one in people], [one.sandbox for one in people]
         await connection.execute(_LOCK, *keys)
@@ -92,7 +94,7 @@ async def _change(connection: Connection, people: Sequence[Person], statement: s
 async def _delete_all(connection: Connection, user_ids: Sequence[UUID]) -> None:
     people = [Person(user_id, sandbox) for user_id in sorted(user_ids) for sandbox in (False, True)]
     for start in range(0, len(people), MAX_PER_NOTIFY):
-        await _change(connection, people[start : start + MAX_PER_NOTIFY], _DELETE_ALL)
+        await _change_inboxes(connection, people[start : start + MAX_PER_NOTIFY], _DELETE_ALL)
 
 
 _ASKED = "unnest($1::uuid[], $2::boolean[]) as asked (user_id, sandbox)"
@@ -102,7 +104,7 @@ for update
 """
 
 
-def _removal(condition: str, change: str = "delete from items using") -> str:
+def _build_removal_sql(condition: str, change: str = "delete from items using") -> str:
     """The statement that removes messages from the inboxes in `_ASKED`, and announces those that change."""
     return f"""
 with removed as (
@@ -123,19 +125,19 @@ select distinct user_id, sandbox from (
     select user_id, sandbox from items where expires_at <= now() and not hidden order by expires_at limit $1
 ) as expired
 """
-_HIDE = _removal(HAS_EXPIRED, "update items set hidden = true, content = '' from")
+_HIDE = _build_removal_sql(HAS_EXPIRED, "update items set hidden = true, content = '' from")
 _WITH_OLD = """
 select distinct user_id, sandbox from (
     select user_id, sandbox from items where created_at < $1 limit $2
 ) as old
 """
-_DELETE_OLD = _removal("created_at < $3")
-_TRIM = _removal("""arrived <= (
+_DELETE_OLD = _build_removal_sql("created_at < $3")
+_TRIM = _build_removal_sql("""arrived <= (
     select arrived from items as kept
     where kept.user_id = asked.user_id and kept.sandbox = asked.sandbox
     order by arrived desc offset $3 limit 1
 )""")
-_DELETE_ALL = _removal("true")
+_DELETE_ALL = _build_removal_sql("true")
 _ADD_ERASURES = """
 insert into erased (user_id, look_again_at, until) select user_id, $2, $3 from unnest($1::uuid[]) as user_id
 on conflict do nothing

@@ -73,7 +73,7 @@ class InboxChanges:
         """Process a notification. None means that some may have been missed."""
         if not self._feeds:
             return
-        line = _ALL if payload is None else _line(payload)
+        line = _ALL if payload is None else _encode_changes(payload)
         for feed in self._feeds:
             feed.offer(line)
 
@@ -145,6 +145,6 @@ async def close_inbox(user_id: FromPath[UUID], item_store: NamedDependency[ItemS
     await item_store.close(user_id)
 
 
-def _line(payload: str) -> bytes:
+def _encode_changes(payload: str) -> bytes:
     owners = [InboxOwner(user_id=user_id, sandbox=sandbox) for user_id, sandbox in people_in(payload)]
     return msgspec.json.encode(ChangedInboxes(owners=owners)) + b"\n"

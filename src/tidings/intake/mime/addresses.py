@@ -53,17 +53,17 @@ class Mailbox:
 
 def mailboxes(header: str) -> Iterator[Mailbox]:
     """Everything in a header that is meant as an address. `undisclosed-recipients:;` has none."""
-    return (_mailbox(name, address) for name, address in _entries(header) if address)
+    return (_parse_mailbox(name, address) for name, address in _split_address_list(header) if address)
 
 
-def _entries(header: str) -> Iterator[tuple[str, str]]:
+def _split_address_list(header: str) -> Iterator[tuple[str, str]]:
     words: list[str] = []
     groups_end = header.rfind(";")
     has_address = False
     for found in _TOKEN.finditer(header):
         token = found[0]
         if token.startswith("<"):
-            yield _name("".join(words)), token[1:-1]
+            yield _decode_display_name("".join(words)), token[1:-1]
         elif token == ":" and found.start() < groups_end and not has_address:  # noqa: S105 - punctuation
             pass  # the words were the name of a group
         elif token in {",", ";"} and has_address:
@@ -93,8 +93,8 @@ def _without_brackets(words: list[str]) -> Iterator[tuple[str, str]]:
         addresses = [word for word in plain if _is_address(word)]
         name = "".join(word for word in plain if not _is_address(word)).strip()
         if not addresses:
-            yield _name(" ".join(comments)), name
-        shared = _name(name or " ".join(comments)) if addresses else ""
+            yield _decode_display_name(" ".join(comments)), name
+        shared = _decode_display_name(name or " ".join(comments)) if addresses else ""
         for address in addresses:
             yield shared, address.strip("'").removesuffix(".")
 
@@ -103,13 +103,13 @@ def _is_address(word: str) -> bool:
     return not word.startswith(("(", "=?")) and "@" in _QUOTES.sub("", word)
 
 
-def _name(written: str) -> str:
+def _decode_display_name(written: str) -> str:
     unquoted = _QUOTES.sub(lambda found: re.sub(r"\\(.)", r"\1", found[0][1:-1]), written.strip(" \t,;"))
     # Names are decoded last, because they may contain commas and quotes.
     return on_one_line(decoded(unquoted))[:MAX_NAME_CHARS]
 
 
-def _mailbox(name: str, written: str) -> Mailbox:
+def _parse_mailbox(name: str, written: str) -> Mailbox:
     address = _NOT_ADDRESS.sub(r"\1", written)
     try:
         normal = normal_email(address[:_MAX_CHARS])

@@ -49,17 +49,17 @@ _FOLD = re.compile(r"\r?\n(?=[ \t])")
 
 def text_of(data: bytes, charset: str | None) -> str:
     """The text in its charset. Without a known one, it is UTF-8, or what Windows writes."""
-    declared = _codec(charset)
+    declared = _find_codec(charset)
     for codec in filter(None, [declared, "utf-8"]):
         try:
-            return _decode(data, codec, "strict")
+            return _decode_bytes(data, codec, "strict")
         except UnicodeError:
             if data.isascii():  # ISO-2022 writes everything in ASCII, which is UTF-8 as well
                 break
-    return _decode(data, declared or "cp1252", "replace")
+    return _decode_bytes(data, declared or "cp1252", "replace")
 
 
-def _decode(data: bytes, codec: str, errors: str) -> str:
+def _decode_bytes(data: bytes, codec: str, errors: str) -> str:
     japanese = _JAPANESE.get(codec)
     if japanese is None:
         return decode(data, codec, errors).removeprefix("\ufeff")
@@ -71,7 +71,7 @@ def _decode(data: bytes, codec: str, errors: str) -> str:
 
 def header_text(data: bytes, charset: str | None) -> str:
     """An unencoded header: in UTF-8 (RFC 6532), or else in the email's charset, or as Windows writes it."""
-    codec = _codec(charset) or "utf"
+    codec = _find_codec(charset) or "utf"
     if b"\x1b" in data and "2022" in codec:
         return text_of(data, codec)
     try:
@@ -80,7 +80,7 @@ def header_text(data: bytes, charset: str | None) -> str:
         return text_of(data, None if codec.startswith("utf") else codec)
 
 
-def _codec(charset: str | None) -> str | None:
+def _find_codec(charset: str | None) -> str | None:
     name = (charset or "ascii").strip().lower()
     name = _WIDER.get(name, name)
     # Python spells `windows-874`, `x-mac-roman` and `iso88592` differently.
@@ -121,7 +121,7 @@ def decoded(value: str) -> str:
 def _word_bytes(charset: str, encoding: str, word: str) -> bytes | None:
     try:
         # Some programs leave letters in a word unencoded.
-        data = word.encode("ascii" if word.isascii() else _codec(charset) or "utf-8")
+        data = word.encode("ascii" if word.isascii() else _find_codec(charset) or "utf-8")
         return a2b_base64(data + b"===") if encoding in "bB" else a2b_qp(data, header=True)
     except (Error, UnicodeError):
         return None

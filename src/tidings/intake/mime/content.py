@@ -72,7 +72,7 @@ def content_of(email: Part) -> Content:
         UnreadableEmail: it is signed, encrypted or damaged, or has too many parts.
     """
     if email.kind in _SEALED_WHOLE:
-        raise _sealed()
+        raise _build_sealed_email_error()
     content = _Collector(email.head_bytes).collect(email, MAX_DEPTH)
     return _with_own_ids(replace(content, files=tuple(_each_once(content.files))))
 
@@ -92,23 +92,23 @@ class _Collector:
         if self._parts > MAX_PARTS or not depth:
             raise UnreadableEmail(f"An email can have up to {MAX_PARTS} parts in {MAX_DEPTH} levels")
         if part.kind in _SEALED:
-            raise _sealed()
-        children = list(map(self._counted, islice(part.children(), MAX_PARTS)))
+            raise _build_sealed_email_error()
+        children = list(map(self._count_header_bytes, islice(part.children(), MAX_PARTS)))
         if not children:
-            return self._leaf(part, attached=attached)
+            return self._collect_leaf(part, attached=attached)
         if part.kind == "multipart/related" and not attached:
-            return self._page(part, children, depth - 1)
+            return self._collect_related_parts(part, children, depth - 1)
         contents = [self.collect(child, depth - 1, attached=attached) for child in children]
         return _one_of(contents) if part.kind == "multipart/alternative" else _one_after_the_other(contents)
 
-    def _counted(self, part: Part) -> Part:
+    def _count_header_bytes(self, part: Part) -> Part:
         self._head_bytes += part.head_bytes
         if self._head_bytes > MAX_ALL_HEADS_BYTES:
             limit = MAX_ALL_HEADS_BYTES // 1024
             raise EmailTooLarge(f"The headers of an email and its parts can have up to {limit} KiB together")
         return part
 
-    def _page(self, part: Part, children: list[Part], depth: int) -> Content:
+    def _collect_related_parts(self, part: Part, children: list[Part], depth: int) -> Content:
         """A page with its images. Its `start` is the first part, unless the parameter says otherwise."""
         start = (part.parameter("start") or "").strip("<> ")
         root = next((number for number, one in enumerate(children) if start and one.content_id == start), 0)
@@ -116,14 +116,14 @@ class _Collector:
         others = [self.collect(child, depth, attached=page.html is not None) for child in children]
         return _one_after_the_other([page, *others])
 
-    def _leaf(self, part: Part, *, attached: bool) -> Content:
+    def _collect_leaf(self, part: Part, *, attached: bool) -> Content:
         attached = attached or part.headers.get_content_disposition() == "attachment" or bool(part.filename)
         if attached or part.kind not in {"text/plain", "text/html"}:
-            return Content(files=(self._file(part),))
-        text = _text(part)
+            return Content(files=(self._read_file(part),))
+        text = _read_text(part)
         return Content(html=text) if part.kind == "text/html" else Content(text=text)
 
-    def _file(self, part: Part) -> File:
+    def _read_file(self, part: Part) -> File:
         name = on_one_line(part.filename or "")[:MAX_FILENAME_CHARS] or _name_for(part.kind, self._parts)
         content_type = _content_type(part)
         if content_type is None and part.kind in _REFERENCES:
@@ -134,7 +134,7 @@ class _Collector:
         return File(name, content_type, content, part.content_id, part.location, with_crlf)
 
 
-def _sealed() -> UnreadableEmail:
+def _build_sealed_email_error() -> UnreadableEmail:
     return UnreadableEmail(
         "Signed and encrypted emails cannot be sent through Tidings, because it writes the MIME structure "
         "again, which would break the signature. Turn off S/MIME or PGP for this email, or send it through "
@@ -142,7 +142,7 @@ def _sealed() -> UnreadableEmail:
     )
 
 
-def _text(part: Part) -> str:
+def _read_text(part: Part) -> str:
     data = part.content()
     charset = part.parameter("charset")
     _check_length(len(data) // _MAX_BYTES_PER_CHAR)
@@ -156,7 +156,7 @@ def _text(part: Part) -> str:
     return text
 
 
-def _joined(texts: Iterable[str]) -> str:
+def _join_within_limit(texts: Iterable[str]) -> str:
     """The texts as one, which is rejected as soon as it is too long."""
     kept = []
     length = -1
@@ -220,10 +220,12 @@ def _one_after_the_other(contents: Sequence[Content]) -> Content:
         return replace(bodies[0], files=files) if bodies else Content(files=files)
     pages = None
     if any(one.html is not None for one in bodies):
-        pages = _joined(_as_html(one.text or "") if one.html is None else one.html for one in bodies)
+        pages = _join_within_limit(
+            _as_html(one.text or "") if one.html is None else one.html for one in bodies
+        )
     texts = [one.text for one in bodies if one.text is not None]
     if len(texts) == len(bodies):
-        return Content(_joined(texts), pages, files)
+        return Content(_join_within_limit(texts), pages, files)
     # The text is then generated from the HTML, which lacks the texts that were alternatives.
     alternatives = (one.text for one in bodies if one.text is not None and one.html is not None)
     return Content(None, pages, (*files, *_other_forms(alternatives)))

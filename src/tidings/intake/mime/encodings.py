@@ -18,7 +18,7 @@ def decoded_body(body: bytes, header: str) -> bytes:
     Raises:
         ValueError: the body is damaged.
     """
-    encoding = _name(header)
+    encoding = _parse_encoding_name(header)
     if encoding == "quoted-printable":
         return a2b_qp(body)
     if encoding == "base64":
@@ -28,10 +28,10 @@ def decoded_body(body: bytes, header: str) -> bytes:
 
 def is_line_based(header: str) -> bool:
     """Whether SMTP has written the line ends of a body with this Content-Transfer-Encoding."""
-    return _name(header) in _LINE_BASED
+    return _parse_encoding_name(header) in _LINE_BASED
 
 
-def _name(header: str) -> str:
+def _parse_encoding_name(header: str) -> str:
     return found[0] if (found := _NAME.search(header.lower())) else ""
 
 

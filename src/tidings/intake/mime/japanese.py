@@ -55,7 +55,7 @@ def _from_jis_0208(pairs: bytes) -> str:
 
 def _from_jis_0212(pairs: bytes) -> str:
     high = pairs.translate(_EIGHT_BITS)
-    return "".join(_character(b"\x8f" + high[at : at + 2], "euc-jp") for at in range(0, len(high), 2))
+    return "".join(_decode_character(b"\x8f" + high[at : at + 2], "euc-jp") for at in range(0, len(high), 2))
 
 
 @cache
@@ -65,9 +65,9 @@ def _windows_characters() -> dict[int, str]:
     for number, (row, cell) in enumerate(product(_CELLS, _CELLS)):
         lead, trail = divmod(number, 188)
         shifted = [lead + (0x81 if lead < 0x1F else 0xC1), trail + (0x40 if trail < 0x3F else 0x41)]  # noqa: PLR2004 - the gaps of Shift JIS
-        characters[row << 8 | cell] = _character(bytes(shifted), "cp932")
+        characters[row << 8 | cell] = _decode_character(bytes(shifted), "cp932")
     return characters
 
 
-def _character(data: bytes, codec: str) -> str:
+def _decode_character(data: bytes, codec: str) -> str:
     return data.decode(codec, "replace")[0]

@@ -120,7 +120,7 @@ class Part:
         boundary = parameter_text(self.headers.get_param("boundary")).rstrip()
         if self.headers.get_content_maintype() != "multipart" or not boundary:
             return
-        for piece in _pieces(self.body, boundary.encode()):
+        for piece in _split_at_boundary(self.body, boundary.encode()):
             child = read_part(piece, self.charset)
             if self.kind == "multipart/digest":  # RFC 2046, section 5.1.5
                 if "Content-Type" not in child.headers and "From" in child.headers:
@@ -158,7 +158,7 @@ def parameter_text(value: str | tuple[str | None, str | None, str] | None) -> st
     return unquote(value or "")
 
 
-def _pieces(body: memoryview, boundary: bytes) -> Iterator[memoryview]:
+def _split_at_boundary(body: memoryview, boundary: bytes) -> Iterator[memoryview]:
     delimiter = b"--" + re.escape(boundary) + _DELIMITER_END
     first = re.match(delimiter, body)
     start = -1

@@ -117,7 +117,7 @@ class Batcher(Generic[I, O]):
         if not self._missing:
             self._has_enough_items.set()
         if self._running is None:
-            self._running = asyncio.create_task(self._drain())
+            self._running = asyncio.create_task(self._drain_queue())
 
     def _isolate_class(
         self, traffic_class: TrafficClass, entries: list[_Entry[I, O]], until: float = 0.0
@@ -128,7 +128,7 @@ class Batcher(Generic[I, O]):
         for entry in entries:
             queue._enqueue_entry(entry, traffic_class)  # noqa: SLF001 - the same class
 
-    async def _drain(self) -> None:
+    async def _drain_queue(self) -> None:
         """Flush one batch after the other until the queue is empty."""
         try:
             while self._waiting:

@@ -34,16 +34,16 @@ class ExpiringCache(dict[Key, Value]):
         if self._used > self._size:
             self._clear_entries()
             return value
-        # In this order, and the opposite one in `_expire`, no result is left without a timer.
+        # In this order, and the opposite one in `_expire_entries`, no result is left without a timer.
         self[key] = value
         if not self._has_timer:
-            timer = Timer(self._seconds, self._expire)
+            timer = Timer(self._seconds, self._expire_entries)
             timer.daemon = True
             self._has_timer = True
             timer.start()
         return value
 
-    def _expire(self) -> None:
+    def _expire_entries(self) -> None:
         self._has_timer = False
         self._clear_entries()
 

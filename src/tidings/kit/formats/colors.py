@@ -39,7 +39,7 @@ def ensure_contrast(color: str, *, on: str) -> str:
 
 def contrast(one: str, other: str) -> float:
     """The contrast of two colours: 1 if they are the same, 21 for black and white."""
-    darker, lighter = sorted((_luminance(one), _luminance(other)))
+    darker, lighter = sorted((_compute_luminance(one), _compute_luminance(other)))
     return (lighter + 0.05) / (darker + 0.05)
 
 
@@ -47,7 +47,7 @@ def _parse_rgb(color: str) -> bytes:
     return bytes.fromhex(color.removeprefix("#"))
 
 
-def _luminance(color: str) -> float:
+def _compute_luminance(color: str) -> float:
     red, green, blue = (
         part / 255 / 12.92 if part / 255 <= 0.04045 else ((part / 255 + 0.055) / 1.055) ** 2.4  # noqa: PLR2004 - sRGB
         for part in _parse_rgb(color)

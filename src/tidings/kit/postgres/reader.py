@@ -48,7 +48,7 @@ class DatabaseReader:
         """
         changed = 0
         as_json = f"select to_jsonb(found)::text from ({query}) as found"  # noqa: S608 - callers pass constants
-        async with self._cursor(as_json) as cursor:
+        async with self._open_cursor(as_json) as cursor:
             while page := await _read_page(cursor):
                 status = await target.execute(statement, page)
                 changed += int(status.rpartition(" ")[2])
@@ -57,14 +57,14 @@ class DatabaseReader:
     async def is_same_database(self, other: "DatabaseReader") -> bool:
         """Whether both read the same database, by whatever address. Only then do they share their locks."""
         key = secrets.randbits(63)
-        async with self._cursor(f"select pg_advisory_xact_lock({key})::text") as cursor:
+        async with self._open_cursor(f"select pg_advisory_xact_lock({key})::text") as cursor:
             with _as_unreadable():
                 await cursor.fetchrow()
             [(is_free,)] = await other.fetch("select pg_try_advisory_xact_lock($1)", key)
         return not is_free
 
     @asynccontextmanager
-    async def _cursor(self, query: str) -> AsyncIterator["asyncpg.cursor.Cursor[asyncpg.Record]"]:
+    async def _open_cursor(self, query: str) -> AsyncIterator["asyncpg.cursor.Cursor[asyncpg.Record]"]:
         """A cursor for a block. Errors of the block itself are not taken for errors of this database."""
         with _as_unreadable():
             transaction = self._connection.transaction(readonly=True)

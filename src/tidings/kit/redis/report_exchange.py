@@ -29,7 +29,7 @@ class ReportExchange(Generic[R]):
         """Replace the last report with this name."""
         moment = time()
         async with self._redis.pipeline(transaction=False) as pipe:
-            pipe.set(self._key(name), msgspec.json.encode(report), ex=seconds or self._seconds)
+            pipe.set(self._build_report_key(name), msgspec.json.encode(report), ex=seconds or self._seconds)
             pipe.zadd(self._names, {name: moment})
             pipe.zremrangebyscore(self._names, "-inf", moment - _FORGOTTEN_SECONDS)
             pipe.expire(self._names, int(_FORGOTTEN_SECONDS))
@@ -37,7 +37,7 @@ class ReportExchange(Generic[R]):
 
     async def withdraw(self, name: str) -> None:
         """Delete a report, because its process ends."""
-        await self._redis.delete(self._key(name))
+        await self._redis.delete(self._build_report_key(name))
         await self._redis.zrem(self._names, name)
 
     async def read(self) -> list[R]:
@@ -45,7 +45,7 @@ class ReportExchange(Generic[R]):
         names = cast("list[bytes]", await self._redis.zrange(self._names, 0, -1))
         if not names:
             return []
-        found = await self._redis.mget([self._key(name.decode()) for name in names])
+        found = await self._redis.mget([self._build_report_key(name.decode()) for name in names])
         reports = []
         for report in filter(None, cast("list[bytes | None]", found)):
             # If it is from another release, that process is not counted until it is replaced.
@@ -53,5 +53,5 @@ class ReportExchange(Generic[R]):
                 reports.append(msgspec.json.decode(report, type=self._kind))
         return reports
 
-    def _key(self, name: str) -> str:
+    def _build_report_key(self, name: str) -> str:
         return f"{self._names}:{name}"

@@ -245,19 +245,20 @@ class ScopeGuard:
         if self.allows_loopback and (_is_local_request(connection) or _has_metrics_token(connection)):
             return
         await authenticated(connection, handler)
-        if not any(connection.user.may(scope) for scope in self._scopes):
+        if not any(connection.user.may(scope) for scope in self._accepted_scopes):
             raise Forbidden(
-                f"You need the scope {' or '.join(self._scopes)}, which your API key or token does not have",
+                f"You need the scope {' or '.join(self._accepted_scopes)}, which your API key or token "
+                "does not have",
                 code="missing_scope",
             )
 
     def security(self, scheme: str = BEARER) -> list[dict[str, list[str]]]:
         """The accepted credentials, as in OpenAPI 3.1: one of these is enough. `{}` means no credential."""
-        credentials: list[dict[str, list[str]]] = [{scheme: [scope]} for scope in self._scopes]
+        credentials: list[dict[str, list[str]]] = [{scheme: [scope]} for scope in self._accepted_scopes]
         return [{}, *credentials] if self.allows_loopback else credentials
 
     @property
-    def _scopes(self) -> list[str]:
+    def _accepted_scopes(self) -> list[str]:
         return [self.scope] if self.other is None else [self.scope, self.other]
 
 

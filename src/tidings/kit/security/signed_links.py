@@ -36,7 +36,7 @@ def sign(secret: str, purpose: str, claims: Mapping[str, str]) -> str:
 
 def sign_bytes(secret: str, purpose: str, content: bytes) -> str:
     """Create a signed, URL-safe token that contains these bytes."""
-    return as_text(_signature(secret, purpose, content) + content)
+    return as_text(_compute_signature(secret, purpose, content) + content)
 
 
 def read(secrets: Sequence[str], purpose: str, token: str) -> dict[str, str]:
@@ -51,7 +51,9 @@ def read(secrets: Sequence[str], purpose: str, token: str) -> dict[str, str]:
 def read_bytes(secrets: Sequence[str], purpose: str, token: str) -> tuple[bytes, str]:
     """Verify a token as `read` does. Returns its raw content, and the secret that signed it."""
     signature, content = split_token(token)
-    signed = [one for one in secrets if hmac.compare_digest(signature, _signature(one, purpose, content))]
+    signed = [
+        one for one in secrets if hmac.compare_digest(signature, _compute_signature(one, purpose, content))
+    ]
     # Decoding ignores foreign characters and spare bits, but only the exact token is valid.
     if not signed or as_text(signature + content) != token:
         raise InvalidLink(f"The token was changed, or not signed here for the purpose {purpose!r}")
@@ -76,7 +78,7 @@ def seal(secret: str, owner: bytes, value: bytes) -> bytes:
 
     The nonce is derived from the value, so a message that is rendered again has the same link.
     """
-    nonce = _signature(secret, "nonce", owner + value)[:_NONCE_BYTES]
+    nonce = _compute_signature(secret, "nonce", owner + value)[:_NONCE_BYTES]
     return nonce + _xor_with_key_stream(secret, owner + nonce, value)
 
 
@@ -86,7 +88,7 @@ def unseal(secret: str, owner: bytes, sealed: bytes) -> bytes:
 
 
 def _xor_with_key_stream(secret: str, nonce: bytes, value: bytes) -> bytes:
-    stream = shake_256(_signature(secret, "key stream", nonce)).digest(len(value))
+    stream = shake_256(_compute_signature(secret, "key stream", nonce)).digest(len(value))
     return (int.from_bytes(value) ^ int.from_bytes(stream)).to_bytes(len(value))
 
 
@@ -95,7 +97,7 @@ def as_text(raw: bytes) -> str:
     return urlsafe_b64encode(raw).rstrip(b"=").decode("ascii")
 
 
-def _signature(secret: str, purpose: str, content: bytes) -> bytes:
+def _compute_signature(secret: str, purpose: str, content: bytes) -> bytes:
     signer = _derive_signer(secret, purpose).copy()  # costs half as much as a new one
     signer.update(content)
     return signer.finalize()[:SIGNATURE_BYTES]

@@ -65,7 +65,7 @@ def sign(
     credential = f"{time[:8]}/{scope.region}/{scope.service}/aws4_request"
     hashed = hashlib.sha256(request.encode()).hexdigest()
     to_sign = f"{_ALGORITHM}\n{time}\n{credential}\n{hashed}"
-    signature = _hmac(_signing_key(key.secret_access_key, credential), to_sign).hex()
+    signature = _compute_hmac(_signing_key(key.secret_access_key, credential), to_sign).hex()
     named = f"Credential={key.access_key_id}/{credential}, SignedHeaders={names}, Signature={signature}"
     return {**complete, "Authorization": f"{_ALGORITHM} {named}"}
 
@@ -79,8 +79,8 @@ def _canonical_query(url: URL) -> str:
 @lru_cache(maxsize=8)
 def _signing_key(secret: str, credential: str) -> bytes:
     """The key for one day, region and service."""
-    return reduce(_hmac, credential.split("/"), f"AWS4{secret}".encode())
+    return reduce(_compute_hmac, credential.split("/"), f"AWS4{secret}".encode())
 
 
-def _hmac(key: bytes, text: str) -> bytes:
+def _compute_hmac(key: bytes, text: str) -> bytes:
     return hmac.digest(key, text.encode(), "sha256")

@@ -23,9 +23,9 @@ def signed_headers(event_id: str, at: datetime, body: bytes, keys: Sequence[str]
     return {
         "webhook-id": event_id,
         "webhook-timestamp": timestamp,
-        "webhook-signature": " ".join(f"v1,{_signature(key, signed)}" for key in keys),
+        "webhook-signature": " ".join(f"v1,{_compute_signature(key, signed)}" for key in keys),
     }
 
 
-def _signature(key: str, signed: bytes) -> str:
+def _compute_signature(key: str, signed: bytes) -> str:
     return b64encode(hmac.digest(b64decode(key.removeprefix(PREFIX)), signed, sha256)).decode()

@@ -29,7 +29,7 @@ SCENES: Final = (sign_up, newsletter, outage, mistake, question)
 
 async def play(ready: Ready, readers: int, pause: Pause) -> StoryRecord:
     """Play all scenes, with a newsletter to that many `readers`."""
-    async with _opened(ready) as (tidings, outside):
+    async with _open_clients(ready) as (tidings, outside):
         await _refuse_real_providers(tidings, ready)
         if await outside.others_faults():
             raise CannotContinue(
@@ -38,20 +38,20 @@ async def play(ready: Ready, readers: int, pause: Pause) -> StoryRecord:
             )
         await outside.behave()
         narrator, cast = Narrator(len(SCENES), pause), DemoPeople(tidings)
-        _introduce(narrator, ready)
+        _print_introduction(narrator, ready)
         with busy("The shop stores its customers and templates"):
             await cast.publish_all()
             mia, customers = await cast.heroine(), await cast.customers(readers - 1)
         stage = StoryStage(ready, tidings, outside, narrator, cast, mia, customers)
         for scene in SCENES:
             await scene(stage)
-        _conclude(narrator, len(customers) + 2)
+        _print_conclusion(narrator, len(customers) + 2)
         return narrator.record
 
 
 async def remove(ready: Ready) -> None:
     """Remove the data of earlier demos."""
-    async with _opened(ready) as (tidings, outside):
+    async with _open_clients(ready) as (tidings, outside):
         await outside.behave()
         with progress("per cent of the users", 100) as update:
             people, templates = await DemoPeople(tidings).remove(update)
@@ -59,7 +59,7 @@ async def remove(ready: Ready) -> None:
 
 
 @asynccontextmanager
-async def _opened(ready: Ready) -> AsyncIterator[tuple[Tidings, OutsideWorld]]:
+async def _open_clients(ready: Ready) -> AsyncIterator[tuple[Tidings, OutsideWorld]]:
     gateway = ready.services["gateway"].url
     with explained(gateway):
         async with open_repeating_session() as session:
@@ -86,7 +86,7 @@ async def _refuse_real_providers(tidings: Tidings, ready: Ready) -> None:
         )
 
 
-def _introduce(narrator: Narrator, ready: Ready) -> None:
+def _print_introduction(narrator: Narrator, ready: Ready) -> None:
     click.secho("A shop's day in five scenes", bold=True)
     narrator.say(
         "The demo uses your running Tidings and measures each figure while you watch. All emails go to the "
@@ -98,7 +98,7 @@ def _introduce(narrator: Narrator, ready: Ready) -> None:
     click.echo(f"  emails   {ready.simulator.url}")
 
 
-def _conclude(narrator: Narrator, people: int) -> None:
+def _print_conclusion(narrator: Narrator, people: int) -> None:
     click.echo()
     click.secho("The end", bold=True)
     templates = ", ".join(first_templates())

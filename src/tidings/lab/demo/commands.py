@@ -47,17 +47,17 @@ def demo(*, no_pause: bool, readers: int, record: Path | None, removes: bool, ho
     """
     ready = read_ready(Home(home))
     if removes:
-        _run(remove(ready))
+        _run_until_stopped(remove(ready))
         return
     if record is not None and not record.absolute().parent.is_dir():
         raise click.BadParameter(f"There is no folder {record.absolute().parent}.", param_hint="--json")
     waits = not no_pause and sys.stdin.isatty() and sys.stdout.isatty()
-    seen = _run(play(ready, readers, _wait_for_enter if waits else _go_on))
+    seen = _run_until_stopped(play(ready, readers, _wait_for_enter if waits else _go_on))
     if record is not None:
         record.write_bytes(msgspec.json.format(msgspec.json.encode(seen)))
 
 
-def _run(work: Coroutine[Any, Any, T]) -> T:
+def _run_until_stopped(work: Coroutine[Any, Any, T]) -> T:
     """Run `work` and return its result. If the terminal is closed, `work` can still clean up."""
 
     async def run() -> T:

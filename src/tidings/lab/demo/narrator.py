@@ -74,27 +74,27 @@ class Narrator:
 
     def begin(self, name: str, title: str, *paragraphs: str) -> None:
         self._scenes.append(StoryScene(name, title, {}, []))
-        self._start("title")
+        self._start_block("title")
         click.secho(f"{len(self._scenes)}/{self._total}  {title}", bold=True)
         self.say(*paragraphs)
 
     def say(self, *paragraphs: str) -> None:
         """Print paragraphs."""
         for paragraph in paragraphs:
-            self._start("words")
-            click.echo(_wrapped(paragraph, INDENT))
+            self._start_block("words")
+            click.echo(_wrap_text(paragraph, INDENT))
 
     def type(self, command: str) -> None:
         """Print a command on its own line."""
-        self._start("command")
+        self._start_block("command")
         click.echo(f"{INDENT}$ {click.style(command, bold=True)}")
 
     def saw(self, pattern: str, **figures: Value) -> None:
         """Print a result. `pattern` has a placeholder for each figure, by its name."""
         self._scenes[-1].figures.update(figures)
-        self._start("figures", once=True)
+        self._start_block("figures", once=True)
         shown = {name: written(value) for name, value in figures.items()}
-        text = _wrapped(pattern.format(**shown), f"{INDENT}- ", f"{INDENT}  ")
+        text = _wrap_text(pattern.format(**shown), f"{INDENT}- ", f"{INDENT}  ")
         at = 0
         for _, name, _, _ in Formatter().parse(pattern):
             if name and not isinstance(figures[name], str):
@@ -110,7 +110,7 @@ class Narrator:
         link = StoryLink(name, label, url)
         self._scenes[-1].links.append(link)
         self._new.append(link)
-        self._start("links", once=True)
+        self._start_block("links", once=True)
         click.echo(f"{INDENT}{click.style(f'{label:<{LABEL}}', fg='cyan')}{url}")
 
     async def pause(self, then: str) -> None:
@@ -119,7 +119,7 @@ class Narrator:
         self._new = []
         await self._pause(then, links)
 
-    def _start(self, block: str, *, once: bool = False) -> None:
+    def _start_block(self, block: str, *, once: bool = False) -> None:
         """Print an empty line before each block, or `once` before several lines of one."""
         if not once or self._block != block:
             click.echo()
@@ -157,7 +157,7 @@ def stopwatch() -> Callable[[], float]:
     return lambda: round(monotonic() - started, 3)
 
 
-def _wrapped(text: str, first: str, rest: str = INDENT) -> str:
+def _wrap_text(text: str, first: str, rest: str = INDENT) -> str:
     return textwrap.fill(
         text,
         min(WIDEST, shutil.get_terminal_size().columns),

@@ -63,7 +63,7 @@ class OutsideWorld:
         found: dict[UUID, list[datetime]] = {}
         cursor: int | None = None
         while True:
-            page = await self._page(limit=PAGE, cursor=cursor)
+            page = await self._fetch_inbox_page(limit=PAGE, cursor=cursor)
             for one in page.messages:
                 if one.received_at < since:
                     return found
@@ -75,7 +75,7 @@ class OutsideWorld:
 
     async def email_of(self, notification_id: UUID, to: str) -> Email | None:
         """The newest email of a notification, with its headers; None if there is none."""
-        for one in (await self._page(limit=20, to=to)).messages:
+        for one in (await self._fetch_inbox_page(limit=20, to=to)).messages:
             if _notification_of(one) == notification_id:
                 return await self._http.read(Email, f"/api/inbox/{one.id}")
         return None
@@ -88,7 +88,7 @@ class OutsideWorld:
     @asynccontextmanager
     async def misbehaving(self, *faults: Fault) -> AsyncIterator[None]:
         """Add these faults to the simulator until the block ends. They only affect the story's addresses."""
-        await self._put([*faults, *await self.others_faults()])
+        await self._set_faults([*faults, *await self.others_faults()])
         try:
             yield
         finally:
@@ -101,7 +101,7 @@ class OutsideWorld:
 
     async def behave(self) -> None:
         """Remove the story's faults, including those of earlier demos."""
-        await self._put(await self.others_faults())
+        await self._set_faults(await self.others_faults())
 
     async def others_faults(self) -> list[Fault]:
         """The active faults that do not belong to the story."""
@@ -109,10 +109,10 @@ class OutsideWorld:
         theirs = (one for one in reports if not str(one.fault.get("match", "")).endswith(f"@{DOMAIN}"))
         return [left for one in theirs if (left := _left_of(one)) is not None]
 
-    async def _put(self, faults: list[Fault]) -> None:
+    async def _set_faults(self, faults: list[Fault]) -> None:
         await self._http.call("PUT", FAULTS, body=faults, attempts=3)
 
-    async def _page(self, **filters: int | str | None) -> _Inbox:
+    async def _fetch_inbox_page(self, **filters: int | str | None) -> _Inbox:
         return await self._http.read(_Inbox, "/api/inbox", params=query(bodies=False, **filters))
 
 

@@ -50,7 +50,7 @@ class DemoPeople:
 
     async def customers(self, count: int) -> list[User]:
         """Create that many other customers."""
-        wanted = {f"{PREFIX}{number:05}": _customer(number) for number in range(1, count + 1)}
+        wanted = {f"{PREFIX}{number:05}": _build_customer(number) for number in range(1, count + 1)}
         people = (msgspec.structs.replace(one, external_id=name) for name, one in wanted.items())
         await self._tidings.users.import_many(people)
         found: list[User] = []
@@ -122,7 +122,7 @@ class DemoPeople:
         return bool(versions) and versions[-1].published_by == AUTHOR
 
 
-def _customer(number: int) -> NewUser:
+def _build_customer(number: int) -> NewUser:
     names = _FIRST.split()
     families = _LAST.split()
     first = names[number % len(names)]

@@ -118,12 +118,12 @@ def run_proof(options: ProofOptions, console: Console) -> Report:
         logger_factory=structlog.ReturnLoggerFactory()
     )  # failing calls are a part of the proof
     try:
-        return asyncio.run(_prove(options, console))
+        return asyncio.run(_run_proof(options, console))
     except BaseExceptionGroup as group:
         raise first_of(group) from None
 
 
-async def _prove(options: ProofOptions, console: Console) -> Report:
+async def _run_proof(options: ProofOptions, console: Console) -> Report:
     ports = choose_ports(options.port_base)
     first_port = ports.http["gateway"] + MAIL_PORTS
     channels = set(options.channels)
@@ -157,7 +157,7 @@ async def _run_kills(
         users = [] if options.outbox else await store_users(tidings, people, end.servers)
         many = options.notifications // RECIPIENTS
         events = await prepare_events(tidings, users, many=many, seed=options.seed) if options.digests else []
-        callers = await _callers(options, ours, tidings, users, events)
+        callers = await _prepare_callers(options, ours, tidings, users, events)
         faults = InjectedFaults(end, notifications=options.notifications, seconds=seconds, seed=options.seed)
         run = Run(
             notifications=options.notifications,
@@ -187,7 +187,9 @@ async def _run_kills(
             orders = await run.callers.read_orders() if isinstance(run.callers, Application) else []
             await read_stored_messages(tidings, users, options.channels, end.record)
     mailboxes = {str(user.id): mailbox_of(user, options.channels[0]) for user in users}
-    findings, responses, arrivals = _compare(run, callers, recorded, mailboxes, events=events, orders=orders)
+    findings, responses, arrivals = _reconcile_run(
+        run, callers, recorded, mailboxes, events=events, orders=orders
+    )
     troubles = [
         downtime(f"{name} {one.what}", one.at - started, one.seconds)
         for one in faults.past
@@ -315,7 +317,7 @@ def _build_report(
     )
 
 
-def _compare(
+def _reconcile_run(
     run: Run,
     callers: Callers | BroadcastSender | Application,
     recorded: Mapping[UUID, Notification],
@@ -350,7 +352,7 @@ def _compare(
     return msgspec.structs.replace(findings, mailboxes=mailboxes, digests=digests), responses, arrivals
 
 
-async def _callers(
+async def _prepare_callers(
     options: ProofOptions,
     ours: OwnInstallation,
     tidings: Tidings,

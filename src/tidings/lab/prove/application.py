@@ -98,7 +98,7 @@ class Application:
         while monotonic() - since < self._ours.patience:
             await asyncio.sleep(POLL_SECONDS)
             with suppress(CannotContinue, *shop.DATABASE_ERRORS):  # the database is also killed
-                (progress,) = await self._fetch(_PROGRESS, [*OUTCOMES, "rejected"])
+                (progress,) = await self._fetch_rows(_PROGRESS, [*OUTCOMES, "rejected"])
                 self.accepted = progress["accepted"]
                 if progress["finished"] and not progress["open"]:
                     return
@@ -111,7 +111,7 @@ class Application:
         Raises:
             CannotContinue: the shop has not begun all orders.
         """
-        orders = [Order(**row) for row in await self._fetch(_ORDERS)]
+        orders = [Order(**row) for row in await self._fetch_rows(_ORDERS)]
         if len(orders) < self._orders:
             log = self._ours.home.last_lines(APPLICATION)
             raise CannotContinue(f"The application stopped after {len(orders):,} orders. Its log:\n{log}")
@@ -126,7 +126,7 @@ class Application:
             await database.execute(shop.TABLES)
         return f"postgresql://relay:{password}@{LOOPBACK}:{self._port}/postgres"
 
-    async def _fetch(self, query: str, *values: object) -> list[asyncpg.Record]:
+    async def _fetch_rows(self, query: str, *values: object) -> list[asyncpg.Record]:
         database = await connect(self._server.admin_url)
         try:
             return await database.fetch(query, *values)

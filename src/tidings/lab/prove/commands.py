@@ -161,7 +161,7 @@ def prove(
         urls=urls,
         **given,
     )
-    _check(options)
+    _check_options(options)
     try:
         report = run_proof(options, Console())
     except CannotContinue as error:
@@ -182,7 +182,7 @@ def prove(
         sys.exit(NOT_PROVEN)
 
 
-def _check(options: ProofOptions) -> None:
+def _check_options(options: ProofOptions) -> None:
     if options.digests and (options.broadcast or options.chosen):
         raise click.UsageError("--digests sends events by email. Leave out --broadcast and --channel.")
     if options.outbox and (options.broadcast or options.digests or options.chosen):

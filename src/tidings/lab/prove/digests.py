@@ -82,7 +82,7 @@ class EventComparison:
                 self._digested[str(one.digest_id)].append(number)
         self._found: defaultdict[EventMailbox, list[Arrival]] = defaultdict(list)
         for message in messages:
-            for number in (*message.events, *self._unlisted(message)):
+            for number in (*message.events, *self._find_unlisted_events(message)):
                 for mailbox in message.mailboxes:
                     self._found[number, mailbox].append(message)
 
@@ -116,7 +116,7 @@ class EventComparison:
             wrong=[*self._wrong_events(), *self._wrong_messages()],
         )
 
-    def _unlisted(self, message: Arrival) -> set[int]:
+    def _find_unlisted_events(self, message: Arrival) -> set[int]:
         """The events that a full list has no room for. Only the API knows them, and the count confirms it."""
         if len(message.events) < MAX_LISTED:
             return set()
@@ -149,7 +149,9 @@ class EventComparison:
         for message in self._messages:
             mailbox = ", ".join(message.mailboxes)
             one = self._recorded.get(UUID(message.id))
-            if not message.events or message.count != len(message.events) + len(self._unlisted(message)):
+            if not message.events or message.count != len(message.events) + len(
+                self._find_unlisted_events(message)
+            ):
                 yield DigestFault(what=message.id, mailbox=mailbox, fault=MISCOUNTED)
             if message.id in self._digested and not (one and one.settled):
                 yield DigestFault(what=message.id, mailbox=mailbox, fault=UNFINISHED)

@@ -111,21 +111,23 @@ async def own_installation(
     stack = Stack(home, ports, on_change=lambda: None, say=lambda _: None)
     stopper = ShutdownSequence(stack.broken)
     async with AsyncExitStack() as to_end:
-        to_end.callback(_leave, home, console, keep=keep)
+        to_end.callback(_delete_or_keep_home, home, console, keep=keep)
         first = ports.http["gateway"] + _ENGINES
         free = filter(is_free, range(first, first + BLOCK))
         group = GROUPS[urls.cache](home, state.cache_password, free) if urls.cache in GROUPS else None
         if urls.cache and not group:
             await to_end.enter_async_context(own_keys(urls.cache))
-        plan = await _plan(home, state, replace(urls, cache=group.url) if group else urls, free, to_end)
-        environment = service_environment(home, state, ports, plan.engines, _variables(home, servers))
+        plan = await _plan_backing_services(
+            home, state, replace(urls, cache=group.url) if group else urls, free, to_end
+        )
+        environment = service_environment(home, state, ports, plan.engines, _build_environment(home, servers))
         home.save_state(state)
         network = Network(home, plan, free) if with_proxies else None
         if network:
             to_end.push_async_callback(network.close)
             await network.start_proxies()
             environment = network.reroute_services(environment, channels)
-        to_end.push_async_callback(_stop, stack, plan)
+        to_end.push_async_callback(_stop_stack, stack, plan)
         with Progress(console) as progress:
             startup = Startup(
                 home=home,
@@ -157,7 +159,7 @@ async def own_installation(
         )
 
 
-async def _plan(
+async def _plan_backing_services(
     home: Home, state: HomeState, urls: EngineUrls, free: Iterator[int], to_end: AsyncExitStack
 ) -> EnginePlan:
     """Plan the backing services: new ones, or a separate area on existing ones."""
@@ -181,7 +183,7 @@ async def _plan(
     return replace(plan, rabbitmq=rabbitmq)
 
 
-def _variables(home: Home, servers: Sequence[ReceivingServer]) -> dict[str, str]:
+def _build_environment(home: Home, servers: Sequence[ReceivingServer]) -> dict[str, str]:
     """The shell's environment without Tidings' variables, which may lead to real people, and with our own."""
     ours: dict[str, str] = {}
     for server in servers:
@@ -202,7 +204,7 @@ def _variables(home: Home, servers: Sequence[ReceivingServer]) -> dict[str, str]
     }
 
 
-async def _stop(stack: Stack, plan: EnginePlan) -> None:
+async def _stop_stack(stack: Stack, plan: EnginePlan) -> None:
     in_a_hurry = asyncio.Event()
     in_a_hurry.set()
     await stack.stop(in_a_hurry)
@@ -210,7 +212,7 @@ async def _stop(stack: Stack, plan: EnginePlan) -> None:
         await plan.rabbitmq.close()
 
 
-def _leave(home: Home, console: Console, *, keep: bool) -> None:
+def _delete_or_keep_home(home: Home, console: Console, *, keep: bool) -> None:
     if keep:
         console.out(f"\nTo look at the notifications, run: tidings up --home {home.root}", highlight=False)
         return

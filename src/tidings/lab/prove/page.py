@@ -43,19 +43,19 @@ def page_of(report: Report) -> str:
         found=found,
         unexplained=found.unexplained,
         share=f"{100 * len(found.duplicates) / max(found.accepted, 1):.2f} %",
-        length=_length(report.seconds),
+        length=_format_duration(report.seconds),
         started=report.started_at.strftime("%d %B %Y, %H:%M UTC"),
         components=COMPONENTS,
         most=MAX_ROWS,
-        chart=_chart(report),
+        chart=_build_chart(report),
     )
 
 
-def _length(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     return f"{seconds:.0f} seconds" if seconds < 100 else f"{seconds / 60:.0f} minutes"  # noqa: PLR2004 - as people say it
 
 
-def _chart(report: Report) -> dict[str, object]:
+def _build_chart(report: Report) -> dict[str, object]:
     seconds = max(report.seconds, 1.0)
     most = max([*report.accepted_per_second, *report.arrived_per_second, 1])
 

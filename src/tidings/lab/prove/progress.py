@@ -70,11 +70,11 @@ async def show(run: Run, console: Console) -> None:
             console.out(f"{run.gone:4.0f} s  {run.rows()['phase']}: {'; '.join(parts)}", highlight=False)
     with Live(console=console, refresh_per_second=1 / VIEW_EVERY, transient=True) as live:
         while True:
-            live.update(_view(run))
+            live.update(_build_progress_table(run))
             await asyncio.sleep(VIEW_EVERY)
 
 
-def _view(run: Run) -> Table:
+def _build_progress_table(run: Run) -> Table:
     grid = Table.grid(padding=(0, 2))
     for name, value in run.rows().items():
         alarming = name == "down now" and value != "nothing"

@@ -138,16 +138,16 @@ def compare(
             if str(one) not in arrivals
             and not (promises and disruptions and promises.excuses(recorded.get(one), disruptions))
         ],
-        duplicates=list(_duplicates(recorded, arrivals, kills, disruptions)),
+        duplicates=list(_find_duplicates(recorded, arrivals, kills, disruptions)),
         repeated=sum(one.repeats > 0 for one in responses.values()),
         taken_before=sum(one.taken_before for one in responses.values()),
         doubled=sum(count > 1 for count in by_request.values()),
-        settled_twice=sum(_ends(notification) > 1 for notification in recorded.values()),
-        recoveries=list(_recoveries(kills)),
+        settled_twice=sum(_count_final_steps(notification) > 1 for notification in recorded.values()),
+        recoveries=list(_summarise_recoveries(kills)),
     )
 
 
-def _duplicates(
+def _find_duplicates(
     recorded: Mapping[UUID, Notification],
     arrivals: Mapping[str, Sequence[float]],
     kills: Sequence[Kill],
@@ -159,9 +159,11 @@ def _duplicates(
             notification = recorded.get(UUID(name))
             worker = notification.channel if notification else Channel.EMAIL
             if disruptions is None:
-                why = _why(notification) or _why_forgotten(first, worker, kills)
+                why = _find_resend_reason(notification) or _why_forgotten(first, worker, kills)
             elif disruptions.may_cause_copies(worker, all_of_one):
-                why = _why(notification) or _why_flushed(all_of_one, worker, kills, disruptions.flushes)
+                why = _find_resend_reason(notification) or _why_flushed(
+                    all_of_one, worker, kills, disruptions.flushes
+                )
             else:
                 why = None
             yield SentTwice(
@@ -178,7 +180,7 @@ def _duplicates(
             )
 
 
-def _why(notification: Notification | None) -> str | None:
+def _find_resend_reason(notification: Notification | None) -> str | None:
     """The reason in the timeline for sending a message again."""
     steps = notification.timeline if notification else []
     if any(DIED in (step.detail or "") for step in steps):
@@ -216,11 +218,11 @@ def _why_flushed(
     return None
 
 
-def _ends(notification: Notification) -> int:
+def _count_final_steps(notification: Notification) -> int:
     return sum(step.target is None and step.status.settled for step in notification.timeline)
 
 
-def _recoveries(kills: Sequence[Kill]) -> Iterator[RecoveryTime]:
+def _summarise_recoveries(kills: Sequence[Kill]) -> Iterator[RecoveryTime]:
     seconds = defaultdict(list)
     for kill in kills:
         if kill.seconds is not None:

@@ -128,7 +128,7 @@ class _Conversation(asyncio.Protocol, ABC):
         self._is_silent = False
 
     @abstractmethod
-    def _next(self) -> bytes | None:
+    def _respond_to_next(self) -> bytes | None:
         """The response to the next command or request; None if it is not complete, or gets none."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -142,7 +142,7 @@ class _Conversation(asyncio.Protocol, ABC):
     def data_received(self, data: bytes) -> None:
         self._buffer += data
         answers = bytearray()
-        while not self._is_silent and (answer := self._next()):
+        while not self._is_silent and (answer := self._respond_to_next()):
             answers += answer
         if answers:
             self._transport.write(bytes(answers))
@@ -157,10 +157,10 @@ class _SmtpConversation(_Conversation):
         self._mailboxes: list[str] = []
         self._in_body = False
 
-    def _next(self) -> bytes | None:
-        return self._body() if self._in_body else self._command()
+    def _respond_to_next(self) -> bytes | None:
+        return self._respond_to_body() if self._in_body else self._respond_to_command()
 
-    def _command(self) -> bytes | None:
+    def _respond_to_command(self) -> bytes | None:
         line, found, rest = self._buffer.partition(b"\r\n")
         if not found:
             return None
@@ -180,7 +180,7 @@ class _SmtpConversation(_Conversation):
             return b"354 Go on\r\n"
         return _RESPONSES.get(verb, _OK)
 
-    def _body(self) -> bytes | None:
+    def _respond_to_body(self) -> bytes | None:
         content, found, rest = self._buffer.partition(_END)
         if not found:
             return None
@@ -195,10 +195,10 @@ class _SmtpConversation(_Conversation):
 
 class _HttpConversation(_Conversation):
     @abstractmethod
-    def _response(self, head: bytes, body: bytes) -> bytes | None:
+    def _respond_to_request(self, head: bytes, body: bytes) -> bytes | None:
         """The response to a request with a body; None if it gets none."""
 
-    def _next(self) -> bytes | None:
+    def _respond_to_next(self) -> bytes | None:
         head, found, rest = self._buffer.partition(b"\r\n\r\n")
         length = _LENGTH.search(head)
         size = int(length[1]) if length else 0
@@ -206,10 +206,10 @@ class _HttpConversation(_Conversation):
             return None
         self._buffer = rest[size:]
         if not size:  # a health check
-            return _http(b"200 OK")
+            return _build_http_response(b"200 OK")
         if self._relay.refuses:
-            return _http(b"503 Not now")
-        response = self._response(bytes(head), bytes(rest[:size]))
+            return _build_http_response(b"503 Not now")
+        response = self._respond_to_request(bytes(head), bytes(rest[:size]))
         self._is_silent = response is None
         return response
 
@@ -217,29 +217,37 @@ class _HttpConversation(_Conversation):
 class _SmsConversation(_HttpConversation):
     """Accepts text messages as JSON."""
 
-    def _response(self, _head: bytes, body: bytes) -> bytes | None:
+    def _respond_to_request(self, _head: bytes, body: bytes) -> bytes | None:
         message = msgspec.json.decode(body, type=TextMessage)
-        return _http(b"202 Accepted") if self._relay.take(message.id, [message.to]) else None
+        return _build_http_response(b"202 Accepted") if self._relay.take(message.id, [message.to]) else None
 
 
 class _PushConversation(_HttpConversation):
     """Accepts push notifications like Expo. It has no receipts."""
 
-    def _response(self, head: bytes, body: bytes) -> bytes | None:
+    def _respond_to_request(self, head: bytes, body: bytes) -> bytes | None:
         if b"/getReceipts" in head:
-            return _http(b"200 OK", b'{"data": {}}')
+            return _build_http_response(b"200 OK", b'{"data": {}}')
         push = msgspec.json.decode(body, type=PushMessage)
         ticket = msgspec.json.encode({"data": {"status": "ok", "id": uuid4()}})
-        return _http(b"200 OK", ticket) if self._relay.take(push.data["notification_id"], [push.to]) else None
+        return (
+            _build_http_response(b"200 OK", ticket)
+            if self._relay.take(push.data["notification_id"], [push.to])
+            else None
+        )
 
 
 class _WebhookConversation(_HttpConversation):
     """Accepts signed webhooks. Each path is a mailbox."""
 
-    def _response(self, head: bytes, _body: bytes) -> bytes | None:
+    def _respond_to_request(self, head: bytes, _body: bytes) -> bytes | None:
         name = _WEBHOOK_ID.search(head)
         path = head.split()[1].decode()
-        return _http(b"200 OK") if self._relay.take(name[1].decode() if name else "", [path]) else None
+        return (
+            _build_http_response(b"200 OK")
+            if self._relay.take(name[1].decode() if name else "", [path])
+            else None
+        )
 
 
 _CONVERSATIONS: Final[dict[str, Callable[[Relay], _Conversation]]] = {
@@ -259,11 +267,11 @@ def _events_in(email: bytes) -> tuple[int, list[int]]:
     return int(count[1]), [int(number) for number in re.findall(rf"{EVENT_MARK}(\d+)", text)]
 
 
-def _http(status: bytes, body: bytes = b"") -> bytes:
+def _build_http_response(status: bytes, body: bytes = b"") -> bytes:
     return _HTTP % (status, len(body), body)
 
 
-async def _serve(protocols: dict[int, str]) -> None:
+async def _run_relays(protocols: dict[int, str]) -> None:
     loop = asyncio.get_running_loop()
     orders = asyncio.StreamReader()
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(orders), sys.stdin)
@@ -279,4 +287,4 @@ async def _serve(protocols: dict[int, str]) -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(_serve(msgspec.json.decode(sys.argv[1], type=dict[int, str])))
+    asyncio.run(_run_relays(msgspec.json.decode(sys.argv[1], type=dict[int, str])))

@@ -82,7 +82,7 @@ _OVERTAKEN_BY: Final = 30
 """A slow transaction stays open for this many later orders, but for a second at most."""
 
 
-async def _run(plan: Plan) -> None:
+async def _run_with_restarts(plan: Plan) -> None:
     while True:
         try:
             async with asyncio.TaskGroup() as work:
@@ -94,7 +94,7 @@ async def _run(plan: Plan) -> None:
 
 
 async def _run_shop(plan: Plan) -> None:
-    async with _connected(plan) as database:
+    async with _open_connection(plan) as database:
         left = iter([row[0] for row in await database.fetch(_LEFT, plan.orders)])
         await asyncio.to_thread(Path(plan.pid_file).write_text, str(os.getpid()))
         async with asyncio.TaskGroup() as connections:
@@ -104,13 +104,13 @@ async def _run_shop(plan: Plan) -> None:
 
 
 async def _place_orders(plan: Plan, numbers: Iterator[int]) -> None:
-    async with _connected(plan) as database:
+    async with _open_connection(plan) as database:
         for number in numbers:
             await asyncio.sleep(plan.start + number / plan.rate - time())
             fate = _FATES[number % len(_FATES)]
             await database.execute("insert into attempts values ($1)", number)
             await database.execute("begin")
-            request = _request(number, plan.channel)
+            request = _build_request(number, plan.channel)
             await database.execute(_ORDER, number, request, *_SECONDS.get(fate, (0.0, None)))
             # Every transaction stays open for a moment, so that kills interrupt some.
             await asyncio.sleep(
@@ -119,7 +119,7 @@ async def _place_orders(plan: Plan, numbers: Iterator[int]) -> None:
             await database.execute("rollback" if fate is PlannedOutcome.ROLL_BACK else "commit")
 
 
-def _request(number: int, channel: str) -> str:
+def _build_request(number: int, channel: str) -> str:
     request = {
         "to": MAILBOX.format(number),
         "channel": channel,
@@ -131,14 +131,14 @@ def _request(number: int, channel: str) -> str:
 
 
 async def _delete_orders(plan: Plan) -> None:
-    async with _connected(plan) as database:
+    async with _open_connection(plan) as database:
         while True:
             await database.execute(_DELETE)
             await asyncio.sleep(PAUSE)
 
 
 @asynccontextmanager
-async def _connected(plan: Plan) -> AsyncIterator[asyncpg.Connection]:
+async def _open_connection(plan: Plan) -> AsyncIterator[asyncpg.Connection]:
     connection = await asyncpg.connect(plan.database)
     try:
         yield connection
@@ -147,4 +147,4 @@ async def _connected(plan: Plan) -> AsyncIterator[asyncpg.Connection]:
 
 
 if __name__ == "__main__":
-    asyncio.run(_run(msgspec.json.decode(Path(sys.argv[1]).read_bytes(), type=Plan)))
+    asyncio.run(_run_with_restarts(msgspec.json.decode(Path(sys.argv[1]).read_bytes(), type=Plan)))

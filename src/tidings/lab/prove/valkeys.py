@@ -28,11 +28,11 @@ class Member(Valkey):
             await asyncio.sleep(DOWN_SECONDS)
         return await super().start()
 
-    def _configure(self, pid_file: Path) -> Sequence[str | Path]:
+    def _write_config(self, pid_file: Path) -> Sequence[str | Path]:
         config = self._data / "valkey.conf"
         if not config.exists():
             self._settings += f"masterauth {self._password}\nrepl-diskless-sync-delay 0\n"
-            super()._configure(pid_file)
+            super()._write_config(pid_file)
         return [config, "--sentinel"] if "sentinel monitor" in self._settings else [config]
 
 
@@ -59,7 +59,7 @@ def with_sentinel(home: Home, password: str, free: Iterator[int], suspect_ms: in
     servers = {"valkey-1": (first, ""), "valkey-2": (next(free), f"replicaof {LOOPBACK} {first}\n")}
     hosts = ",".join(f"{LOOPBACK}:{port}" for port, _ in sentinels.values())
     url = f"redis+sentinel://:{password}@{hosts}/tidings?sentinel_password={password}"
-    return Group(_members(home, password, servers | sentinels), url)
+    return Group(_build_members(home, password, servers | sentinels), url)
 
 
 def as_cluster(home: Home, password: str, free: Iterator[int], suspect_ms: int = SUSPECT_MS) -> Group:
@@ -82,10 +82,10 @@ def as_cluster(home: Home, password: str, free: Iterator[int], suspect_ms: int =
         other_bus = "" if bus == port + BUS_OFFSET else f"cluster-port {bus}\n"
         servers[name] = port, f"cluster-enabled yes\n{other_bus}cluster-node-timeout {suspect_ms}\n"
     hosts = ",".join(f"{LOOPBACK}:{port}" for port, _ in ports)
-    return Group(_members(home, password, servers), f"redis+cluster://:{password}@{hosts}")
+    return Group(_build_members(home, password, servers), f"redis+cluster://:{password}@{hosts}")
 
 
-def _members(home: Home, password: str, servers: dict[str, tuple[int, str]]) -> dict[str, Member]:
+def _build_members(home: Home, password: str, servers: dict[str, tuple[int, str]]) -> dict[str, Member]:
     return {
         name: Member(home.root / name, port=port, password=password, log=home.log_file(name), settings=lines)
         for name, (port, lines) in servers.items()

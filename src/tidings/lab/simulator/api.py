@@ -85,20 +85,24 @@ async def list_emails(
 @routes.get("/inbox/{email_id:int}", tags=["inbox"], summary="One email with its headers")
 async def show_email(emails: Emails, email_id: FromPath[int]) -> ReceivedEmail:
     """One email."""
-    return await asyncio.to_thread(partial(read, email_id, _find(emails, email_id), with_headers=True))
+    return await asyncio.to_thread(
+        partial(read, email_id, _require_email(emails, email_id), with_headers=True)
+    )
 
 
 @routes.get("/inbox/{email_id:int}/raw", tags=["inbox"], summary="One email in its original format")
 async def raw_email(emails: Emails, email_id: FromPath[int]) -> Response[bytes]:
     """The raw email. It is sent as text, so that browsers show it and run no scripts."""
     headers = {"Content-Security-Policy": "sandbox; default-src 'none'", "X-Content-Type-Options": "nosniff"}
-    return Response(_find(emails, email_id).raw, media_type="text/plain; charset=utf-8", headers=headers)
+    return Response(
+        _require_email(emails, email_id).raw, media_type="text/plain; charset=utf-8", headers=headers
+    )
 
 
 @routes.get("/inbox/{email_id:int}/html", tags=["inbox"], summary="The HTML of one email, in a sandbox")
 async def html_email(emails: Emails, email_id: FromPath[int]) -> Response[str]:
     """The HTML body. A policy prevents scripts and forms, and links open a new window."""
-    html = read(email_id, _find(emails, email_id)).html
+    html = read(email_id, _require_email(emails, email_id)).html
     if not isinstance(html, str):
         raise NotFound(f"Email {email_id} has no HTML part", code="no_html_part")
     policy = (
@@ -140,7 +144,7 @@ async def clear_pushes(pushes: Pushes) -> None:
 @routes.get("/faults", tags=["faults"], summary="Active faults, and how often each has occurred")
 async def show_faults(faults: NamedDependency[Faults]) -> FaultList:
     """The active faults."""
-    return _listed(faults)
+    return _build_fault_list(faults)
 
 
 def _name_the_field(request: Request[Any, Any, Any], error: ValidationException) -> Response[Problem]:
@@ -160,7 +164,7 @@ def _name_the_field(request: Request[Any, Any, Any], error: ValidationException)
 async def replace_faults(data: JSONBody[list[Fault]], faults: NamedDependency[Faults]) -> FaultList:
     """Replace all faults with these."""
     faults.replace(data)
-    return _listed(faults)
+    return _build_fault_list(faults)
 
 
 @routes.delete("/faults", tags=["faults"], summary="Remove all faults")
@@ -187,11 +191,11 @@ async def remove_fault(name: FromPath[str], faults: NamedDependency[Faults]) -> 
     faults.remove(name)
 
 
-def _listed(faults: Faults) -> FaultList:
+def _build_fault_list(faults: Faults) -> FaultList:
     return FaultList([FaultReport(fault, fired) for fault, fired in faults.report()])
 
 
-def _find(emails: Journal[ArrivedEmail], email_id: int) -> ArrivedEmail:
+def _require_email(emails: Journal[ArrivedEmail], email_id: int) -> ArrivedEmail:
     stored = emails.get(email_id)
     if stored is None:
         raise NotFound(f"There is no email {email_id} in the simulator", code="unknown_email")

@@ -100,28 +100,28 @@ class ReceivedEmail(msgspec.Struct, frozen=True, kw_only=True):
 
 def summarise(email_id: int, stored: ArrivedEmail) -> ReceivedEmail:
     """Read only the headers, which is several times cheaper than `read`."""
-    return _received(email_id, stored, headers_of(stored))
+    return _summarise_email(email_id, stored, headers_of(stored))
 
 
 def read(email_id: int, stored: ArrivedEmail, *, with_headers: bool = False) -> ReceivedEmail:
     """Read headers and bodies. This never raises, whatever the message contains."""
     message = message_from_bytes(stored.raw)
-    headers = _headers(message)
+    headers = _read_headers(message)
     return msgspec.structs.replace(
-        _received(email_id, stored, headers),
-        text=_body(message, "text/plain"),
-        html=_body(message, "text/html"),
-        attachments=list(_files(message)),
+        _summarise_email(email_id, stored, headers),
+        text=_find_body(message, "text/plain"),
+        html=_find_body(message, "text/html"),
+        attachments=list(_read_attachments(message)),
         headers=headers if with_headers else UNSET,
     )
 
 
 def headers_of(stored: ArrivedEmail) -> list[Header]:
     """All header fields in order."""
-    return _headers(BytesHeaderParser().parsebytes(stored.raw))
+    return _read_headers(BytesHeaderParser().parsebytes(stored.raw))
 
 
-def _received(email_id: int, stored: ArrivedEmail, headers: list[Header]) -> ReceivedEmail:
+def _summarise_email(email_id: int, stored: ArrivedEmail, headers: list[Header]) -> ReceivedEmail:
     first = {header.name.lower(): header.value for header in reversed(headers)}
     return ReceivedEmail(
         id=email_id,
@@ -139,11 +139,11 @@ def _received(email_id: int, stored: ArrivedEmail, headers: list[Header]) -> Rec
     )
 
 
-def _headers(message: Message) -> list[Header]:
-    return [Header(name, _decode(str(value))) for name, value in message.raw_items()]
+def _read_headers(message: Message) -> list[Header]:
+    return [Header(name, _decode_header_value(str(value))) for name, value in message.raw_items()]
 
 
-def _decode(value: str) -> str:
+def _decode_header_value(value: str) -> str:
     # SMTPUTF8 headers are plain UTF-8, which the parser returns as surrogates.
     plain = value.encode("utf-8", "surrogateescape").decode("utf-8", "replace")
     return decoded(_FOLD.sub("", plain).strip())
@@ -157,14 +157,14 @@ def decoded(text: str) -> str:
         return text
 
 
-def _body(message: Message, kind: str) -> str | None:
+def _find_body(message: Message, kind: str) -> str | None:
     for part in message.walk():
         if part.get_content_type() == kind and part.get_content_disposition() != "attachment":
-            return _content(part)
+            return _decode_part(part)
     return None
 
 
-def _files(message: Message) -> Iterator[ReceivedFile]:
+def _read_attachments(message: Message) -> Iterator[ReceivedFile]:
     for part in message.walk():
         inline_image = part.get("Content-ID") is not None and part.get_content_maintype() != "multipart"
         if part.get_content_disposition() != "attachment" and not inline_image:
@@ -172,7 +172,7 @@ def _files(message: Message) -> Iterator[ReceivedFile]:
         payload = part.get_payload(decode=True)
         content = payload if isinstance(payload, bytes) else b""
         yield ReceivedFile(
-            filename=_filename(part),
+            filename=_read_filename(part),
             content_type=part.get_content_type(),
             content_id=str(part["Content-ID"]).strip(" <>") if part["Content-ID"] else None,
             size=len(content),
@@ -180,15 +180,15 @@ def _files(message: Message) -> Iterator[ReceivedFile]:
         )
 
 
-def _filename(part: Message) -> str | None:
+def _read_filename(part: Message) -> str | None:
     try:
         name = part.get_filename()
     except (LookupError, TypeError, ValueError):
         return None
-    return None if name is None else _decode(name)
+    return None if name is None else _decode_header_value(name)
 
 
-def _content(part: Message) -> str:
+def _decode_part(part: Message) -> str:
     payload = part.get_payload(decode=True)
     if not isinstance(payload, bytes):
         return ""

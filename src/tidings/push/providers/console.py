@@ -9,7 +9,7 @@ from tidings.push.outbound_message import OutboundPush
 class PushConsoleProvider(ConsoleProvider[RenderedPush, PushToken]):
     """Prints each push with only the start of its token, because a token allows sending to the device."""
 
-    def _fields(self, outbound: OutboundPush) -> dict[str, object]:
+    def _select_fields(self, outbound: OutboundPush) -> dict[str, object]:
         return {
             "user_id": outbound.message.user_id,
             "device": f"{outbound.target.provider}:{outbound.target.token[:8]}…",

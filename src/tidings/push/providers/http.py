@@ -25,7 +25,7 @@ class HttpPushProvider(HttpProvider[RenderedPush, PushToken]):
     """The `provider` with which its devices are registered."""
 
     @abstractmethod
-    def _request(self, outbound: OutboundPush) -> ApiRequest:
+    def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         """The request that sends this push.
 
         Raises:
@@ -39,7 +39,7 @@ class HttpPushProvider(HttpProvider[RenderedPush, PushToken]):
     def fits(self, outbound: OutboundPush) -> bool:
         manner = structs.replace(outbound.content.manner, shorten=False)
         try:
-            self._request(replace(outbound, content=structs.replace(outbound.content, manner=manner)))
+            self._write_request(replace(outbound, content=structs.replace(outbound.content, manner=manner)))
         except (MalformedToken, PushTooLarge) as error:
             return isinstance(error, MalformedToken)  # such a device gets nothing, so it sets no limit
         return True
@@ -52,7 +52,7 @@ class HttpPushProvider(HttpProvider[RenderedPush, PushToken]):
 
     async def _build_request(self, outbound: OutboundPush) -> ApiRequest | Refused:
         try:
-            return self._request(outbound)
+            return self._write_request(outbound)
         except MalformedToken as error:
             return Refused(self.name, ErrorOwner.RECIPIENT, str(error), dead=True)
         except PushTooLarge as error:

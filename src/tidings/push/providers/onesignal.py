@@ -59,11 +59,11 @@ class OneSignalProvider(HttpPushProvider):
         self._headers = {**JSON, "Authorization": f"Key {config.api_key}"}
         self._probe_detail = "The key is valid for the app"
 
-    def _request(self, outbound: OutboundPush) -> ApiRequest:
+    def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if str(uuid_of(outbound.target.token)) != outbound.target.token.lower():
             raise MalformedToken("This is not a subscription id, because it is not a UUID")
-        content = fitted(outbound, _content, MAX_PAYLOAD_BYTES)
-        return ApiRequest(self._notifications, self._headers, _body(self._app_id, outbound, content))
+        content = fitted(outbound, _encode_content, MAX_PAYLOAD_BYTES)
+        return ApiRequest(self._notifications, self._headers, _encode_body(self._app_id, outbound, content))
 
     def _interpret_reply(
         self, reply: ApiReply, outbound: OutboundPush
@@ -113,7 +113,7 @@ def _is_wrong_key(reply: ApiReply) -> bool:
     return reply.status == HTTPStatus.FORBIDDEN and b"Authorization" in reply.body
 
 
-def _body(app_id: str, outbound: OutboundPush, content: bytes) -> bytes:
+def _encode_body(app_id: str, outbound: OutboundPush, content: bytes) -> bytes:
     envelope = {
         "app_id": app_id,
         "include_subscription_ids": [outbound.target.token],
@@ -149,7 +149,7 @@ def _build_web_buttons(content: RenderedPush) -> list[dict[str, Any]]:
     return buttons
 
 
-def _content(outbound: OutboundPush) -> bytes:
+def _encode_content(outbound: OutboundPush) -> bytes:
     """The content for the device. OneSignal requires every text in English, whatever its real language."""
     content = outbound.content
     manner = outbound.content.manner

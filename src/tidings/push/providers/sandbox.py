@@ -23,8 +23,8 @@ _REFUSALS = {
 class PushSandboxProvider(SandboxProvider[RenderedPush, PushToken]):
     """Rejects pushes to magic devices, depending on their name."""
 
-    def _refusal(self, target: PushToken) -> Refused | None:
-        if (behaviour := _behaviour(target)) not in _REFUSALS:
+    def _simulate_rejection(self, target: PushToken) -> Refused | None:
+        if (behaviour := _parse_magic_token(target)) not in _REFUSALS:
             return None
         owner, detail = _REFUSALS[behaviour]
         return Refused(
@@ -34,10 +34,10 @@ class PushSandboxProvider(SandboxProvider[RenderedPush, PushToken]):
 
 def is_magic(target: PushToken) -> bool:
     """Whether the device belongs to the sandbox, whatever its provider."""
-    return _behaviour(target) is not None
+    return _parse_magic_token(target) is not None
 
 
-def _behaviour(target: PushToken) -> str | None:
+def _parse_magic_token(target: PushToken) -> str | None:
     if target.token.startswith(MAGIC_PREFIX):
         return target.token.removeprefix(MAGIC_PREFIX)
     if not target.token.startswith(f"https://{MAGIC_HOST}/"):

@@ -49,7 +49,7 @@ class ThrottledPushes:
         message = decode(kept.encode(), DeliveryMessage)
         match await self._pipeline.send_again(message, str(ticket.device_id), after=ticket.id):
             case Sent(taken):
-                await self._reporter.report(_retried(push, ticket, receipt), linger=0)
+                await self._reporter.report(_build_retry_event(push, ticket, receipt), linger=0)
                 if (following := self._tickets.ticket(taken)) is None:
                     return taken
                 return msgspec.structs.replace(
@@ -65,7 +65,7 @@ class ThrottledPushes:
                 )
 
 
-def _retried(push: TakenPush, ticket: PushTicket, receipt: Refused) -> StatusEvent:
+def _build_retry_event(push: TakenPush, ticket: PushTicket, receipt: Refused) -> StatusEvent:
     """A step about the device, which leaves the state `sent`. Its attempt is the number of the retry."""
     return StatusEvent(
         notification_id=push.notification_id,

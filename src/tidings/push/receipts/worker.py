@@ -69,7 +69,9 @@ class ReceiptsClient:
 
     def __init__(self, provider: ExpoProvider) -> None:
         self._provider = provider
-        self._batches: Batcher[str, ProviderResponse | None] = Batcher(self._ask, max_size=provider.most)
+        self._batches: Batcher[str, ProviderResponse | None] = Batcher(
+            self._request_batch, max_size=provider.most
+        )
 
     async def receipts(self, tickets: Sequence[str]) -> dict[str, ProviderResponse]:
         """The available receipts, by ticket.
@@ -80,7 +82,7 @@ class ReceiptsClient:
         responses = await asyncio.gather(*map(self._batches.submit, tickets))
         return {ticket: response for ticket, response in zip(tickets, responses, strict=True) if response}
 
-    async def _ask(self, tickets: list[str]) -> Sequence[ProviderResponse | None]:
+    async def _request_batch(self, tickets: list[str]) -> Sequence[ProviderResponse | None]:
         found = await self._provider.receipts(tickets)
         if isinstance(found, Refused):
             raise NoReceipts(found)
@@ -111,18 +113,18 @@ class TicketsConsumer:
         if early > 0:
             return Delay(early, counted=False)
         try:
-            await self._apply(report.pushes)
+            await self._apply_receipts(report.pushes)
         except NoReceipts as error:
             log.warning("receipts_not_answered", error=str(error))
-            return self._later(report, error.refused.retry_after or PROVIDER_DOWN_SECONDS)
+            return self._delay_or_give_up(report, error.refused.retry_after or PROVIDER_DOWN_SECONDS)
         except (RemoteUnavailable, BrokerUnavailable) as error:
             log.warning("receipts_wait", error=str(error))
             return Delay(NEIGHBOUR_DOWN_SECONDS, counted=False)
         return Acknowledge()
 
-    async def _apply(self, pushes: Sequence[TakenPush]) -> None:
-        receipts = await self._receipts([ticket for push in pushes for ticket in push.tickets])
-        pushes = [await self._retried(push, receipts) for push in pushes]
+    async def _apply_receipts(self, pushes: Sequence[TakenPush]) -> None:
+        receipts = await self._fetch_receipts([ticket for push in pushes for ticket in push.tickets])
+        pushes = [await self._retry_throttled_tickets(push, receipts) for push in pushes]
         known = [
             (push, ticket, receipts[ticket.id])
             for push in pushes
@@ -135,7 +137,7 @@ class TicketsConsumer:
         events = [event for push in pushes for event in events_of(push, receipts)]
         await self._reporter.report(*await self._quotes.redact(events))
         left = [one for push in pushes if (one := still_open(push, receipts))]
-        age = _age(left)
+        age = _measure_newest_ticket_age(left)
         if left and timedelta(seconds=2 * age) < KEPT:
             # Wait as long again as the push is old: late receipts are found soon, and missing ones cost few
             # requests.
@@ -156,7 +158,9 @@ class TicketsConsumer:
         await self._users.remove_token(user_id, device.id, reason=refused.detail[:200])
         log.info("token_removed", token_id=str(device.id), provider=refused.provider)
 
-    async def _retried(self, push: TakenPush, receipts: dict[str, ProviderResponse]) -> TakenPush:
+    async def _retry_throttled_tickets(
+        self, push: TakenPush, receipts: dict[str, ProviderResponse]
+    ) -> TakenPush:
         """The push with the tickets of its retries. Only final outcomes stay in `receipts`."""
         tickets = []
         for ticket in push.tickets:
@@ -169,7 +173,7 @@ class TicketsConsumer:
             tickets.append(after if isinstance(after, PushTicket) else ticket)
         return msgspec.structs.replace(push, tickets=tickets)
 
-    async def _receipts(self, tickets: Sequence[PushTicket]) -> dict[str, ProviderResponse]:
+    async def _fetch_receipts(self, tickets: Sequence[PushTicket]) -> dict[str, ProviderResponse]:
         """All available receipts, by ticket. A provider that was removed from the settings has none."""
         by_provider = {
             name: [ticket.id for ticket in tickets if ticket.provider == name] for name in self._asking
@@ -177,8 +181,8 @@ class TicketsConsumer:
         asked = [self._asking[name].receipts(ids) for name, ids in by_provider.items()]
         return {ticket: one for found in await asyncio.gather(*asked) for ticket, one in found.items()}
 
-    def _later(self, report: TicketReport, seconds: float) -> Settlement:
-        if timedelta(seconds=_age(report.pushes) + seconds) < KEPT:
+    def _delay_or_give_up(self, report: TicketReport, seconds: float) -> Settlement:
+        if timedelta(seconds=_measure_newest_ticket_age(report.pushes) + seconds) < KEPT:
             return Delay(seconds, counted=False)
         _give_up(report.pushes)
         return Acknowledge()
@@ -194,7 +198,7 @@ def consuming_tickets(
     return consuming(given.broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, timeout=timeout)
 
 
-def _age(pushes: Sequence[TakenPush]) -> float:
+def _measure_newest_ticket_age(pushes: Sequence[TakenPush]) -> float:
     """The age of the newest ticket in seconds."""
     newest = max((ticket.at for push in pushes for ticket in push.tickets), default=now())
     return (now() - newest).total_seconds()
@@ -210,7 +214,7 @@ def _give_up(pushes: Sequence[TakenPush]) -> None:
 def events_of(push: TakenPush, receipts: Mapping[str, ProviderResponse]) -> list[StatusEvent]:
     """The events for the receipts: one for the notification, and for each device if there are several."""
     known = [(ticket, receipts[ticket.id]) for ticket in push.tickets if ticket.id in receipts]
-    events = [_event(push.notification_id, ticket, receipt) for ticket, receipt in known]
+    events = [_build_status_event(push.notification_id, ticket, receipt) for ticket, receipt in known]
     if push.devices == 1:
         return [msgspec.structs.replace(event, target=None) for event in events]
     bounced = [event for event in events if event.status is Status.BOUNCED]
@@ -228,7 +232,7 @@ def still_open(push: TakenPush, receipts: Mapping[str, ProviderResponse]) -> Tak
     return msgspec.structs.replace(push, tickets=left, bounced=push.bounced + refused)
 
 
-def _event(notification_id: UUID, ticket: PushTicket, receipt: ProviderResponse) -> StatusEvent:
+def _build_status_event(notification_id: UUID, ticket: PushTicket, receipt: ProviderResponse) -> StatusEvent:
     refused = isinstance(receipt, Refused)
     return StatusEvent(
         notification_id=notification_id,

@@ -42,7 +42,7 @@ def _get_field(item: object, path: str, default: object) -> object:
     return item
 
 
-def _columns(name: str, items: object, attribute: object = None, **named: object) -> list[list[Any]]:
+def _extract_columns(name: str, items: object, attribute: object = None, **named: object) -> list[list[Any]]:
     """The values that a filter compares: one list for each attribute, with a value for each item."""
     if name == "dictsort" and isinstance(items, dict):
         return [list(items.values() if named.get("by") == "value" else items)]
@@ -63,7 +63,7 @@ def _has_only_numbers(column: list[object]) -> bool:
 
 def _is_misread(name: str, items: object = None, *given: object, **named: object) -> bool:
     """Whether minijinja's own filter would get these items wrong, such as by sorting "10" before "9"."""
-    for column in _columns(name, items, *given[:1], **named):
+    for column in _extract_columns(name, items, *given[:1], **named):
         kinds = set(map(type, [*column, named["start"]] if "start" in named else column))
         if kinds <= {int, float}:
             continue
@@ -96,7 +96,7 @@ def _sort_keys(column: list[object], *, case_sensitive: bool, exact: bool) -> li
     return list(map(key, column))
 
 
-def _sum(values: list[object], attribute: object = None, start: object = 0) -> object:
+def _sum_values(values: list[object], attribute: object = None, start: object = 0) -> object:
     """Add up values, including numbers in strings. A null is an error."""
     for null in filter(is_null, values):
         if isinstance(null, Null):
@@ -108,14 +108,14 @@ def _sum(values: list[object], attribute: object = None, start: object = 0) -> o
     return fraction_to_float(sum(exact_number(value) or 0 for value in (start, *values)))
 
 
-def _aggregate(name: str, items: Any, *given: object, **named: object) -> object:  # noqa: ANN401 - templates pass anything
+def _run_aggregate_filter(name: str, items: Any, *given: object, **named: object) -> object:  # noqa: ANN401 - templates pass anything
     """Run the filter `name`, such as `sort` or `sum`. It coerces items that minijinja would get wrong."""
     if not _is_misread(name, items, *given, **named):
         result = ENGINE.eval_expr(f"items|{name}(*given, **named)", items=items, given=given, named=named)
         return [_Group(*group) for group in result] if name == "groupby" else result
-    columns = _columns(name, items, *given[:1], **named)
+    columns = _extract_columns(name, items, *given[:1], **named)
     if name == "sum":
-        return _sum(columns[0], *given, **named)
+        return _sum_values(columns[0], *given, **named)
     items = list(items.items() if name == "dictsort" else items)
     keys_of = partial(
         _sort_keys, case_sensitive=bool(named.get("case_sensitive")), exact=name in {"groupby", "unique"}
@@ -133,6 +133,6 @@ def _aggregate(name: str, items: Any, *given: object, **named: object) -> object
 
 
 AGGREGATE_FILTERS: Final[Mapping[str, Callable[..., object]]] = {
-    **{f"{PREFIX}{name}": partial(_aggregate, name) for name in AGGREGATES},
+    **{f"{PREFIX}{name}": partial(_run_aggregate_filter, name) for name in AGGREGATES},
     **{f"{PREFIX}in_{name}": partial(_is_misread, name) for name in AGGREGATES},
 }

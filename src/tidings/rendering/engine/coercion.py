@@ -185,7 +185,7 @@ def is_null(value: object) -> bool:
     return value is None or isinstance(value, Null) or (isinstance(value, Cell) and cell_value(value) is None)
 
 
-def _default(value: object = None, other: object = "", lax: bool = False) -> object:  # noqa: FBT001, FBT002 - as the engine calls `default`
+def _apply_default(value: object = None, other: object = "", lax: bool = False) -> object:  # noqa: FBT001, FBT002 - as the engine calls `default`
     """The template filter `default`: return `other` if `value` is missing or null.
 
     With `lax`, false values such as an empty string are replaced too. A value imported from a spreadsheet is
@@ -225,7 +225,7 @@ def _add_variables(left: object, right: object, location: str, *, carriers: bool
         for one in (left, right)
     )
     if not isinstance(first, int) or not isinstance(second, int) or type(left) is type(right) is Cell:
-        return _operate(left, right, "+", location)
+        return _apply_operator(left, right, "+", location)
     if not carriers:
         raise WrappedValuesNeeded
     return _Joined(f"{left}{right}", {"number": first + second})
@@ -235,7 +235,7 @@ def _add_variables_before_1_0(left: object, right: object, location: str, *, car
     """The result of `+` for two variables in a template version from before 1.0, which joins strings."""
     first, second = (exact_number(one) if isinstance(one, str | Cell) else None for one in (left, right))
     if first is None or second is None or type(left) is type(right) is Cell:
-        return _operate(left, right, "+", location)
+        return _apply_operator(left, right, "+", location)
     if not carriers:
         raise WrappedValuesNeeded
     total = first + second
@@ -260,7 +260,7 @@ def _run_engine_test(value: object, test: str, *arguments: object) -> object:
     return ENGINE.eval_expr(f"value is {test}(*rest)", value=value, rest=rest)
 
 
-def _operate(left: Any, right: Any, sign: str, location: str = "", *, quoted: bool = False) -> object:  # noqa: ANN401 - templates pass anything
+def _apply_operator(left: Any, right: Any, sign: str, location: str = "", *, quoted: bool = False) -> object:  # noqa: ANN401 - templates pass anything
     """Apply the binary operator `sign` to coerced operands. `quoted`: one of them is a string literal."""
     _require_defined(left, location)
     _require_defined(right, location)
@@ -352,7 +352,7 @@ def _is_in_list(value: object, values: object) -> bool:
     if not isinstance(values, list | tuple):
         return False
     if _is_wrapped(value) or not {Cell, Null}.isdisjoint(map(type, values)):
-        return any(_operate(value, item, "==") for item in values)
+        return any(_apply_operator(value, item, "==") for item in values)
     if exact_number(value) is None:
         return False
     return (coerce_to_number(value) if isinstance(value, str) else str(value)) in values
@@ -382,7 +382,7 @@ def fraction_to_float(number: object) -> object:
 
 
 FILTERS: Final[Mapping[str, Callable[..., object]]] = {
-    f"{PREFIX}operate": _operate,
+    f"{PREFIX}operate": _apply_operator,
     f"{PREFIX}truth": _coerce_for_condition,
     f"{PREFIX}number": coerce_to_number,
     f"{PREFIX}count": _count_for_pluralize,
@@ -390,7 +390,7 @@ FILTERS: Final[Mapping[str, Callable[..., object]]] = {
     f"{PREFIX}concatenate": _add_variables_before_1_0,
     f"{PREFIX}sliced": _slice_wrapped,
     f"{PREFIX}for": _unwrap_nested,
-    DEFAULT: _default,
+    DEFAULT: _apply_default,
 }
 ENGINE_TESTS: Final[Mapping[str, Callable[..., Any]]] = {
     f"{PREFIX}carrier": _is_wrapped,
@@ -398,5 +398,5 @@ ENGINE_TESTS: Final[Mapping[str, Callable[..., Any]]] = {
     f"{PREFIX}passes": _run_engine_test,
     f"{PREFIX}none": is_null,
     f"{PREFIX}missing": _require_defined,
-    **{f"{PREFIX}{name}": partial(_operate, sign=sign) for name, sign in TESTS.items()},
+    **{f"{PREFIX}{name}": partial(_apply_operator, sign=sign) for name, sign in TESTS.items()},
 }

@@ -73,7 +73,7 @@ class LocaleFilters:
         self._tag = locale
 
     @property
-    def _locale(self) -> Locale:
+    def _current_locale(self) -> Locale:
         return babel_locale(self._tag)
 
     def by_name(self) -> dict[str, Callable[..., str]]:
@@ -104,33 +104,35 @@ class LocaleFilters:
 
     def _date(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the filter's argument is named so; templates pass anything
         """The `date` filter: format a date in the current locale."""
-        return format_date(_parse_datetime(value, zone), format, locale=self._locale)
+        return format_date(_parse_datetime(value, zone), format, locale=self._current_locale)
 
     def _time(self, value: Any, format: str = "short", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
         """The `time` filter: format a time of day in the current locale."""
         moment = _parse_time_of_day(value) or _parse_datetime(value, zone)
-        return format_time(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
+        return format_time(moment, format, tzinfo=moment.tzinfo, locale=self._current_locale)
 
     def _datetime(self, value: Any, format: str = "medium", zone: str | None = None) -> str:  # noqa: A002, ANN401 - the same
         """The `datetime` filter: format a date with its time in the current locale."""
         moment = _parse_datetime(value, zone)
-        return format_datetime(moment, format, tzinfo=moment.tzinfo, locale=self._locale)
+        return format_datetime(moment, format, tzinfo=moment.tzinfo, locale=self._current_locale)
 
     def _number(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
         """The `number` filter: format a number in the current locale."""
-        pattern = _with_decimals(self._locale.decimal_formats[None].pattern, decimals)
-        return _format_rounded(value, partial(format_decimal, format=pattern, locale=self._locale))
+        pattern = _with_decimals(self._current_locale.decimal_formats[None].pattern, decimals)
+        return _format_rounded(value, partial(format_decimal, format=pattern, locale=self._current_locale))
 
     def _percent(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
         """The `percent` filter: format a fraction, such as 0.25, as a percentage in the current locale."""
-        pattern = _with_decimals(self._locale.percent_formats[None].pattern, decimals)
-        return _format_rounded(value, partial(format_percent, format=pattern, locale=self._locale))
+        pattern = _with_decimals(self._current_locale.percent_formats[None].pattern, decimals)
+        return _format_rounded(value, partial(format_percent, format=pattern, locale=self._current_locale))
 
     def _currency(self, value: Any, code: str) -> str:  # noqa: ANN401 - the same
         """The `currency` filter: format an amount with an ISO 4217 code in the current locale."""
         if not _CURRENCY.match(code):
             raise ValueError(f"{code!r} is not an ISO 4217 code such as EUR")
-        return _format_rounded(value, partial(format_currency, currency=code.upper(), locale=self._locale))
+        return _format_rounded(
+            value, partial(format_currency, currency=code.upper(), locale=self._current_locale)
+        )
 
 
 @lru_cache(maxsize=512)

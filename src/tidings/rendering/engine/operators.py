@@ -95,25 +95,25 @@ class TagRewriter:
 
     def rewrite(self, *, is_statement: bool) -> str:
         """Return the tag's rewritten code. Raises `SyntaxError` for a tag that must stay unchanged."""
-        word = self._peek() if is_statement else ""
+        word = self._peek_token() if is_statement else ""
         if word not in {"", "if", "elif", "for", "set", "with", "macro", "call", "do"}:
             raise SyntaxError
         code = ""
         if word == "for":
-            while self._peek() != "in":
-                code += self._take()
-            code += self._take() + self._parse_or().code
-        if self._peek() in {"if", "elif"}:
-            code += self._take() + self._as_condition(self._parse_or()).code
+            while self._peek_token() != "in":
+                code += self._take_token()
+            code += self._take_token() + self._parse_or().code
+        if self._peek_token() in {"if", "elif"}:
+            code += self._take_token() + self._as_condition(self._parse_or()).code
         elif word and word != "for":
-            code += self._take()
+            code += self._take_token()
         return code + join_code(self._parse_list(""))
 
-    def _peek(self) -> str:
+    def _peek_token(self) -> str:
         """Return the next token without consuming it; an empty string at the end."""
         return self._tokens[-1].lstrip() if self._tokens else ""
 
-    def _take(self) -> str:
+    def _take_token(self) -> str:
         """Consume and return the next token, with the space before it."""
         if not self._tokens:
             raise SyntaxError
@@ -122,25 +122,27 @@ class TagRewriter:
     def _parse_list(self, end: str) -> list[Node]:
         """Parse the expressions up to the token `end`, and the separators between them."""
         nodes = list[Node]()
-        while self._peek() != end:
-            is_sign = self._peek() in {",", ":", "=", "*", "**"}
-            nodes.append(Node(self._take(), "other") if is_sign else self._parse_inline_if())
+        while self._peek_token() != end:
+            is_sign = self._peek_token() in {",", ":", "=", "*", "**"}
+            nodes.append(Node(self._take_token(), "other") if is_sign else self._parse_inline_if())
         return nodes
 
     def _parse_brackets(self) -> list[Node]:
-        end = _CLOSING[self._peek()]
-        return [Node(self._take(), "other"), *self._parse_list(end), Node(self._take(), "other")]
+        end = _CLOSING[self._peek_token()]
+        return [Node(self._take_token(), "other"), *self._parse_list(end), Node(self._take_token(), "other")]
 
     def _parse_inline_if(self) -> Node:
         node = self._parse_or()
-        while self._peek() == "if":
+        while self._peek_token() == "if":
             node = Node(
-                node.code + self._take() + self._as_condition(self._parse_or()).code,
+                node.code + self._take_token() + self._as_condition(self._parse_or()).code,
                 "other",
                 needs_brackets=True,
             )
-            if self._peek() == "else":
-                node = Node(node.code + self._take() + self._parse_inline_if().code, needs_brackets=True)
+            if self._peek_token() == "else":
+                node = Node(
+                    node.code + self._take_token() + self._parse_inline_if().code, needs_brackets=True
+                )
         return node
 
     def _parse_or(self) -> Node:
@@ -150,9 +152,9 @@ class TagRewriter:
 
     def _parse_boolean_chain(self, word: str, operand: Callable[[], Node]) -> Node:
         node = operand()
-        while self._peek() == word:
+        while self._peek_token() == word:
             left = self._as_condition(node)
-            sign = self._take()
+            sign = self._take_token()
             right = operand()
             kind: Literal["other", "unknown"] = "other" if left.kind == right.kind == "other" else "unknown"
             node = Node(left.code + sign + right.code, kind, needs_brackets=True)
@@ -168,7 +170,7 @@ class TagRewriter:
         """Whether a template expression may evaluate to our wrapper around a spreadsheet cell or a null."""
         return self._has_wrapped and node.kind == "unknown" and not node.is_unwrapped
 
-    def _unwrap(self, node: Node, use: str, depth: int = 0) -> Node:
+    def _unwrap_expression(self, node: Node, use: str, depth: int = 0) -> Node:
         """Rewrite an expression so that the filter or test named `use` gets plain values.
 
         The new code removes our wrappers around spreadsheet cells and nulls, down to `depth` levels of
@@ -194,25 +196,29 @@ class TagRewriter:
         """Parse arguments in brackets, and rewrite them to be plain values for the filter or test `use`."""
         nodes = self._parse_brackets()
         return [
-            node if after.code.strip() == "=" else self._unwrap(node, use, depth)
+            node if after.code.strip() == "=" else self._unwrap_expression(node, use, depth)
             for node, after in pairwise([*nodes, nodes[0]])
         ]
 
     def _parse_comparison(self) -> Node:
-        if self._peek() == "not":
+        if self._peek_token() == "not":
             return Node(
-                self._take() + self._as_condition(self._parse_comparison()).code, "other", needs_brackets=True
+                self._take_token() + self._as_condition(self._parse_comparison()).code,
+                "other",
+                needs_brackets=True,
             )
         nodes = [self._parse_arithmetic()]
         signs = list[str]()
-        while self._peek() in _COMPARISONS:
-            signs.append((self._take() if self._peek() == "not" else "") + self._take())
+        while self._peek_token() in _COMPARISONS:
+            signs.append((self._take_token() if self._peek_token() == "not" else "") + self._take_token())
             nodes.append(self._parse_arithmetic())
         if any(has_side_effect(one.code) for one in nodes[1:-1]):  # two links would share it
             parts = zip(["", *signs], map(self._as_number, nodes), strict=True)
             return Node("".join(map("".join, parts)), "other", needs_brackets=True)
         if {sign.strip() for sign in signs} & {"==", "!="}:
-            nodes = [self._unwrap(one, "is", 1) if one.code.lstrip()[0] == "[" else one for one in nodes]
+            nodes = [
+                self._unwrap_expression(one, "is", 1) if one.code.lstrip()[0] == "[" else one for one in nodes
+            ]
         links = [
             self._rewrite_operation(a, sign, b).code
             for sign, (a, b) in zip(signs, pairwise(nodes), strict=True)
@@ -223,19 +229,19 @@ class TagRewriter:
 
     def _as_number(self, node: Node) -> str:
         """Return code that converts an expression's numeric string or spreadsheet cell to a number."""
-        return coerce_if_string(self._unwrap(node, "integer"), "number").bracketed()
+        return coerce_if_string(self._unwrap_expression(node, "integer"), "number").bracketed()
 
     def _parse_arithmetic(self, level: int = 0) -> Node:
         if level == len(_LEVELS):
             return self._parse_filter_chain(self._parse_value())
         node = self._parse_arithmetic(level + 1)
-        if self._peek() == "~" and "~" in _LEVELS[level]:
+        if self._peek_token() == "~" and "~" in _LEVELS[level]:
             parts = [node.code]
-            while self._peek() == "~":
-                parts += [self._take(), self._parse_arithmetic(level + 1).code]
+            while self._peek_token() == "~":
+                parts += [self._take_token(), self._parse_arithmetic(level + 1).code]
             return Node("".join(parts), "text", needs_brackets=True)
-        while self._peek() in _LEVELS[level]:
-            node = self._rewrite_operation(node, self._take(), self._parse_arithmetic(level + 1))
+        while self._peek_token() in _LEVELS[level]:
+            node = self._rewrite_operation(node, self._take_token(), self._parse_arithmetic(level + 1))
         return node
 
     def _operation_guards(self, left: Node, sign: str, right: Node) -> list[str]:
@@ -291,60 +297,61 @@ class TagRewriter:
 
     def _parse_value(self) -> Node:
         """Parse a literal, variable or bracketed expression, with the fields, indexes and calls after it."""
-        first = self._peek()
+        first = self._peek_token()
         if first == "-":
-            return Node(self._take() + self._as_number(self._parse_value()), "number")
+            return Node(self._take_token() + self._as_number(self._parse_value()), "number")
         if first in _CLOSING:
             nodes = self._parse_brackets()
             for at in range(1, len(nodes)):
                 if nodes[at].code.strip() == ":":  # after the key of an object
-                    nodes[at - 1] = self._unwrap(nodes[at - 1], "is")
+                    nodes[at - 1] = self._unwrap_expression(nodes[at - 1], "is")
             node = Node(join_code(nodes), is_unwrapped=True)
             if first == "(" and len(nodes) == len("(x)"):
                 plain = nodes[1].plain and f" ({nodes[1].plain})"
                 node = nodes[1]._replace(code=node.code, plain=plain, needs_brackets=False)
         elif first.startswith(('"', "'")):
-            node = Node(self._take(), "text" if exact_number(first[1:-1]) is None else "digits")
+            node = Node(self._take_token(), "text" if exact_number(first[1:-1]) is None else "digits")
         elif first[:1].isdigit():
-            node = Node(self._take(), "number")
+            node = Node(self._take_token(), "number")
         else:
             is_constant = first.lower() in {"true", "false", "none"}
-            node = Node(self._take(), "other" if is_constant else "unknown")
-        while self._peek() in {".", "[", "("}:
+            node = Node(self._take_token(), "other" if is_constant else "unknown")
+        while self._peek_token() in {".", "[", "("}:
             node = self._parse_postfix(node)
         return node
 
     def _parse_postfix(self, node: Node) -> Node:
         """Parse the field, method, index or call that follows a value."""
-        if self._peek() == "(":
+        if self._peek_token() == "(":
             arguments = self._parse_brackets()
             if node.code.strip() == "range":
                 arguments = self._coerce_number_arguments(arguments, "ddd")
             return Node(node.code + join_code(arguments))
-        if self._peek() == "[":
+        if self._peek_token() == "[":
             return self._parse_index_or_slice(node)
         fields = list[str]()
-        while self._peek() == ".":
-            fields += [self._take(), self._take()]
-        if self._peek() != "(":
+        while self._peek_token() == ".":
+            fields += [self._take_token(), self._take_token()]
+        if self._peek_token() != "(":
             return Node(node.code + "".join(fields))
         *before, dot, name = fields
         node = Node(node.code + "".join(before)) if before else node
         if name.strip() in OF_TEXT:
             arguments = self._parse_arguments("string", depth=1)
             return Node(
-                self._unwrap(node, "string").code + dot + name + join_code(arguments), is_unwrapped=True
+                self._unwrap_expression(node, "string").code + dot + name + join_code(arguments),
+                is_unwrapped=True,
             )
         arguments = self._parse_brackets()
         if name.strip() in {"get", "changed"}:  # these compare their first argument
-            arguments[1] = self._unwrap(arguments[1], "is")
+            arguments[1] = self._unwrap_expression(arguments[1], "is")
         return Node(node.code + dot + name + join_code(arguments))
 
     def _parse_index_or_slice(self, node: Node) -> Node:
         nodes = self._parse_brackets()
         code = node.code
         if all(one.code.strip() != ":" for one in nodes):
-            return Node(code + join_code([self._unwrap(one, "is") for one in nodes]))
+            return Node(code + join_code([self._unwrap_expression(one, "is") for one in nodes]))
         index = "".join(self._as_number(one) if one.kind == "unknown" else one.code for one in nodes)
         if not self._may_be_wrapped(node) or has_side_effect(code + index):
             return Node(code + index)
@@ -354,19 +361,19 @@ class TagRewriter:
     def _parse_filter_chain(self, node: Node) -> Node:
         """Parse the filters and tests that follow a value."""
         for _ in range(_MAX_FILTERS + 1):  # each one copies the code before it
-            sign = self._peek()
+            sign = self._peek_token()
             if sign not in {"|", "is"}:
                 return node
-            before = self._take() + (self._take() if self._peek() == "not" else "")
-            name = self._peek()
-            written = self._take()
+            before = self._take_token() + (self._take_token() if self._peek_token() == "not" else "")
+            name = self._peek_token()
+            written = self._take_token()
             node = (self._rewrite_test if sign == "is" else self._rewrite_filter)(node, before, name, written)
         raise OverflowError
 
     def _rewrite_test(self, node: Node, before: str, name: str, written: str) -> Node:
         """Parse the arguments of a test such as `is odd`, and rewrite it to coerce its operands."""
-        arguments = self._parse_brackets() if self._peek() == "(" else []
-        if not arguments and _ARGUMENT.match(self._peek()):
+        arguments = self._parse_brackets() if self._peek_token() == "(" else []
+        if not arguments and _ARGUMENT.match(self._peek_token()):
             arguments = [self._parse_value()]
         if name in TESTS and arguments:
             plain, coerced = (
@@ -380,16 +387,18 @@ class TagRewriter:
         if name == "divisibleby" and arguments:
             arguments = [Node(f"({self._as_number(arguments[len(arguments) // 2])})")]
         use = name if name in {"defined", "undefined", "true", "false", "none"} else "is"
-        node = self._unwrap(node, "int" if name in {*OF_NUMBERS, "number", "integer", "float"} else use)
+        node = self._unwrap_expression(
+            node, "int" if name in {*OF_NUMBERS, "number", "integer", "float"} else use
+        )
         code = coerce_if_string(node, "number").bracketed() if name in OF_NUMBERS else node.code
         return Node(code + before + written + join_code(arguments), "other", needs_brackets=True)
 
     def _rewrite_filter(self, node: Node, before: str, name: str, written: str) -> Node:
         """Parse the arguments of a filter, and rewrite the call to coerce its input."""
-        arguments = self._parse_filter_arguments(node, name) if self._peek() == "(" else []
+        arguments = self._parse_filter_arguments(node, name) if self._peek_token() == "(" else []
         listed = join_code(arguments)
         if name not in _UNWRAPPING:
-            node = self._unwrap(node, name, _MAX_DEPTH if name in _OF_ALL else 0)
+            node = self._unwrap_expression(node, name, _MAX_DEPTH if name in _OF_ALL else 0)
         node = self._unwrap_items(node, name, arguments)
         if name == "pluralize":
             node = Node(f"{node.bracketed()}|{PREFIX}count")
@@ -414,9 +423,9 @@ class TagRewriter:
         """Rewrite the input of `map`, `select` or `reject`, so that its items are plain values."""
         inner = arguments[1].code.strip()[1:-1] if arguments and arguments[1].kind == "text" else ""
         if name == "map" and inner.isidentifier() and inner not in _PICKING:
-            return self._unwrap(node, inner, depth=1)
+            return self._unwrap_expression(node, inner, depth=1)
         return (
-            self._unwrap(node, "default", depth=1)
+            self._unwrap_expression(node, "default", depth=1)
             if name in {"select", "reject"} and inner == "none"
             else node
         )
@@ -448,7 +457,7 @@ class TagRewriter:
             if letter != "s" and nodes[at].kind == "unknown" and nodes[at + 1].code.strip() != "=":
                 changed[at] = Node(self._as_number(nodes[at]))
             elif nodes[at + 1].code.strip() != "=":
-                changed[at] = self._unwrap(nodes[at], "string")
+                changed[at] = self._unwrap_expression(nodes[at], "string")
         return changed
 
     def _replace_test_argument(self, at: int, nodes: list[Node]) -> list[Node]:

@@ -34,10 +34,10 @@ def describe_empty_links(html: str, *, from_markdown: bool) -> list[str]:
 
     Only HTML `from_markdown` has the lines of its source, and certainly no `<base>` for partial addresses.
     """
-    return [*dict.fromkeys(islice(_descriptions(html, from_markdown=from_markdown), MAX_NAMED))]
+    return [*dict.fromkeys(islice(_describe_broken_addresses(html, from_markdown=from_markdown), MAX_NAMED))]
 
 
-def _descriptions(html: str, *, from_markdown: bool) -> Iterator[str]:
+def _describe_broken_addresses(html: str, *, from_markdown: bool) -> Iterator[str]:
     for piece in scan_markup(html):
         name = _ADDRESS_ATTRIBUTES.get(piece.name)
         source = next((one.text for one in piece.attributes() if one.name == name), None) if name else None

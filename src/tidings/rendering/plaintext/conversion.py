@@ -167,9 +167,9 @@ class _HtmlConverter:
 
     def _write_verbatim(self, text: str) -> None:
         if text:
-            self._write(_escape_braces(text))
+            self._append_text(_escape_braces(text))
 
-    def _write(self, text: str) -> None:
+    def _append_text(self, text: str) -> None:
         """Append text to the plain text output.
 
         Adjacent digits in different fonts are separated, so that a price of 19 with a small 99 is not 1999.
@@ -192,7 +192,7 @@ class _HtmlConverter:
             if inside.script:  # 19<sup>{{ cents }}</sup> is not 1999
                 self._out.write_text("^" if inside.script == "super" else "_")
                 self._out.exact = False
-            self._write(tag)
+            self._append_text(tag)
 
     def handle_statements(self, source: str) -> None:
         """Copy the `{% … %}` statements in invisible HTML, such as a comment, to the text template.

@@ -29,7 +29,7 @@ def write_only_marks(schema: Mapping[str, Any] | None) -> dict[Path, bool]:
         if "writeOnly" in part:
             marks[path] = marks.get(path, False) or part["writeOnly"] is True
         parts += [((*path, *steps), inner, followed) for steps, inner in _inner_schemas(part)]
-        reference = _keyword(part, "$ref", str)
+        reference = _read_keyword(part, "$ref", str)
         if reference.startswith("#/") and reference not in followed:
             parts.append((path, value_at(schema or {}, reference.split("/")[1:]), followed | {reference}))
     return marks
@@ -70,21 +70,21 @@ def dotted(path: Path) -> str:
 
 def _inner_schemas(part: Mapping[str, Any]) -> Iterator[tuple[Path, Any]]:
     """The schemas inside a schema, each with the steps to the values that it describes."""
-    for name, inner in _keyword(part, "properties", dict).items():
+    for name, inner in _read_keyword(part, "properties", dict).items():
         yield (name,), inner
-    for inner in (part.get("additionalProperties"), *_keyword(part, "patternProperties", dict).values()):
+    for inner in (part.get("additionalProperties"), *_read_keyword(part, "patternProperties", dict).values()):
         if inner:
             yield (VALUE,), inner
-    for inner in (part.get("items"), *_keyword(part, "prefixItems", list)):
+    for inner in (part.get("items"), *_read_keyword(part, "prefixItems", list)):
         if inner:
             yield (ITEM,), inner
-    combined = (inner for word in ("allOf", "anyOf", "oneOf") for inner in _keyword(part, word, list))
+    combined = (inner for word in ("allOf", "anyOf", "oneOf") for inner in _read_keyword(part, word, list))
     for inner in (*combined, part.get("then"), part.get("else")):
         if inner:
             yield (), inner
 
 
-def _keyword(part: Mapping[str, Any], word: str, kind: type[_Kind]) -> _Kind:
+def _read_keyword(part: Mapping[str, Any], word: str, kind: type[_Kind]) -> _Kind:
     """The value of a keyword, or an empty one if it is missing or of another kind."""
     value = part.get(word)
     return value if isinstance(value, kind) else kind()

@@ -16,7 +16,7 @@ class SmsConsoleProvider(ConsoleProvider[ComposedSms, str]):
         super().__init__(name, config, resources)
         self._config = config
 
-    def _fields(self, outbound: OutboundSms) -> dict[str, object]:
+    def _select_fields(self, outbound: OutboundSms) -> dict[str, object]:
         return {
             "to": outbound.target,
             "from": origin_of(outbound, self._config),

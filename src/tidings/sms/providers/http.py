@@ -16,7 +16,7 @@ class HttpSmsProvider(HttpProvider[ComposedSms, str]):
     """A provider with an HTTP API. Subclasses write the request and interpret the response."""
 
     @abstractmethod
-    def _request(self, outbound: OutboundSms) -> ApiRequest:
+    def _write_request(self, outbound: OutboundSms) -> ApiRequest:
         """The request that sends this text message.
 
         Raises:
@@ -37,7 +37,7 @@ class HttpSmsProvider(HttpProvider[ComposedSms, str]):
 
     async def _build_request(self, outbound: OutboundSms) -> ApiRequest | Refused:
         try:
-            return self._request(outbound)
+            return self._write_request(outbound)
         except ValueError as error:
             return self._build_refusal(ErrorOwner.CONTENT, str(error))
 

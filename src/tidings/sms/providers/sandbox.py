@@ -22,7 +22,7 @@ _REFUSALS = {
 class SmsSandboxProvider(SandboxProvider[ComposedSms, str]):
     """Rejects text messages to magic numbers, depending on their last digit. All others are delivered."""
 
-    def _refusal(self, target: str) -> Refused | None:
+    def _simulate_rejection(self, target: str) -> Refused | None:
         if not is_magic(target) or target[-1] not in _REFUSALS:
             return None
         owner, reason = _REFUSALS[target[-1]]

@@ -247,24 +247,24 @@ async def read_compiled(
     if version is None:
         if not await leases.grant(template_id):
             raise TEMPLATE.missing(template_id)
-        return await _newest(catalogue, template_id, if_none_match)
-    found, tag = await catalogue.compiled(template_id, version), _tag(version, archived=False)
+        return await _respond_with_newest(catalogue, template_id, if_none_match)
+    found, tag = await catalogue.compiled(template_id, version), _build_etag(version, archived=False)
     if is_known(if_none_match, tag):
         return not_modified(tag)
     return Response(found, headers={"ETag": tag, **FOREVER})
 
 
-async def _newest(
+async def _respond_with_newest(
     catalogue: Catalogue, template_id: str, if_none_match: str | None
 ) -> Response[CompiledTemplate]:
     pointer = await catalogue.pointer(template_id)
-    tag = _tag(pointer.newest, archived=pointer.archived)
+    tag = _build_etag(pointer.newest, archived=pointer.archived)
     if is_known(if_none_match, tag):
         return not_modified(tag)
     newest = await catalogue.compiled(template_id, pointer.newest)
     return Response(msgspec.structs.replace(newest, archived=pointer.archived), headers={"ETag": tag})
 
 
-def _tag(version: int, *, archived: bool) -> str:
+def _build_etag(version: int, *, archived: bool) -> str:
     # Versions never change, so nothing but these two can make a difference.
     return f'"{version}-{"archived" if archived else "published"}"'

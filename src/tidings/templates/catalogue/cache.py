@@ -65,13 +65,13 @@ class Catalogue:
         found = await self._store.compiled(template_id, version)
         if found is None:
             raise await self._store.absent(template_id, version)
-        found = await self._bounded(found)
+        found = await self._drop_unsafe_schema(found)
         await self._cache.set_bounded(
             key, msgspec.json.encode(found), seconds=CACHED_SECONDS, limit_bytes=CACHED_BYTES
         )
         return found
 
-    async def _bounded(self, template: CompiledTemplate) -> CompiledTemplate:
+    async def _drop_unsafe_schema(self, template: CompiledTemplate) -> CompiledTemplate:
         """The version without a schema that could block the gateway.
 
         Builds before 1.0 published such schemas.

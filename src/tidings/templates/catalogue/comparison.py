@@ -45,7 +45,7 @@ class Comparison:
         else:
             draft = await self.store.draft(template_id)
             new = await self._as_published_now(draft or await self.catalogue.source(template_id))
-        fields, breaking, warnings = await self.processes.run(_compare, old, new)
+        fields, breaking, warnings = await self.processes.run(_compare_sources, old, new)
         return TemplateDifference(
             id=template_id,
             from_version=old.template.version,
@@ -69,62 +69,64 @@ class Comparison:
         return StoredSource(template=template, partials=compiled.partials)
 
 
-def _compare(
+def _compare_sources(
     old: StoredSource, new: StoredSource
 ) -> tuple[list[FieldDifference], list[BreakingChange], list[RenderWarning]]:
     return (
-        differences(_fields(old), _fields(new)),
+        differences(_flatten_source(old), _flatten_source(new)),
         breaking_changes(old.template, new.template),
         lost_protection(content_of(old.template), content_of(new.template)),
     )
 
 
-def _fields(source: StoredSource) -> dict[str, str]:
+def _flatten_source(source: StoredSource) -> dict[str, str]:
     template = source.template
     settings = {
         "default_locale": template.default_locale,
         "category": template.category,
         "when_ambiguous": template.when_ambiguous,
         "channels": ", ".join(template.channels) or "none",
-        "fallback": _pretty(template.fallback),
-        "expires_after": _pretty(template.expires_after or None),
-        "schema": _pretty(template.schema),
-        "sample": _pretty(template.sample),
+        "fallback": _format_json(template.fallback),
+        "expires_after": _format_json(template.expires_after or None),
+        "schema": _format_json(template.schema),
+        "sample": _format_json(template.sample),
     }
     texts = {
         f"content.{locale}.{channel}.{field}": text
         for locale, channel, form in iter_forms(template.content)
-        for field, text in _texts(form).items()
+        for field, text in _flatten_form(form).items()
     }
     return settings | texts | {f"partials.{name}": text for name, text in source.partials.items()}
 
 
-def _texts(form: Incoming) -> dict[str, str]:
+def _flatten_form(form: Incoming) -> dict[str, str]:
     """The text of each field that the author has set."""
     written = cast("dict[str, object]", given(form))
     return {
-        name: value if isinstance(value, str) else _pretty(value) for name, value in written.items() if value
+        name: value if isinstance(value, str) else _format_json(value)
+        for name, value in written.items()
+        if value
     }
 
 
-def _pretty(value: object) -> str:
+def _format_json(value: object) -> str:
     return msgspec.json.format(msgspec.json.encode(value, order="deterministic"), indent=2).decode()
 
 
 def differences(before: Mapping[str, str], after: Mapping[str, str]) -> list[FieldDifference]:
     """The differences in each field. A field that is missing on one side is completely new or deleted."""
     return [
-        FieldDifference(field=field, diff="\n".join(_unified(_lines(old), _lines(new))))
+        FieldDifference(field=field, diff="\n".join(_diff_lines(_split_lines(old), _split_lines(new))))
         for field in sorted(before.keys() | after.keys())
         if (old := before.get(field)) != (new := after.get(field))
     ]
 
 
-def _lines(text: str | None) -> list[str]:
+def _split_lines(text: str | None) -> list[str]:
     return [] if text is None else text.split("\n")
 
 
-def _unified(before: Sequence[str], after: Sequence[str]) -> Iterator[str]:
+def _diff_lines(before: Sequence[str], after: Sequence[str]) -> Iterator[str]:
     if max(len(before), len(after)) > MAX_LINES:
         yield f"@@ -1,{len(before)} +1,{len(after)} @@"
         yield from (f"-{line}" for line in before)

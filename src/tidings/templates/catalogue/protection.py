@@ -26,11 +26,11 @@ _RISK_OF_DUPLICATES: Final = {
 def lost_protection(old: TemplateContent, new: TemplateContent) -> list[RenderWarning]:
     """Warnings about each protection that `old` has and `new` lacks, even by leaving a field out."""
     losses = {
-        "$.category": _category(old.category, new.category),
-        "$.schema": _secrets(old, new),
+        "$.category": _describe_category_change(old.category, new.category),
+        "$.schema": _describe_lost_secrets(old, new),
         "$.when_ambiguous": _when_ambiguous(old.when_ambiguous, new.when_ambiguous),
-        "$.expires_after": _expiry(old.expires_after or None, new.expires_after or None),
-        "$.fallback": _fallback(old, new),
+        "$.expires_after": _describe_relaxed_expiry(old.expires_after or None, new.expires_after or None),
+        "$.fallback": _describe_lost_fallback(old, new),
     }
     return [
         RenderWarning(code="less_protection", field=field, message=message)
@@ -39,7 +39,7 @@ def lost_protection(old: TemplateContent, new: TemplateContent) -> list[RenderWa
     ]
 
 
-def _category(old: str, new: str) -> Iterator[str]:
+def _describe_category_change(old: str, new: str) -> Iterator[str]:
     if old in {new, DEFAULT_CATEGORY} or (old, new) == ("transactional", "security"):
         return
     if (old, new) == ("security", "transactional"):
@@ -51,7 +51,7 @@ def _category(old: str, new: str) -> Iterator[str]:
     yield f"the category changes from `{old}` to `{new}`, so {effect}. To keep it, set `category: {old}`"
 
 
-def _secrets(old: TemplateContent, new: TemplateContent) -> Iterator[str]:
+def _describe_lost_secrets(old: TemplateContent, new: TemplateContent) -> Iterator[str]:
     """Secrets count even if the text no longer shows them, because requests may still contain them."""
     before = [path for path, is_secret in write_only_marks(old.schema).items() if is_secret]
     after = {path for path, is_secret in write_only_marks(new.schema).items() if is_secret}
@@ -70,7 +70,11 @@ def _renamed_secrets(secrets: list[Path], old: TemplateContent, new: TemplateCon
     before, after = _values_by_field(old), _values_by_field(new)
     marks = write_only_marks(new.schema)
     for field in sorted(before.keys() & after.keys()):
-        dropped = [one for one in secrets if _reads(before[field], one) and not _reads(after[field], one)]
+        dropped = [
+            one
+            for one in secrets
+            if _reads_secret(before[field], one) and not _reads_secret(after[field], one)
+        ]
         added = after[field] - before[_WHOLE]
         unmarked = sorted(
             path for path in added if path[0] not in FROM_TIDINGS and not is_within(path, marks)
@@ -95,7 +99,7 @@ def _values_by_field(content: TemplateContent) -> dict[str, set[Path]]:
     }
 
 
-def _reads(values: set[Path], secret: Path) -> bool:
+def _reads_secret(values: set[Path], secret: Path) -> bool:
     return any(is_within(path, [secret]) for path in values)
 
 
@@ -112,7 +116,7 @@ def _when_ambiguous(old: WhenAmbiguous, new: WhenAmbiguous) -> Iterator[str]:
     )
 
 
-def _expiry(old: ExpiresAfter | None, new: ExpiresAfter | None) -> Iterator[str]:
+def _describe_relaxed_expiry(old: ExpiresAfter | None, new: ExpiresAfter | None) -> Iterator[str]:
     if old is None:
         return
     if new is None:
@@ -139,7 +143,7 @@ def _is_longer(old: ExpiresAfter, new: ExpiresAfter) -> bool:
         return False
 
 
-def _fallback(old: TemplateContent, new: TemplateContent) -> Iterator[str]:
+def _describe_lost_fallback(old: TemplateContent, new: TemplateContent) -> Iterator[str]:
     if old.fallback and not new.fallback and old.fallback.channel not in (new.channels or ()):
         yield (
             f"the fallback to {old.fallback.channel} is removed, so users whom the first channels do not "

@@ -91,7 +91,7 @@ class TemplateStore(SqlStore):
     ) -> list[TemplateSummary]:
         """At most `limit` templates by id. `search` finds text in ids, subjects and titles."""
         rows = await self._database.fetch(_PAGE, archived, after, category, channel, search, limit, partial)
-        return [_summary(row) for row in rows]
+        return [_build_summary(row) for row in rows]
 
     async def matching(self, *, ids: str, words: str) -> list[tuple[str, int]]:
         """The ids and versions of templates in use whose id or compiled text matches a regular expression."""
@@ -115,7 +115,7 @@ class TemplateStore(SqlStore):
         return [msgspec.convert(dict(row), TemplateVersion) for row in rows]
 
 
-def _summary(row: asyncpg.Record) -> TemplateSummary:
+def _build_summary(row: asyncpg.Record) -> TemplateSummary:
     channels = [one for one in row["channels"] if known(one, Channel)]
     return msgspec.convert({**row, "channels": channels}, TemplateSummary)
 

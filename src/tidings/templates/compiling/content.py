@@ -88,7 +88,7 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
     nothing else. The sources decide how long it takes.
     """
     parts = {name: prepared_source(source, markup=True) for name, source in partials.items()}
-    sources = {locale: _readable(local) for locale, local in content.content.items()}
+    sources = {locale: _prepare_sources(local) for locale, local in content.content.items()}
     if faults := TemplateReader(sources, parts).faults():
         return faults
     compiler = _Compiler(parts, content.category)
@@ -133,7 +133,7 @@ def declared_variables(schema: Mapping[str, Any] | None) -> set[str]:
     return names
 
 
-def _readable(local: LocalContent) -> LocalContent:
+def _prepare_sources(local: LocalContent) -> LocalContent:
     changed: dict[str, Any] = {}
     for channel in Channel:
         if source := local.on(channel):
@@ -160,24 +160,24 @@ class _Compiler:
 
     def local(self, locale: str, local: LocalContent) -> LocalForms:
         made: dict[str, Any] = {
-            channel: self._form((locale, channel), source)
+            channel: self._compile_form((locale, channel), source)
             for channel in Channel
             if (source := local.on(channel))
         }
         return LocalForms(**made)
 
-    def _form(self, target: LocaleAndChannel, source: Source) -> Form:
+    def _compile_form(self, target: LocaleAndChannel, source: Source) -> Form:
         written = source.fields()
         sources = {
-            field: text if field == "markdown" else self._expanded(target, field, text)
+            field: text if field == "markdown" else self._expand_field(target, field, text)
             for field, text in written.items()
         }
         if sources.keys().isdisjoint(PAGE_FIELDS):
             sources.pop("preheader", None)
             return source.compiled(sources)
-        return self._email(target, source, sources, written)
+        return self._compile_email(target, source, sources, written)
 
-    def _email(
+    def _compile_email(
         self, target: LocaleAndChannel, source: Source, sources: dict[str, str], written: Mapping[str, str]
     ) -> Form:
         """The form with MJML or Markdown translated, CSS inlined, the preheader in the page, and a text.
@@ -191,15 +191,15 @@ class _Compiler:
                 sources["html"], sheet, lost = translate_mjml(mjml)
             except MjmlError as error:
                 message = _with_origin(str(error), written["mjml"], self._partials)
-                sources["html"] = self._fault(target, "mjml", message)
+                sources["html"] = self._record_fault(target, "mjml", message)
         if "markdown" in sources:
             html, remarks = self._from_markdown(target, sources)
         else:
-            html, remarks = self._styled(target, sources["html"], sheet), []
+            html, remarks = self._inline_styles(target, sources["html"], sheet), []
         if "text" not in sources:
             sources["text"], exact = text_from_html(html)
         sources["html"] = _with_preheader(html, preheader) if preheader else html
-        ignored = [*remarks, *self._ignored(html, mjml or "", lost)]
+        ignored = [*remarks, *self._describe_ignored_mjml(html, mjml or "", lost)]
         return msgspec.structs.replace(source.compiled(sources), text_late=not exact, ignored=ignored)
 
     def _from_markdown(self, target: LocaleAndChannel, sources: dict[str, str]) -> tuple[str, list[str]]:
@@ -211,12 +211,12 @@ class _Compiler:
                 sources["text"] = self._pages.text_with_foot(sources["text"], locale)
         except MjmlError as error:
             problem = _with_origin(str(error), f'{{% extends "{LAYOUT}" %}}', self._partials)
-            return self._fault(target, "markdown", problem), []
+            return self._record_fault(target, "markdown", problem), []
         except (MarkdownError, ExpansionError, NestedTooDeep) as error:
-            return self._fault(target, "markdown", str(error)), []
+            return self._record_fault(target, "markdown", str(error)), []
         return page.html, page.remarks
 
-    def _ignored(self, html: str, mjml: str, lost: list[str]) -> Iterator[str]:
+    def _describe_ignored_mjml(self, html: str, mjml: str, lost: list[str]) -> Iterator[str]:
         found = list(scan_markup(mjml))
         paths = zip(found, branches(found, mjml), strict=True)
         if any(piece.name == "mj-style" and path != "/" for piece, path in paths):
@@ -238,19 +238,19 @@ class _Compiler:
                 "Write it among the other MJML elements, or insert it with {% include %}"
             )
 
-    def _styled(self, target: LocaleAndChannel, html: str, sheet: str | None) -> str:
+    def _inline_styles(self, target: LocaleAndChannel, html: str, sheet: str | None) -> str:
         try:
             return inline_css(html, sheet)
         except NestedTooDeep as error:
-            return self._fault(target, "html" if sheet is None else "mjml", str(error))
+            return self._record_fault(target, "html" if sheet is None else "mjml", str(error))
 
-    def _expanded(self, target: LocaleAndChannel, field: str, source: str) -> str:
+    def _expand_field(self, target: LocaleAndChannel, field: str, source: str) -> str:
         try:
             return self.expansion.expand(source)
         except ExpansionError as error:
-            return self._fault(target, field, str(error))
+            return self._record_fault(target, field, str(error))
 
-    def _fault(self, target: LocaleAndChannel, field: str, problem: str) -> str:
+    def _record_fault(self, target: LocaleAndChannel, field: str, problem: str) -> str:
         locale, channel = target
         message = f"{channel}.{field} ({locale}), {problem}"
         self.faults.append(Fault(path=field_path(locale, channel, field), message=message))
@@ -281,9 +281,9 @@ def _with_origin(message: str, source: str, partials: Mapping[str, str]) -> str:
     line, text = split_line_number(message)
     if line is None:
         return message
-    marked = {name: "".join(_marked(partial, name)) for name, partial in partials.items()}
+    marked = {name: "".join(_mark_line_origins(partial, name)) for name, partial in partials.items()}
     try:
-        lines = Expansion(marked).expand("".join(_marked(source, ""))).split("\n")
+        lines = Expansion(marked).expand("".join(_mark_line_origins(source, ""))).split("\n")
     except ExpansionError:  # with its marks the source is too long
         return message
     # A line with nothing but tags has no mark, and follows the line before.
@@ -294,7 +294,7 @@ def _with_origin(message: str, source: str, partials: Mapping[str, str]) -> str:
     return message
 
 
-def _marked(source: str, name: str) -> Iterator[str]:
+def _mark_line_origins(source: str, name: str) -> Iterator[str]:
     """The source, with a mark of its name and line number before the first letter of each line of text.
 
     Spaces stay at the ends of a text, because tags may trim them.

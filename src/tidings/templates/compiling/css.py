@@ -61,7 +61,10 @@ def inline_css(source: str, sheet: str | None = None) -> str:
     if not any(sheets):
         return source
     tokens = Tokens(source + "".join(sheets))
-    hidden, elements = [tokens.hide_all(each) for each in sheets], "".join(_shadow(found, source, paths))
+    hidden, elements = (
+        [tokens.hide_all(each) for each in sheets],
+        "".join(_build_shadow_elements(found, source, paths)),
+    )
     for text, path in own if sheet is None else [(hidden[0], "/")]:
         rules = TAGS.sub(lambda tag: "x" if tag[0].startswith("{{") else "", text)
         hidden.append(probes(rules, "nowhere" if "{%" in text else path))
@@ -70,12 +73,12 @@ def inline_css(source: str, sheet: str | None = None) -> str:
         styles.feed(_INLINER.inline("".join(f"<style>{each}</style>" for each in hidden) + elements))
     except InlineError:  # a style sheet that cannot be read is left to the mail clients
         return source
-    written, at, whole = [], 0, not (prints_markup(source) or any(map(_varies, found)))
+    written, at, whole = [], 0, not (prints_markup(source) or any(map(_has_varying_attribute, found)))
     for number, style in sorted(styles.by_element.items()):
         kept = certain(style)
         whole &= kept == style
         if kept:
-            begin, end, text = _styled(found[number], kept, tokens)
+            begin, end, text = _build_style_edit(found[number], kept, tokens)
             written += [source[at:begin], text]
             at = end
     html = "".join([*written, source[at:]])
@@ -95,7 +98,7 @@ class _Styles(HTMLParser):
             self.by_element[int(number)] = style
 
 
-def _shadow(found: list[Piece], source: str, paths: list[str]) -> Iterator[str]:
+def _build_shadow_elements(found: list[Piece], source: str, paths: list[str]) -> Iterator[str]:
     """The elements without text. Those that are to be styled carry their position in `found`."""
     depth, (moving, optional) = 0, unsettled(found, source)
     for number, piece in enumerate(found):
@@ -118,11 +121,11 @@ def _shadow_head(piece: Piece, number: int, *, optional: bool) -> str:
     kept += [] if "" in given else [f' {name}=""' for name in varying]
     varying |= _SELECTED_BY if optional else set()
     kept += [f' {VARIES}="{escape(" ".join(varying))}"'] if varying else []
-    kept += [] if _varies(piece) else [f' {_MARK}="{number}"']
+    kept += [] if _has_varying_attribute(piece) else [f' {_MARK}="{number}"']
     return "".join([*kept, "/" if piece.head.endswith("/") else ""])
 
 
-def _varies(piece: Piece) -> bool:
+def _has_varying_attribute(piece: Piece) -> bool:
     return "{" in piece.head and any(map(_selects_differently, piece.attributes()))
 
 
@@ -135,16 +138,16 @@ def _selects_differently(attribute: Attribute) -> bool:
     )
 
 
-def _styled(piece: Piece, style: str, tokens: Tokens) -> tuple[int, int, str]:
+def _build_style_edit(piece: Piece, style: str, tokens: Tokens) -> tuple[int, int, str]:
     """Where the style goes in the source, and the attribute to put there: what was written comes last."""
     style = style.strip().removesuffix(";")
     for attribute in piece.attributes():
         if attribute.name == "style" and attribute.value:
             quote = attribute.quote or _QUOTE
-            found = tokens.restore(_escaped(style, quote))
+            found = tokens.restore(_escape_style(style, quote))
             return attribute.begin, attribute.end, f"style={quote}{found}; {attribute.text}{quote}"
-    return piece.head_begin, piece.head_begin, f' style="{tokens.restore(_escaped(style, _QUOTE))}"'
+    return piece.head_begin, piece.head_begin, f' style="{tokens.restore(_escape_style(style, _QUOTE))}"'
 
 
-def _escaped(style: str, quote: str) -> str:
+def _escape_style(style: str, quote: str) -> str:
     return style.replace("&", "&amp;").replace(quote, _ENTITIES[quote])

@@ -64,7 +64,7 @@ class Expansion:
         """
         self._steps, left, expanded = 0, MAX_EXPANDED, []
         try:
-            for piece in self._pieces(source, ()):
+            for piece in self._expand_source(source, ()):
                 if (left := left - len(piece)) < 0:
                     raise ExpansionError(f"with its partials, it is longer than {MAX_EXPANDED:,} characters")
                 expanded.append(piece)
@@ -72,25 +72,25 @@ class Expansion:
             raise ExpansionError("its blocks and partials are nested too deeply") from None
         return "".join(expanded)
 
-    def _pieces(self, source: str, trail: tuple[str, ...]) -> Iterator[str]:
+    def _expand_source(self, source: str, trail: tuple[str, ...]) -> Iterator[str]:
         """The expanded source, piece by piece. `trail`: the partials that led here, outermost first."""
-        nodes = _parse(source)
-        layout, nodes = _layout(nodes)
+        nodes = _parse_nodes(source)
+        layout, nodes = _split_off_layout(nodes)
         overrides: dict[str, list[_Block]] = {}
-        _collect(nodes, overrides)
+        _collect_blocks(nodes, overrides)
         while layout is not None:
-            yield from self._write(_silent(nodes), trail, overrides)
-            source, trail = self._partial(layout, trail)
-            layout, nodes = _layout(_parse(source))
-            _collect(nodes, overrides)
-        yield from self._write(nodes, trail, overrides)
+            yield from self._write_nodes(_keep_silent_statements(nodes), trail, overrides)
+            source, trail = self._enter_partial(layout, trail)
+            layout, nodes = _split_off_layout(_parse_nodes(source))
+            _collect_blocks(nodes, overrides)
+        yield from self._write_nodes(nodes, trail, overrides)
 
-    def _step(self) -> None:
+    def _count_step(self) -> None:
         self._steps += 1
         if self._steps > MAX_STEPS:
             raise ExpansionError(f"it uses more than {MAX_STEPS:,} partials and blocks")
 
-    def _write(
+    def _write_nodes(
         self,
         nodes: Sequence[_Node],
         trail: tuple[str, ...],
@@ -111,9 +111,9 @@ class Expansion:
     def _write_block(
         self, versions: Sequence[_Block], trail: tuple[str, ...], overrides: _Overrides
     ) -> Iterator[str]:
-        self._step()
+        self._count_step()
         block, *behind = versions
-        inside = self._write(block.inside, trail, overrides, behind)
+        inside = self._write_nodes(block.inside, trail, overrides, behind)
         if any(isinstance(node, str) and Statement(node).word in _BINDING for node in block.inside):
             # The names that a block binds are its own.
             yield "{% with %}"
@@ -127,32 +127,32 @@ class Expansion:
         if statement.word == "include":
             name = _name_in(tag, _NAMED.fullmatch, "partial")
             if name in self._partials or not statement.rest.endswith("ignore missing"):
-                source, deeper = self._partial(name, trail)
-                yield from self._pieces(source, deeper)
+                source, deeper = self._enter_partial(name, trail)
+                yield from self._expand_source(source, deeper)
             return
         if statement.word in {"import", "from"}:
-            self._imported(tag, trail)
+            self._record_import(tag, trail)
         elif statement.word == "extends":
             raise ExpansionError(f"{tag} must come before every other tag")
         yield tag
 
-    def _imported(self, tag: str, trail: tuple[str, ...]) -> None:
+    def _record_import(self, tag: str, trail: tuple[str, ...]) -> None:
         name = _name_in(tag, _IMPORTED.fullmatch, "partial")
-        source, deeper = self._partial(name, trail)
+        source, deeper = self._enter_partial(name, trail)
         outside, self.used = self.used, {name: source}
-        for _ in self._pieces(source, deeper):  # its own partials are used as well
+        for _ in self._expand_source(source, deeper):  # its own partials are used as well
             pass
         self.imported |= self.used.keys()
         self.used = {**outside, **self.used}
 
-    def _partial(self, name: str, trail: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+    def _enter_partial(self, name: str, trail: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
         if name in trail:
             raise ExpansionError(f"the partial {name} includes itself: {' > '.join((*trail, name))}")
         if name not in self._partials:
             raise ExpansionError(f"the partial {name} does not exist")
         if len(trail) == MAX_DEPTH:
             raise ExpansionError(f"its partials are nested more than {MAX_DEPTH} levels deep")
-        self._step()
+        self._count_step()
         self.used[name] = self._partials[name]
         return self._partials[name], (*trail, name)
 
@@ -163,12 +163,12 @@ def _name_in(tag: str, match: Callable[[str], re.Match[str] | None], kind: str) 
     return found[1] or found[2] or ""
 
 
-def _parse(source: str) -> list[_Node]:
+def _parse_nodes(source: str) -> list[_Node]:
     """Text and tags, with what stands in a block inside its block. The blocks of a source are closed."""
     top: list[_Node] = []
     open_blocks: list[_Block] = []
     inside = top
-    for piece in _trimmed(source):
+    for piece in _split_and_trim_source(source):
         statement = Statement(piece) if is_statement(piece) else None
         if statement and statement.word == "block":
             block = _Block(statement.rest.split()[0])
@@ -183,7 +183,7 @@ def _parse(source: str) -> list[_Node]:
     return top
 
 
-def _trimmed(source: str) -> list[str]:
+def _split_and_trim_source(source: str) -> list[str]:
     """Text and tags in turn, text first. Spaces that the tags' `-` signs trim are gone, and so are the signs.
 
     A sign trims no further than to the next tag, and never what another source puts there.
@@ -202,7 +202,7 @@ def _trimmed(source: str) -> list[str]:
     return pieces
 
 
-def _layout(nodes: list[_Node]) -> tuple[str | None, list[_Node]]:
+def _split_off_layout(nodes: list[_Node]) -> tuple[str | None, list[_Node]]:
     """The name of the layout that the source extends, and the rest of the source."""
     for at, node in enumerate(nodes):
         if isinstance(node, str) and not node.startswith(("{%", "{{")):
@@ -213,14 +213,14 @@ def _layout(nodes: list[_Node]) -> tuple[str | None, list[_Node]]:
     return None, nodes
 
 
-def _collect(nodes: Sequence[_Node], overrides: dict[str, list[_Block]]) -> None:
+def _collect_blocks(nodes: Sequence[_Node], overrides: dict[str, list[_Block]]) -> None:
     for node in nodes:
         if isinstance(node, _Block):
             overrides.setdefault(node.name, []).append(node)
-            _collect(node.inside, overrides)
+            _collect_blocks(node.inside, overrides)
 
 
-def _silent(nodes: Sequence[_Node]) -> list[_Node]:
+def _keep_silent_statements(nodes: Sequence[_Node]) -> list[_Node]:
     """Statements beside the blocks of a source that extends a layout: they set names and print nothing."""
     kept: list[_Node] = []
     until, printing = "", False

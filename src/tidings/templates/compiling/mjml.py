@@ -52,7 +52,7 @@ def translate_mjml(source: str) -> tuple[str, str, list[str]]:
     """
     tokens = Tokens(source)
     bare, sheet = _without_inline_styles(source)
-    hidden = "".join(_hidden(bare, tokens))
+    hidden = "".join(_hide_tags_and_html(bare, tokens))
     try:
         html = mrml.to_html(hidden, _INCLUDES, _OPTIONS).content
     except OSError as error:  # what mrml raises for anything it cannot read
@@ -85,7 +85,7 @@ def _without_inline_styles(source: str) -> tuple[str, str]:
     return "".join([*kept, source[at:]]), "\n".join(sheet)
 
 
-def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
+def _hide_tags_and_html(source: str, tokens: Tokens) -> Iterator[str]:
     """The source with tags and HTML as words, and elements that html need not close (`<br>`) closed."""
     inside, at, depth = "", 0, 0
     same_word = cache(tokens.hide)  # mrml compares the names of classes and fonts
@@ -97,13 +97,13 @@ def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
         at = piece.end
         written = source[piece.begin : piece.end]
         if piece.kind == "tag":
-            yield _word(written, tokens, bare=bool(inside))
+            yield _hide_tag(written, tokens, bare=bool(inside))
             continue
         if inside and not piece.name.startswith("mj-"):
-            yield tokens.hide(_closed(piece, written))
+            yield tokens.hide(_close_empty_element(piece, written))
             continue
         if piece.name.startswith("mj-"):
-            _known(piece.name, source, piece.begin)
+            _require_supported_element(piece.name, source, piece.begin)
             depth += {"start": 0 if written.endswith("/>") else 1, "end": -1}.get(piece.kind, 0)
             if depth > MAX_DEPTH:
                 line = source.count("\n", 0, piece.begin) + 1
@@ -114,30 +114,34 @@ def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
             inside = ""
         elif piece.kind == "start" and piece.name in VOID and not written.endswith("/>"):
             written = f"{written.removesuffix('>')}/>"
-        written = TAGS.sub(lambda tag: _word(tag[0], tokens, bare=True), written)
-        yield _VALUE.sub(lambda value: _protected(value[0], same_word), written) if piece.head else written
+        written = TAGS.sub(lambda tag: _hide_tag(tag[0], tokens, bare=True), written)
+        yield (
+            _VALUE.sub(lambda value: _protect_attribute_value(value[0], same_word), written)
+            if piece.head
+            else written
+        )
     yield source[at:]
 
 
-def _closed(piece: Piece, written: str) -> str:
+def _close_empty_element(piece: Piece, written: str) -> str:
     """The piece as HTML, in which `<td/>` would stay open."""
     is_empty = piece.kind == "start" and piece.name not in VOID and written.endswith("/>")
     return f"{written[:-2]}></{piece.name}>" if is_empty else written
 
 
-def _protected(value: str, hide: Callable[[str], str]) -> str:
+def _protect_attribute_value(value: str, hide: Callable[[str], str]) -> str:
     """A value in quotes, with words for the characters that mrml would escape with a backslash."""
     text = _ESCAPED.sub(lambda found: hide(found[0].replace('"', "&quot;")), value[1:-1])
     return f'"{text}"'
 
 
-def _word(tag: str, tokens: Tokens, *, bare: bool) -> str:
+def _hide_tag(tag: str, tokens: Tokens, *, bare: bool) -> str:
     if tag.startswith("{#"):
         return ""
     return tokens.hide(tag) if bare else f"<!--{tokens.hide(tag)}-->"
 
 
-def _known(name: str, source: str, begin: int) -> None:
+def _require_supported_element(name: str, source: str, begin: int) -> None:
     if name not in _WITH_TEXT and name not in _WITHOUT_TEXT:
         line = source.count("\n", 0, begin) + 1
         hint = ". Use {% include %} instead" if name == "mj-include" else ""
@@ -151,7 +155,7 @@ def _error_message(message: str, hidden: str, tokens: Tokens) -> str:
     text = _POSITION.sub("", message)
     if found and found[1]:
         before = hidden.encode()[: int(found[1])].decode(errors="ignore")
-        return f"line {_lines(before, tokens)}: {text}"
+        return f"line {_find_source_line(before, tokens)}: {text}"
     return _xml_error(hidden, tokens) or text
 
 
@@ -162,10 +166,10 @@ def _xml_error(hidden: str, tokens: Tokens) -> str | None:
         parser.Parse(_ENTITY.sub("", hidden), True)
     except expat.ExpatError as error:
         before = "\n".join(hidden.split("\n")[: error.lineno])
-        return f"line {_lines(before, tokens)}: {_XML_PLACE.sub('', str(error))}; MJML is XML"
+        return f"line {_find_source_line(before, tokens)}: {_XML_PLACE.sub('', str(error))}; MJML is XML"
     return None
 
 
-def _lines(before: str, tokens: Tokens) -> int:
+def _find_source_line(before: str, tokens: Tokens) -> int:
     """The line of the source on which the hidden source's beginning `before` ends."""
     return tokens.restore(before).count("\n") + 1

@@ -27,14 +27,14 @@ def compile_checked(content: TemplateContent, partials: Mapping[str, str]) -> Co
         Unprocessable: `invalid_template` where a part is missing or does not fit another,
             `template_does_not_compile` with the line where the source is wrong.
     """
-    _refuse_invalid([*_unfit(content), *_unfit_channels(content), *_wrong_data(content)])
+    _refuse_invalid([*_find_content_faults(content), *_unfit_channels(content), *_wrong_data(content)])
     compiled = compile_content(content, partials)
     if not isinstance(compiled, Compiled):
         raise _does_not_compile(field_faults(compiled))
     length = len(msgspec.json.encode(compiled.forms))
     if length > MAX_COMPILED:
         message = f"with its partials, it has {length:,} bytes. The limit is {MAX_COMPILED:,}"
-        raise _does_not_compile([_fault("$.content", message)])
+        raise _does_not_compile([_build_fault("$.content", message)])
     _refuse_invalid(list(_unfit_expiry(content, compiled)))
     return compiled
 
@@ -72,17 +72,21 @@ def field_faults(faults: Sequence[Fault]) -> list[FieldFault]:
 def _refuse_invalid(faults: list[FieldFault]) -> None:
     if faults:
         raise Unprocessable(
-            f"The template is not valid: {_words(faults)}", code="invalid_template", errors=faults
+            f"The template is not valid: {_join_fault_messages(faults)}",
+            code="invalid_template",
+            errors=faults,
         )
 
 
 def _does_not_compile(broken: list[FieldFault]) -> Unprocessable:
     return Unprocessable(
-        f"The template does not compile: {_words(broken)}", code="template_does_not_compile", errors=broken
+        f"The template does not compile: {_join_fault_messages(broken)}",
+        code="template_does_not_compile",
+        errors=broken,
     )
 
 
-def _unfit(content: TemplateContent) -> Iterator[FieldFault]:
+def _find_content_faults(content: TemplateContent) -> Iterator[FieldFault]:
     """Parts that are missing, or do not fit another part."""
     by_locale = {
         locale: {channel for channel in Channel if local.on(channel)}
@@ -90,33 +94,33 @@ def _unfit(content: TemplateContent) -> Iterator[FieldFault]:
     }
     for locale, channels in by_locale.items():
         if not channels:
-            yield _fault(
+            yield _build_fault(
                 f"$.content.{locale}", f"{locale} has no content. Add {', '.join(Channel)} or several of them"
             )
     for locale, channel, source in iter_forms(content.content):
         for field, message in source.faults():
-            yield _fault(f"$.content.{locale}.{channel}{field}", f"the {channel} ({locale}) {message}")
+            yield _build_fault(f"$.content.{locale}.{channel}{field}", f"the {channel} ({locale}) {message}")
     if (default := content.default_locale) not in by_locale:
-        yield _fault("$.default_locale", f"the default locale {default} has no content")
+        yield _build_fault("$.default_locale", f"the default locale {default} has no content")
         return
     for channel in sorted(set().union(*by_locale.values()) - by_locale[default]):
         message = f"the default locale {default} has no {channel}, but other locales have it"
-        yield _fault(f"$.content.{default}", message)
+        yield _build_fault(f"$.content.{default}", message)
 
 
 def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
     named = [(f"$.channels[{at}]", channel) for at, channel in enumerate(content.channels or ())]
     if content.fallback:
         if not named:
-            yield _fault("$.fallback", "a `fallback` needs `channels`. Name the channels to try first")
+            yield _build_fault("$.fallback", "a `fallback` needs `channels`. Name the channels to try first")
         named.append(("$.fallback.channel", content.fallback.channel))
     written, seen = {channel for _, channel, _ in iter_forms(content.content)}, set[Channel]()
     for field, channel in named:
         if channel in seen:
-            yield _fault(field, f"{channel} is named twice in `channels` and `fallback`")
+            yield _build_fault(field, f"{channel} is named twice in `channels` and `fallback`")
         elif channel not in written:
             advice = "Add some, or change `channels` and `fallback`"
-            yield _fault(field, f"the template chooses {channel}, but has no content for it. {advice}")
+            yield _build_fault(field, f"the template chooses {channel}, but has no content for it. {advice}")
         seen.add(channel)
 
 
@@ -125,26 +129,28 @@ def _unfit_expiry(content: TemplateContent, compiled: Compiled) -> Iterator[Fiel
     if not expiry:
         return
     if len(expiry.amounts) != 1:
-        yield _fault("$.expires_after", f"`expires_after` needs exactly one of {', '.join(UNITS)}")
+        yield _build_fault("$.expires_after", f"`expires_after` needs exactly one of {', '.join(UNITS)}")
         return
     field, name = f"$.expires_after.{next(iter(expiry.amounts))}", expiry.variable
     if lacks_expiry_variable(content, compiled):
         advice = "Add it to the schema, or change `expires_after`"
-        yield _fault(field, f"`expires_after` names `{name}`, which the template does not require. {advice}")
+        yield _build_fault(
+            field, f"`expires_after` names `{name}`, which the template does not require. {advice}"
+        )
     elif name is None or name in content.sample:
         try:
             expiry.lifetime(content.sample)
         except UnusableExpiry as error:
             if name is None:
-                yield _fault(field, f"`expires_after` {error}")
+                yield _build_fault(field, f"`expires_after` {error}")
             else:
-                yield _fault(f"$.sample.{name}", f"`{name}` of the sample is the expiry, and {error}")
+                yield _build_fault(f"$.sample.{name}", f"`{name}` of the sample is the expiry, and {error}")
 
 
 def _wrong_data(content: TemplateContent) -> list[FieldFault]:
     """Faults in the schema, and in a sample that does not fit it."""
     unstorable = [
-        _fault(f"$.{name}", f"the {name} {NUL}")
+        _build_fault(f"$.{name}", f"the {name} {NUL}")
         for name, value in (("schema", content.schema), ("sample", content.sample))
         if _holds_nul(value)
     ]
@@ -154,7 +160,7 @@ def _wrong_data(content: TemplateContent) -> list[FieldFault]:
     if faults or not content.sample:
         return field_faults(faults)
     return [
-        _fault(
+        _build_fault(
             fault.path.replace("$.variables", "$.sample", 1),
             f"{_within_sample(fault.path)} does not match the schema: {fault.message}",
         )
@@ -175,9 +181,9 @@ def _holds_nul(value: object) -> bool:
     return isinstance(value, list) and any(map(_holds_nul, value))
 
 
-def _fault(field: str, message: str) -> FieldFault:
+def _build_fault(field: str, message: str) -> FieldFault:
     return FieldFault(field=field, message=message)
 
 
-def _words(faults: Sequence[FieldFault]) -> str:
+def _join_fault_messages(faults: Sequence[FieldFault]) -> str:
     return "; ".join(fault.message for fault in faults)

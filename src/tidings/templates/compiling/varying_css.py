@@ -83,7 +83,7 @@ def branches(found: Sequence[Piece], source: str) -> Iterator[str]:
 
 def probes(sheet: str, branch: str) -> str:
     """A style sheet with a probe in place of each rule. The rules are only certain inside `branch`."""
-    return _RULE.sub(lambda rule: _probe(rule, branch), _COMMENT.sub("", sheet))
+    return _RULE.sub(lambda rule: _build_probe_rule(rule, branch), _COMMENT.sub("", sheet))
 
 
 def certain(style: str) -> str:
@@ -91,39 +91,51 @@ def certain(style: str) -> str:
     if _PROBE not in style:
         return style
     declarations = [one.strip() for one in _DECLARATION.findall(style) if one.strip()]
-    marked = {_name(one).removeprefix(_PROBE) for one in declarations if one.startswith(_PROBE)}
+    marked = {
+        _parse_property_name(one).removeprefix(_PROBE) for one in declarations if one.startswith(_PROBE)
+    }
     shorthands = {short for name in marked for short in _set_by(name)}
-    kept = (one for one in declarations if not one.startswith(_PROBE) and _name(one) not in shorthands)
-    return ";".join(one for one in kept if marked.isdisjoint(_set_by(_name(one))))
+    kept = (
+        one
+        for one in declarations
+        if not one.startswith(_PROBE) and _parse_property_name(one) not in shorthands
+    )
+    return ";".join(one for one in kept if marked.isdisjoint(_set_by(_parse_property_name(one))))
 
 
-def _probe(rule: re.Match[str], branch: str) -> str:
-    marks = "".join(f"{_PROBE}{_name(one)}:1;" for one in _DECLARATION.findall(rule[2]) if ":" in one)
-    selectors = [wider for one in _SELECTOR.findall(rule[1]) for wider in _widened(one.strip())]
+def _build_probe_rule(rule: re.Match[str], branch: str) -> str:
+    marks = "".join(
+        f"{_PROBE}{_parse_property_name(one)}:1;" for one in _DECLARATION.findall(rule[2]) if ":" in one
+    )
+    selectors = [wider for one in _SELECTOR.findall(rule[1]) for wider in _widen_selector(one.strip())]
     if branch != "/":
         selectors += [f'{one.strip()}:not([{BRANCH}^="{branch}"])' for one in _SELECTOR.findall(rule[1])]
     return f"{','.join(selectors)}{{{marks}}}" if selectors else ""
 
 
-def _widened(selector: str) -> list[str]:
+def _widen_selector(selector: str) -> list[str]:
     """Selectors for the elements that `selector` might select because one of its parts varies."""
     alone = _SIBLING.sub(lambda found: found[0] if found[1] is None else f"{found[1]}[{MOVES}]", selector)
     parts = list(_PART.finditer(alone))[:_MAX_PARTS]
-    wider = [f"{_either(alone[: one.start()])}{_varying(one)}{_either(alone[one.end() :])}" for one in parts]
-    return wider if alone == selector else [*wider, _either(alone)]
+    wider = [
+        f"{_allow_varying_parts(alone[: one.start()])}{_build_varying_selector(one)}"
+        f"{_allow_varying_parts(alone[one.end() :])}"
+        for one in parts
+    ]
+    return wider if alone == selector else [*wider, _allow_varying_parts(alone)]
 
 
-def _either(selector: str) -> str:
+def _allow_varying_parts(selector: str) -> str:
     # The inliner does not know `:is(a, b)`, which means the same.
-    return _PART.sub(lambda part: f":not(:not({part[0]},{_varying(part)}))", selector)
+    return _PART.sub(lambda part: f":not(:not({part[0]},{_build_varying_selector(part)}))", selector)
 
 
-def _varying(part: re.Match[str]) -> str:
+def _build_varying_selector(part: re.Match[str]) -> str:
     attribute = part["attribute"] or {".": "class", "#": "id"}.get(part["part"][0])
     return f"[{VARIES}~={attribute}]" if attribute else f"[{MOVES}]"
 
 
-def _name(declaration: str) -> str:
+def _parse_property_name(declaration: str) -> str:
     name = declaration.partition(":")[0].strip().lower()
     return "border" if _BORDER.match(name) else name  # `border-color` and `border-top` overlap
 

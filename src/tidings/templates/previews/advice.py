@@ -21,15 +21,15 @@ def render_warnings(
     reader = TemplateReader(template.forms, template.partials)
     sizes = (size_warnings(rendered.on(channel), tag, channel) for channel, tag in rendered.locales.items())
     return [
-        *_unused(template, reader, variables),
-        *_forms(template, reader, rendered, required=required_category),
+        *_warn_about_unused_variables(template, reader, variables),
+        *_warn_about_forms(template, reader, rendered, required=required_category),
         *reader.warnings(rendered.locales),
         *not_compiled({locale: template.forms[locale] for locale in rendered.locales.values()}),
         *(warning for found in sizes for warning in found),
     ]
 
 
-def _unused(
+def _warn_about_unused_variables(
     template: CompiledTemplate, reader: TemplateReader, variables: Mapping[str, Any]
 ) -> Iterator[RenderWarning]:
     used = reader.used_variables() - PROVIDED
@@ -42,7 +42,7 @@ def _unused(
         )
 
 
-def _forms(
+def _warn_about_forms(
     template: CompiledTemplate, reader: TemplateReader, rendered: Rendered, *, required: bool
 ) -> Iterator[RenderWarning]:
     for channel, locale in rendered.locales.items():

@@ -34,26 +34,28 @@ def missing_defaults(template: CompiledTemplate, sample: Mapping[str, Any]) -> I
     person = values[PERSON] if isinstance(values[PERSON], dict) else {}
     renderer = Renderer()
     for locale, channel, form in [*iter_forms(template.forms)][: MAX_RENDERINGS // (len(names) + 1)]:
-        other_errors = _errors(renderer, template, values, locale, channel)
+        other_errors = _collect_render_errors(renderer, template, values, locale, channel)
         generated = {"text"} if getattr(form, "text_made", False) else set()
         written = [written_field(form, part) for part in form.fields() if part not in generated]
         for name in names:
             if (name, channel) == ("email", Channel.EMAIL):  # users without an address get no email
                 continue
-            lacking = {**values, PERSON: _without(person, name)}
-            errors = _errors(renderer, template, lacking, locale, channel) - other_errors
+            lacking = {**values, PERSON: _clear_field(person, name)}
+            errors = _collect_render_errors(renderer, template, lacking, locale, channel) - other_errors
             failed = {error.split()[0] for error in errors}
             yield from (
-                _warning(name, locale, channel, part) for part in written if f"{channel}.{part}" in failed
+                _build_warning(name, locale, channel, part)
+                for part in written
+                if f"{channel}.{part}" in failed
             )
 
 
-def _without(person: Mapping[str, Any], name: str) -> dict[str, Any]:
+def _clear_field(person: Mapping[str, Any], name: str) -> dict[str, Any]:
     others = {field: value for field, value in person.items() if field != name}
     return {**others, name: None} if name in _NULLABLE else others
 
 
-def _errors(
+def _collect_render_errors(
     renderer: Renderer, template: CompiledTemplate, values: Mapping[str, Any], locale: str, channel: Channel
 ) -> set[str]:
     """The messages of all errors. Each begins with its part, such as `email.subject`."""
@@ -64,7 +66,7 @@ def _errors(
     return set()
 
 
-def _warning(name: str, locale: str, channel: Channel, part: str) -> RenderWarning:
+def _build_warning(name: str, locale: str, channel: Channel, part: str) -> RenderWarning:
     example = "there" if name in {"name", "first_name"} else "…"
     message = (
         f"the {part} ({locale}) fails for users without `{PERSON}.{name}`, and makes a dead letter. "

@@ -43,7 +43,7 @@ class Previews:
         A draft also gets the warnings about its variables that publishing will give. `senders` are the
         only ones that the caller can use; none means all.
         """
-        template, variables = await self._subject(template_id, request)
+        template, variables = await self._load_template_and_variables(template_id, request)
         provided = await self._real_sender(template, variables, senders)
         rendered = await self._processes.run(preview, template, variables, request.locale, provided)
         if not request.draft:
@@ -55,7 +55,7 @@ class Previews:
         self, template_id: str, request: TestRequest, senders: Sequence[str]
     ) -> tuple[RenderedEmail, str]:
         """Render only the email. Also returns the template's category."""
-        template, variables = await self._subject(template_id, request)
+        template, variables = await self._load_template_and_variables(template_id, request)
         provided = await self._real_sender(template, variables, senders)
         email = await self._processes.run(preview_email, template, variables, request.locale, provided)
         return email, template.category
@@ -69,7 +69,7 @@ class Previews:
         sender = await self._emails.sender_variable(template.category, senders)
         return {"sender": sender} if sender else {}
 
-    async def _subject(
+    async def _load_template_and_variables(
         self, template_id: str, request: RenderRequest | TestRequest
     ) -> tuple[CompiledTemplate, dict[str, Any]]:
         """The template to render, and its values: the requested ones, or the sample."""
@@ -87,13 +87,15 @@ class Previews:
         self, template_id: str, request: RenderRequest | TestRequest
     ) -> tuple[CompiledTemplate, dict[str, Any]]:
         if request.source is not None:
-            return await self._compiled(template_id, _UNSTORED, request.source), request.source.sample
+            return await self._compile_template(template_id, _UNSTORED, request.source), request.source.sample
         source = await self._catalogue.source(template_id, version=request.version, draft=request.draft)
         version, sample = source.template.version, source.template.sample
         if not request.draft:
             return await self._catalogue.compiled(template_id, version), sample
-        return await self._compiled(template_id, version, content_of(source.template)), sample
+        return await self._compile_template(template_id, version, content_of(source.template)), sample
 
-    async def _compiled(self, template_id: str, version: int, content: TemplateContent) -> CompiledTemplate:
+    async def _compile_template(
+        self, template_id: str, version: int, content: TemplateContent
+    ) -> CompiledTemplate:
         compiled = await self._processes.run(compile_checked, content, await self._partials.sources())
         return compiled.template(template_id, version, content)

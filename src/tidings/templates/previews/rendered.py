@@ -96,7 +96,7 @@ def preview(
         Unprocessable: `invalid_variables` if values do not match the schema, `missing_variable` if values are
             only missing, otherwise `render_failed`.
     """
-    _check(template, variables)
+    _require_valid_variables(template, variables)
     renderer, faults = Renderer(), list[Fault]()
     values = with_provided(template, {**(provided or {}), **variables})
     contents: dict[Channel, Any] = {}
@@ -109,7 +109,7 @@ def preview(
             if content is not None:
                 contents[channel] = content
     if faults:
-        raise _refusal(template, faults)
+        raise _build_render_error(template, faults)
     rendered = Rendered(
         template_id=template.id,
         version=template.version,
@@ -130,20 +130,21 @@ def preview_email(
     Raises:
         Unprocessable: as `preview`; also `template_lacks_channel`.
     """
-    _check(template, variables)
+    _require_valid_variables(template, variables)
     values = with_provided(template, {**provided, **variables})
     try:
         email = Renderer().render(RenderedEmail, template, values, [locale], PLACEHOLDERS)
     except RenderError as error:
-        raise _refusal(template, error.faults) from error
+        raise _build_render_error(template, error.faults) from error
     if email is None:
         raise Unprocessable(
-            f"{_name(template)} has no content for emails. Add some", code="template_lacks_channel"
+            f"{_describe_template(template)} has no content for emails. Add some",
+            code="template_lacks_channel",
         )
     return email
 
 
-def _check(template: CompiledTemplate, variables: Mapping[str, Any]) -> None:
+def _require_valid_variables(template: CompiledTemplate, variables: Mapping[str, Any]) -> None:
     faults = check_variables(template.schema, variables) if template.schema else []
     if faults:  # the dots that replace a secret need not match the schema
         dots = {json_path([VARIABLES, *path]) for path in hidden_paths(variables)}
@@ -157,15 +158,15 @@ def _check(template: CompiledTemplate, variables: Mapping[str, Any]) -> None:
         )
 
 
-def _name(template: CompiledTemplate) -> str:
+def _describe_template(template: CompiledTemplate) -> str:
     return f"Version {template.version} of {template.id}" if template.version else template.id
 
 
-def _refusal(template: CompiledTemplate, faults: Sequence[Fault]) -> Unprocessable:
+def _build_render_error(template: CompiledTemplate, faults: Sequence[Fault]) -> Unprocessable:
     message = "; ".join(fault.message for fault in faults)
     missing = [fault.variable for fault in faults if fault.variable]
     return Unprocessable(
-        f"{_name(template)} cannot be rendered: {message}{advice_for_missing(missing)}",
+        f"{_describe_template(template)} cannot be rendered: {message}{advice_for_missing(missing)}",
         code="missing_variable" if len(missing) == len(faults) else "render_failed",
         errors=field_faults(faults),
     )

@@ -58,7 +58,7 @@ async def add_template(
 ) -> Response[Template]:
     """Publishes version 1 of a new template, or stores it as a draft. The source must compile."""
     check_new_id(data.id)
-    return _created(await publishing.add(data, draft=draft, actor=request.user.owner))
+    return _build_created_response(await publishing.add(data, draft=draft, actor=request.user.owner))
 
 
 @routes.put(
@@ -107,7 +107,7 @@ async def duplicate_template(
     """
     check_new_id(data.id)
     source = template_id_in(template_id)
-    return _created(await publishing.duplicate(source, data.id, actor=request.user.owner))
+    return _build_created_response(await publishing.duplicate(source, data.id, actor=request.user.owner))
 
 
 @routes.delete(
@@ -227,7 +227,7 @@ async def discard_draft(
     )
 
 
-def _created(added: Template) -> Response[Template]:
+def _build_created_response(added: Template) -> Response[Template]:
     # Relative (RFC 9110, section 10.2.2), so that it is also right behind the gateway's /v1.
     location = f"templates/{added.id}{'?draft=true' if added.state == 'draft' else ''}"
     return tagged(added, status=HTTPStatus.CREATED, location=location)

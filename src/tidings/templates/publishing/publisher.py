@@ -53,7 +53,7 @@ class TemplatePublisher:
 
     async def add(self, new: NewTemplate, *, draft: bool, actor: str, copy_of: str | None = None) -> Template:
         """Add a template, as version 1 or as a draft."""
-        compiled = await self._compile(new.id, new)
+        compiled = await self._compile_content(new.id, new)
         async with self.publishing.add(new.id, actor=actor, publication=publication_of(new)) as held:
             if held is None:
                 raise Conflict(
@@ -64,7 +64,7 @@ class TemplatePublisher:
                 )
             detail = {"copy_of": copy_of} if copy_of else {}
             added = await (held.save_draft if draft else held.publish)(new, compiled, detail)
-        return _advised(added, compiled, replaced=None)
+        return _attach_warnings(added, compiled, replaced=None)
 
     async def put(
         self, template_id: str, new: NewVersion, if_match: str | None, *, actor: str
@@ -88,13 +88,13 @@ class TemplatePublisher:
         detail: Mapping[str, object] | None = None,
     ) -> Template:
         """Publish the next version; returns the newest one if its content is the same."""
-        compiled = await self._compile(template_id, content)
-        async with self._open(template_id, actor, publication) as held:
+        compiled = await self._compile_content(template_id, content)
+        async with self._hold_unarchived_template(template_id, actor, publication) as held:
             require_match(if_match, held.current)
-            content = _following(held.newest, content, compiled)
+            content = _inherit_omitted_fields(held.newest, content, compiled)
             newest = _newest_saying(held, content, compiled) or await held.publish(content, compiled, detail)
         await self.leases.run_out(template_id)
-        return _advised(newest, compiled, replaced=held.newest)
+        return _attach_warnings(newest, compiled, replaced=held.newest)
 
     async def roll_back(
         self, template_id: str, rollback: Rollback, if_match: str | None, *, actor: str
@@ -125,16 +125,16 @@ class TemplatePublisher:
         Without a draft, `if_match` names the version that it starts from.
         """
         content, publication = content_of(new), publication_of(new)
-        compiled = await self._compile(template_id, content)
-        async with self._open(template_id, actor, publication) as held:
+        compiled = await self._compile_content(template_id, content)
+        async with self._hold_unarchived_template(template_id, actor, publication) as held:
             require_match(if_match, held.draft.template if held.draft else held.current)
-            content = _following(held.draft or held.newest, content, compiled)
+            content = _inherit_omitted_fields(held.draft or held.newest, content, compiled)
             saved = await held.save_draft(content, compiled)
-            return _advised(saved, compiled, replaced=held.newest), held.draft is None
+            return _attach_warnings(saved, compiled, replaced=held.newest), held.draft is None
 
     async def drop_draft(self, template_id: str, if_match: str | None, *, actor: str) -> None:
         """Delete the draft. If no version was published, the template is deleted too."""
-        async with self._open(template_id, actor) as held:
+        async with self._hold_unarchived_template(template_id, actor) as held:
             if held.draft is None:
                 raise errors.unknown_draft(template_id)
             require_match(if_match, held.draft.template)
@@ -148,8 +148,8 @@ class TemplatePublisher:
         if draft is None:
             raise await self.store.absent(template_id, None, draft=True)
         content = content_of(draft.template)
-        compiled = await self._compile(template_id, content)
-        async with self._open(template_id, actor, publication) as held:
+        compiled = await self._compile_content(template_id, content)
+        async with self._hold_unarchived_template(template_id, actor, publication) as held:
             if held.draft is None:
                 raise errors.unknown_draft(template_id)
             require_match(if_match, held.draft.template)
@@ -165,7 +165,7 @@ class TemplatePublisher:
             else:
                 await held.drop_draft()
         await self.leases.run_out(template_id)
-        return _advised(newest, compiled, replaced=held.newest)
+        return _attach_warnings(newest, compiled, replaced=held.newest)
 
     async def duplicate(self, template_id: str, copy_id: str, *, actor: str) -> Template:
         """Copy a template from its newest version, or from its draft if no version is published."""
@@ -192,7 +192,7 @@ class TemplatePublisher:
         found = await self.store.version(template_id, None) or await self.store.draft(template_id)
         return errors.TEMPLATE.found(found, template_id).template
 
-    async def _compile(self, template_id: str, content: TemplateContent) -> Compiled:
+    async def _compile_content(self, template_id: str, content: TemplateContent) -> Compiled:
         self._require_upgrade_for(content)
         return await self.processes.run(
             compile_with_advice, template_id, content, await self.partials.sources()
@@ -210,7 +210,7 @@ class TemplatePublisher:
             self.gate.require("`markdown`", since=FORMAT_OF_1_1)
 
     @asynccontextmanager
-    async def _open(
+    async def _hold_unarchived_template(
         self, template_id: str, actor: str, publication: Publication | None = None
     ) -> AsyncIterator[HeldTemplate]:
         async with self.publishing.hold(template_id, actor=actor, publication=publication) as held:
@@ -228,7 +228,9 @@ def publication_of(new: NewVersion) -> Publication:
     return Publication(note=new.note, published_by=new.published_by)
 
 
-def _following(earlier: StoredSource | None, content: TemplateContent, compiled: Compiled) -> TemplateContent:
+def _inherit_omitted_fields(
+    earlier: StoredSource | None, content: TemplateContent, compiled: Compiled
+) -> TemplateContent:
     before = earlier.template if earlier else None
     whole = with_expiry_of(before, with_channels_of(before, content))
     if content.expires_after is msgspec.UNSET and lacks_expiry_variable(whole, compiled):
@@ -238,7 +240,7 @@ def _following(earlier: StoredSource | None, content: TemplateContent, compiled:
     return whole
 
 
-def _advised(template: Template, compiled: Compiled, *, replaced: StoredSource | None) -> Template:
+def _attach_warnings(template: Template, compiled: Compiled, *, replaced: StoredSource | None) -> Template:
     """A new version or draft with its warnings. `replaced` is the version that was live before it."""
     content = content_of(template)
     lost = lost_protection(content_of(replaced.template), content) if replaced else ()

@@ -47,7 +47,7 @@ class HeldTemplate:
         await self.connection.execute(_SET_NEWEST, self.id, version)
         (row,) = await self.connection.fetch(
             _ADD_VERSION,
-            *_columns(self.id, content, compiled),
+            *_build_column_values(self.id, content, compiled),
             version,
             compiled.forms,
             now(),
@@ -56,7 +56,7 @@ class HeldTemplate:
         )
         action = "template.created" if self.is_new else "template.published"
         note = {"note": self.publication.note} if self.publication.note else {}
-        await self._record(action, {"version": version, **note, **(detail or {})})
+        await self._record_audit_entry(action, {"version": version, **note, **(detail or {})})
         return source_of(row).template
 
     async def publish_draft(self, content: TemplateContent, compiled: Compiled) -> Template:
@@ -69,33 +69,33 @@ class HeldTemplate:
     ) -> Template:
         """Store the draft, replacing an existing one. `detail` as for `publish`."""
         (row,) = await self.connection.fetch(
-            _SAVE_DRAFT, *_columns(self.id, content, compiled), now(), self._author
+            _SAVE_DRAFT, *_build_column_values(self.id, content, compiled), now(), self._author
         )
         action = "template.created" if self.is_new else "template.draft_saved"
-        await self._record(action, {"draft": True, **(detail or {})} if self.is_new else {})
+        await self._record_audit_entry(action, {"draft": True, **(detail or {})} if self.is_new else {})
         return source_of(row).template
 
     async def drop_draft(self) -> None:
         """Delete the draft."""
         await self.connection.execute(_DROP_DRAFT, self.id)
-        await self._record("template.draft_discarded")
+        await self._record_audit_entry("template.draft_discarded")
 
     async def remove(self) -> None:
         """Delete the template and its draft. A template with versions cannot be deleted."""
         await self.connection.execute(_REMOVE, self.id)
-        await self._record("template.deleted")
+        await self._record_audit_entry("template.deleted")
 
     async def set_archived(self, *, archived: bool) -> None:
         """Archive the template, or restore it from the archive, unless it is in that state already."""
         if archived != self.archived:
             await self.connection.execute(_SET_ARCHIVED, self.id, now() if archived else None)
-            await self._record("template.archived" if archived else "template.restored")
+            await self._record_audit_entry("template.archived" if archived else "template.restored")
 
     @property
     def _author(self) -> str:
         return self.publication.published_by or self.actor
 
-    async def _record(self, action: str, detail: Mapping[str, object] | None = None) -> None:
+    async def _record_audit_entry(self, action: str, detail: Mapping[str, object] | None = None) -> None:
         await record(self.connection, self.actor, action, self.id, detail)
 
 
@@ -139,7 +139,9 @@ class PublishingStore(SqlStore):
                 await record(connection, actor, "template.deleted", template_id)
 
 
-def _columns(template_id: str, content: TemplateContent, compiled: Compiled) -> tuple[object, ...]:
+def _build_column_values(
+    template_id: str, content: TemplateContent, compiled: Compiled
+) -> tuple[object, ...]:
     return (
         template_id,
         content.default_locale,

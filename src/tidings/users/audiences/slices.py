@@ -92,8 +92,8 @@ class AudienceSlices:
         snapshot = query.definitions or await self.audiences.snapshot(audience_id)
         selection = await self.audiences.selection_in(audience_id, snapshot)
         selection = _narrow_selection(selection, live=live, skip_one_off=query.skip_one_off)
-        span = Span(start=query.after or FIRST, end=query.up_to or await self._greatest())
-        found = await self._read(selection, span, query)
+        span = Span(start=query.after or FIRST, end=query.up_to or await self._fetch_greatest_id())
+        found = await self._read_slice(selection, span, query)
         if found.next is None or query.definitions:
             return found
         return msgspec.structs.replace(found, definitions=snapshot)
@@ -117,7 +117,9 @@ class AudienceSlices:
             for user_id, contact in contacts.items()
             if _fate_of(contact, category, sender, query.channel) == "reachable"
         }
-        statement = _KEYS.format(key=_key(query.channel), has_address=has_address(query.channel))
+        statement = _KEYS.format(
+            key=_build_address_key_sql(query.channel), has_address=has_address(query.channel)
+        )
         rows = await self.database.fetch_planned(
             BY_INDEX, statement, list(ids.values()), timeout=KEYS_TIMEOUT
         )
@@ -136,7 +138,7 @@ class AudienceSlices:
         selection = _narrow_selection(audience, skip_one_off=query.skip_one_off)
         category = CATEGORY.found(await self.categories.find(query.category), query.category)
         sender = query.sender or category.sender or DEFAULT_SENDER
-        end = query.up_to or await self._greatest()
+        end = query.up_to or await self._fetch_greatest_id()
         after = query.after
         until = monotonic() + REACH_SECONDS
         everyone = AudienceSliceQuery(channel=query.channel, details=bool(query.details))
@@ -146,7 +148,7 @@ class AudienceSlices:
         countries = Counter[str]()
         by_phone = CHANNELS[query.channel].address is PHONE_NUMBER
         while True:
-            part = await self._read(selection, Span(start=after or FIRST, end=end), everyone)
+            part = await self._read_slice(selection, Span(start=after or FIRST, end=end), everyone)
             contacts = await self.contacts.contacts([person.user_id for person in part.people])
             details = {person.user_id: person.details or {} for person in part.people}
             # A contact may have the installation's time zone, but that of a broadcast takes precedence.
@@ -223,10 +225,10 @@ class AudienceSlices:
             self.database, replace(selection, condition=condition), span, seconds=seconds
         )
 
-    async def _read(self, selection: Selection, span: Span, query: AudienceSliceQuery) -> AudienceSlice:
+    async def _read_slice(self, selection: Selection, span: Span, query: AudienceSliceQuery) -> AudienceSlice:
         members = _MEMBERS.format(
             has_address=has_address(query.channel),
-            key=_key(query.channel),
+            key=_build_address_key_sql(query.channel),
             details=DETAILS if query.details else "null",
         )
 
@@ -241,7 +243,7 @@ class AudienceSlices:
             people=msgspec.convert(found, list[AudienceMember]), next=reached, up_to=span.end
         )
 
-    async def _greatest(self) -> UUID:
+    async def _fetch_greatest_id(self) -> UUID:
         return await self.database.fetchval(_GREATEST) or FIRST
 
 
@@ -265,7 +267,7 @@ def _narrow_selection(selection: Selection, *, live: bool = False, skip_one_off:
     return replace(selection, condition=condition)
 
 
-def _key(channel: Channel) -> str:
+def _build_address_key_sql(channel: Channel) -> str:
     """The SQL expression for the `address_key` of a user."""
     column = address_column(channel)
     return "users.id::text" if column is None else _DIGEST.format(address=column)

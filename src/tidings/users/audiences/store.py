@@ -71,7 +71,7 @@ class AudienceStore(SqlStore):
 
     async def page(self, *, after: str | None, limit: int) -> list[Audience]:
         """Audiences by id, from the one that follows `after`."""
-        return [_audience(row) for row in await self._database.fetch(_PAGE, after, limit)]
+        return [_to_audience(row) for row in await self._database.fetch(_PAGE, after, limit)]
 
     async def read(self, audience_id: str) -> Audience:
         """One audience.
@@ -79,7 +79,7 @@ class AudienceStore(SqlStore):
         Raises:
             NotFound: there is no such audience.
         """
-        return _audience(AUDIENCE.found(await self._database.fetchrow(_READ, audience_id), audience_id))
+        return _to_audience(AUDIENCE.found(await self._database.fetchrow(_READ, audience_id), audience_id))
 
     async def find_other_lists(
         self, audience_id: str, category: str, member: UUID | None = None
@@ -96,12 +96,12 @@ class AudienceStore(SqlStore):
             Conflict: `too_many_audiences`, `other_kind_of_audience` or `built_in_audience`.
             Unprocessable: the filter is not valid, or `unknown_category`.
         """
-        node = _node(new.filter)
+        node = _parse_filter(new.filter)
         if audience_id == EVERYONE and new.filter != _ALL_USERS:
             raise _built_in()
         async with self._database.transaction() as connection:
             await connection.execute(_ONE_WRITER)
-            known = {row["id"]: _node(row["filter"]) for row in await connection.fetch(_READ_ALL)}
+            known = {row["id"]: _parse_filter(row["filter"]) for row in await connection.fetch(_READ_ALL)}
             is_new = audience_id not in known
             if is_new and len(known) >= MAX_AUDIENCES:
                 message = f"There are {MAX_AUDIENCES} audiences, which is the limit. Delete one first"
@@ -122,7 +122,7 @@ class AudienceStore(SqlStore):
             if not keeps_category:
                 detail["category"] = category
             await record(connection, actor, action, audience_id, detail)
-        return _audience(row), is_new
+        return _to_audience(row), is_new
 
     async def remove(self, audience_id: str, *, actor: str) -> None:
         """Delete an audience, if it exists. Its members are deleted in the background.
@@ -136,7 +136,7 @@ class AudienceStore(SqlStore):
             users = [
                 row["id"]
                 for row in await connection.fetch(_READ_ALL)
-                if row["id"] != audience_id and audience_id in audiences_in(_node(row["filter"]))
+                if row["id"] != audience_id and audience_id in audiences_in(_parse_filter(row["filter"]))
             ]
             if users:
                 message = (
@@ -166,7 +166,7 @@ class AudienceStore(SqlStore):
         Raises:
             NotFound: there is no such audience.
         """
-        return _read(await self.snapshot(audience_id))
+        return _parse_snapshot(await self.snapshot(audience_id))
 
     async def snapshot(self, audience_id: str) -> dict[str, AudienceDefinition]:
         """The `definitions` of an audience, in a form that a caller can store.
@@ -175,7 +175,7 @@ class AudienceStore(SqlStore):
             NotFound: there is no such audience.
         """
         async with self._database.connection() as connection:
-            found = await _snapshot(connection, {audience_id})
+            found = await _fetch_snapshot(connection, {audience_id})
         AUDIENCE.found(found.get(audience_id), audience_id)
         return found
 
@@ -189,7 +189,7 @@ class AudienceStore(SqlStore):
         gone = lists.keys() - {row["number"] for row in await self._database.fetch(_LISTS, list(lists))}
         if gone:
             raise NotFound(f"The list {lists[min(gone)]} has been deleted", code="unknown_audience")
-        return selection_of(member_of(audience_id), _read(snapshot))
+        return selection_of(member_of(audience_id), _parse_snapshot(snapshot))
 
     async def named_by(self, node: Node) -> dict[str, Definition]:
         """The audiences on which a filter that is not stored depends, by id.
@@ -198,13 +198,13 @@ class AudienceStore(SqlStore):
             Unprocessable: the filter names an audience that does not exist.
         """
         async with self._database.connection() as connection:
-            definitions = _read(await _snapshot(connection, audiences_in(node)))
+            definitions = _parse_snapshot(await _fetch_snapshot(connection, audiences_in(node)))
             await _check_broadcasts(connection, node)
         check_references(None, node, {name: definition.node for name, definition in definitions.items()})
         return definitions
 
 
-async def _snapshot(connection: Connection, names: Collection[str]) -> dict[str, AudienceDefinition]:
+async def _fetch_snapshot(connection: Connection, names: Collection[str]) -> dict[str, AudienceDefinition]:
     """The audiences with these ids, and all audiences that their filters name."""
     found: dict[str, AudienceDefinition] = {}
     wanted = set(names)
@@ -212,7 +212,9 @@ async def _snapshot(connection: Connection, names: Collection[str]) -> dict[str,
         rows = await connection.fetch(_READ_SOME, list(wanted))
         new = {row["id"]: AudienceDefinition(number=row["number"], filter=row["filter"]) for row in rows}
         found |= new
-        wanted = {name for one in _read(new).values() for name in audiences_in(one.node)} - found.keys()
+        wanted = {
+            name for one in _parse_snapshot(new).values() for name in audiences_in(one.node)
+        } - found.keys()
     return found
 
 
@@ -230,11 +232,11 @@ async def _check_broadcasts(connection: Connection, node: Node) -> None:
         raise invalid_field(paths[min(unknown)], f"There is no broadcast {min(unknown)}")
 
 
-def _read(snapshot: Mapping[str, AudienceDefinition]) -> dict[str, Definition]:
-    return {name: Definition(one.number, _node(one.filter)) for name, one in snapshot.items()}
+def _parse_snapshot(snapshot: Mapping[str, AudienceDefinition]) -> dict[str, Definition]:
+    return {name: Definition(one.number, _parse_filter(one.filter)) for name, one in snapshot.items()}
 
 
-def _node(written: dict[str, Any] | None) -> Node | None:
+def _parse_filter(written: dict[str, Any] | None) -> Node | None:
     return None if written is None else read_filter(written)
 
 
@@ -243,7 +245,7 @@ def _built_in() -> Conflict:
     return Conflict(message, code="built_in_audience")
 
 
-def _audience(row: asyncpg.Record) -> Audience:
+def _to_audience(row: asyncpg.Record) -> Audience:
     return msgspec.convert({name: value for name, value in row.items() if value is not None}, Audience)
 
 

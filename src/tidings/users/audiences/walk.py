@@ -96,7 +96,7 @@ async def steps(
     until = monotonic() + seconds
     while True:
         began = monotonic()
-        step = await _step(database, selection, span, result, size=size, limit=limit)
+        step = await _run_step(database, selection, span, result, size=size, limit=limit)
         yield step
         took = monotonic() - began
         limit = None if limit is None else limit - step.count
@@ -121,7 +121,7 @@ async def count_users(
     return AudienceCount(count=count, exact=reached is None)
 
 
-async def _step(
+async def _run_step(
     database: Database, selection: Selection, span: Span, result: Result, *, size: int, limit: int | None
 ) -> Step:
     """Run one statement, which looks at `size` users and finds up to `limit`."""

@@ -50,13 +50,13 @@ async def warnings_about(
     database: Database, node: Node, definitions: Mapping[str, Definition]
 ) -> list[RequestWarning]:
     """The warnings about a filter and the audiences that it names. Of many users, the newest count."""
-    checks = list(islice(_checks(node, definitions), MAX_CHECKED))
+    checks = list(islice(_collect_checks(node, definitions), MAX_CHECKED))
     if not checks:
         return []
     seen = 0
     is_all = True
     span = Span(start=LAST, end=FIRST, newest_first=True)
-    result = partial(_counts, checks)
+    result = partial(_build_counts_sql, checks)
     async for step in steps(database, Selection("true"), span, result=result, seconds=SECONDS):
         seen = seen + step.count
         is_all = step.reached is None
@@ -70,15 +70,17 @@ async def warnings_about(
         names = [row[0] for row in await database.fetch(_NAMES)]
     nobody = "No user" if is_all else f"None of the newest {seen:,} users"
     found = [
-        _unreadable(check, is_all=is_all) if check.present else _unknown(check, nobody, names)
+        _warn_of_unreadable_values(check, is_all=is_all)
+        if check.present
+        else _warn_of_unknown_attribute(check, nobody, names)
         for check in checks
         if check.unreadable or not check.present
     ]
-    found += [_misspelled(check) for check in checks if check.missed]
+    found += [_warn_of_other_spellings(check) for check in checks if check.missed]
     return list({one.message: one for one in reversed(found)}.values())[::-1]
 
 
-def _checks(node: Node, definitions: Mapping[str, Definition]) -> Iterator[_Check]:
+def _collect_checks(node: Node, definitions: Mapping[str, Definition]) -> Iterator[_Check]:
     waiting: list[tuple[Node, str | None, str | None]] = [(node, None, None)]
     named: set[str] = set()
     while waiting:
@@ -92,7 +94,7 @@ def _checks(node: Node, definitions: Mapping[str, Definition]) -> Iterator[_Chec
                     waiting.append((inner, path or condition.path, name))
 
 
-def _counts(checks: Sequence[_Check], parameters: Parameters) -> str:
+def _build_counts_sql(checks: Sequence[_Check], parameters: Parameters) -> str:
     counts = []
     for check in checks:
         attribute = Attribute(check.condition.attribute, parameters.add)
@@ -106,30 +108,31 @@ def _counts(checks: Sequence[_Check], parameters: Parameters) -> str:
     return _COUNTS.format(", ".join(counts))
 
 
-def _unknown(check: _Check, nobody: str, names: Sequence[str]) -> RequestWarning:
+def _warn_of_unknown_attribute(check: _Check, nobody: str, names: Sequence[str]) -> RequestWarning:
     name = check.condition.attribute[:100]
     others = {other.casefold(): other for other in names if other != name}
     close = get_close_matches(name.casefold(), others, 1, 0.75)
     advice = f'Did you mean "{others[close[0]]}"?' if close else "Check its spelling"
-    message = f"{nobody} has a value for {_named(check)}. {advice}"
+    message = f"{nobody} has a value for {_describe_attribute(check)}. {advice}"
     return RequestWarning(code="unknown_attribute", field=check.path, message=message)
 
 
-def _unreadable(check: _Check, *, is_all: bool) -> RequestWarning:
+def _warn_of_unreadable_values(check: _Check, *, is_all: bool) -> RequestWarning:
     users = "1 user has" if check.unreadable == 1 else f"{check.unreadable:,} users have"
     message = (
-        f"{'' if is_all else 'At least '}{users} a value for {_named(check)} that cannot be read as "
-        f'{check.expected}, such as "{check.example}". Such values do not meet the condition, so "not" '
-        "includes them. Correct the values, or import them again"
+        f"{'' if is_all else 'At least '}{users} a value for {_describe_attribute(check)} that cannot be "
+        f'read as {check.expected}, such as "{check.example}". Such values do not meet the condition, so '
+        '"not" includes them. Correct the values, or import them again'
     )
     return RequestWarning(code="unreadable_values", field=check.path, message=message)
 
 
-def _misspelled(check: _Check) -> RequestWarning:
-    message = f"The condition on {_named(check)} misses values in another spelling, because {check.advice}"
+def _warn_of_other_spellings(check: _Check) -> RequestWarning:
+    attribute = _describe_attribute(check)
+    message = f"The condition on {attribute} misses values in another spelling, because {check.advice}"
     return RequestWarning(code="compared_as_text", field=check.path, message=message)
 
 
-def _named(check: _Check) -> str:
+def _describe_attribute(check: _Check) -> str:
     place = f" (used by the audience {check.audience})" if check.audience else ""
     return f'the attribute "{check.condition.attribute[:100]}"{place}'

@@ -64,16 +64,16 @@ class CategoryStore(SqlStore):
 
     async def translated(self) -> list[Category]:
         """All categories with their translations."""
-        return [_category(row) for row in await self._database.fetch(_READ_TRANSLATED)]
+        return [_to_category(row) for row in await self._database.fetch(_READ_TRANSLATED)]
 
     async def page(self, *, after: str | None, limit: int) -> list[Category]:
         """Categories by id, from the one that follows `after`."""
-        return [_category(row) for row in await self._database.fetch(_PAGE, after, limit)]
+        return [_to_category(row) for row in await self._database.fetch(_PAGE, after, limit)]
 
     async def find(self, category_id: str) -> Category | None:
         """One category."""
         row = await self._database.fetchrow(_READ, category_id)
-        return None if row is None else _category(row)
+        return None if row is None else _to_category(row)
 
     async def put(self, category_id: str, new: NewCategory, caller: Principal) -> tuple[Category, bool]:
         """Add or replace a category; returns whether it is new.
@@ -103,10 +103,10 @@ class CategoryStore(SqlStore):
             (row,) = await connection.fetch(_PUT, category_id, *fields, new.sender, digest)
             action = "category.replaced" if counts["known"] else "category.created"
             await record(connection, caller.owner, action, category_id, msgspec.to_builtins(new))
-            if not (was_optional or new.required) and await extend_opt_outs(connection, _category(row)):
+            if not (was_optional or new.required) and await extend_opt_outs(connection, _to_category(row)):
                 # The digest of an address does not lead back to its users.
                 await self._forget_contacts(connection)
-        return _category(row), not counts["known"]
+        return _to_category(row), not counts["known"]
 
     async def remove(self, category_id: str, caller: Principal) -> None:
         """Delete a category, if it exists. The choices that users made for it are kept.
@@ -126,7 +126,7 @@ class CategoryStore(SqlStore):
 
 async def categories_by_id(connection: Connection) -> dict[str, Category]:
     """All categories without translations, as the transaction of `connection` sees them."""
-    return {row["id"]: _category(row) for row in await connection.fetch(_READ_ALL)}
+    return {row["id"]: _to_category(row) for row in await connection.fetch(_READ_ALL)}
 
 
 async def _check_caller(
@@ -136,7 +136,7 @@ async def _check_caller(
     if not caller.senders:
         return
     row = await connection.fetchrow(_READ, category_id)
-    fields = row and msgspec.to_builtins(_category(row))
+    fields = row and msgspec.to_builtins(_to_category(row))
     stored = fields and msgspec.convert({name: fields[name] for name in fields.keys() - {"id"}}, NewCategory)
     if stored and stored.sender is None and stored != new:
         message = f"All senders share the category {category_id}, so a limited API key cannot change it"
@@ -153,7 +153,7 @@ async def _check_sender(connection: Connection, sender: str | None) -> None:
     raise invalid_field("$.sender", message, code="unknown_sender")
 
 
-def _category(row: asyncpg.Record) -> Category:
+def _to_category(row: asyncpg.Record) -> Category:
     # A build before 1.0 may have made the category required, and left its digest in the row.
     digest = None if row["required"] else row["digest"]
     return msgspec.convert({**row, **row["channels"], "digest": digest}, Category)

@@ -100,7 +100,7 @@ class ContactCache:
 
     async def read(self, user_ids: Collection[UUID]) -> tuple[dict[UUID, Contact], bytes | None]:
         """The cached contacts, and their generation; neither if the cache cannot be used."""
-        found, self._generation = await self._read(user_ids)
+        found, self._generation = await self._read_cached_contacts(user_ids)
         self._generation_until = monotonic() + SHARED_SECONDS
         return found, self._generation
 
@@ -113,11 +113,13 @@ class ContactCache:
             await self.read(())
         return self._generation
 
-    async def _read(self, user_ids: Collection[UUID]) -> tuple[dict[UUID, Contact], bytes | None]:
+    async def _read_cached_contacts(
+        self, user_ids: Collection[UUID]
+    ) -> tuple[dict[UUID, Contact], bytes | None]:
         if monotonic() < self._resting_until or await self._pause.applies():
             return {}, None
         try:
-            generation, *values = await self._redis.mget([GENERATION, *self._keys(user_ids)])
+            generation, *values = await self._redis.mget([GENERATION, *self._build_keys(user_ids)])
             if not isinstance(generation, bytes):
                 new = secrets.token_hex(8).encode()
                 return {}, new if await self._redis.set(GENERATION, new, nx=True) else None
@@ -134,7 +136,7 @@ class ContactCache:
         if contacts and generation:
             values = [generation + msgspec.msgpack.encode(compact(one)) for one in contacts.values()]
             try:
-                await self._keep(self._keys(contacts), [BARRED], values)
+                await self._keep(self._build_keys(contacts), [BARRED], values)
             except UNREACHABLE as error:
                 self._start_cooldown("keep", error)
 
@@ -147,7 +149,7 @@ class ContactCache:
             try:
                 # Only one call may time out. Queuing for a node or finding its successor takes too long.
                 async with steady_timeout(1.2 * self._call_seconds):
-                    await self._bar(self._keys(user_ids), [BARRED])
+                    await self._bar(self._build_keys(user_ids), [BARRED])
                 return
             except UNREACHABLE as error:
                 self._start_cooldown("forget", error)
@@ -158,7 +160,7 @@ class ContactCache:
         """Stop using all cached contacts. Call this before `connection` commits."""
         await self._pause.begin(connection)
 
-    def _keys(self, user_ids: Collection[UUID]) -> list[str]:
+    def _build_keys(self, user_ids: Collection[UUID]) -> list[str]:
         return [with_hash_tag(self._redis, contact_key(one), CONTACT_TAG) for one in user_ids]
 
     def _start_cooldown(self, call: str, error: Exception) -> None:

@@ -156,7 +156,7 @@ class ContactStore:
         self, connection: Connection, rows: Sequence[asyncpg.Record]
     ) -> dict[UUID, Contact]:
         """The contacts by the requested ids. Only suppressed email addresses cost a further statement."""
-        contacts = {row["asked_id"]: _contact(row, self.default_time_zone) for row in rows}
+        contacts = {row["asked_id"]: _build_contact(row, self.default_time_zone) for row in rows}
         suppressed = {key: one.email for key, one in contacts.items() if one.email and one.email_suppressed}
         if self._stop_security or not suppressed:
             return contacts
@@ -167,7 +167,7 @@ class ContactStore:
         return contacts
 
 
-def _contact(row: asyncpg.Record, default_time_zone: str | None) -> Contact:
+def _build_contact(row: asyncpg.Record, default_time_zone: str | None) -> Contact:
     fields = dict(row)
     fields["time_zone"] = row["time_zone"] or default_time_zone
     if fields["last_notifications"] is None:

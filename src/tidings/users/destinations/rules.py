@@ -52,7 +52,7 @@ def checked_destination(new: NewDestination) -> CheckedDestination:
     Raises:
         Unprocessable: names each invalid field.
     """
-    forms = {"address": partial(address_for, new.provider), "secret": partial(_secret, new.provider)}
+    forms = {"address": partial(address_for, new.provider), "secret": partial(_parse_secret, new.provider)}
     fitted, faults = fit(structs.replace(new, address=str(new.address)), forms)
     if new.name and _URL.search(new.name):
         faults.append(FieldFault(field="$.name", message="A name is not secret, so it cannot contain a URL"))
@@ -69,8 +69,8 @@ def address_for(provider: str, written: str) -> str:
         ValueError: with a message that names the cause.
     """
     if provider == "telegram":
-        return _telegram(written)
-    url = _url(written)
+        return _parse_telegram_address(written)
+    url = _parse_webhook_url(written)
     owner = _provider_of(url)
     if owner not in {None, provider}:
         raise ValueError(f"This URL belongs to another provider. Set `provider` to `{owner}`")
@@ -84,7 +84,7 @@ def normal_address(written: str) -> str:
         ValueError: with a message that names the cause.
     """
     is_url = "://" in written and "//t.me/" not in written
-    return _url(written).geturl() if is_url else _telegram(written)
+    return _parse_webhook_url(written).geturl() if is_url else _parse_telegram_address(written)
 
 
 def shown(address: str) -> str:
@@ -98,8 +98,8 @@ def shown(address: str) -> str:
     hidden = values.get("sig") or max(url.path.strip("/"), *values.values(), key=len)
     if url.hostname and not hidden:
         label, dot, domain = url.hostname.partition(".")
-        return f"{_end(label)}{dot}{domain}"
-    return f"{url.hostname}/{_end(hidden)}" if url.hostname else _end(hidden)
+        return f"{_mask_token(label)}{dot}{domain}"
+    return f"{url.hostname}/{_mask_token(hidden)}" if url.hostname else _mask_token(hidden)
 
 
 def kept_reason(reason: str | None) -> str | None:
@@ -107,11 +107,11 @@ def kept_reason(reason: str | None) -> str | None:
     return reason and _URL.sub("…", reason.replace("\0", ""))[:REASON_CHARACTERS]
 
 
-def _end(token: str) -> str:
+def _mask_token(token: str) -> str:
     return f"…{token[len(token) - min(SHOWN_CHARACTERS, len(token) // 2) :]}"
 
 
-def _telegram(written: str) -> str:
+def _parse_telegram_address(written: str) -> str:
     text = written.strip(_WRAPPING).replace("\u2212", "-").lower()
     if _TELEGRAM_ID.fullmatch(text):
         return text
@@ -125,7 +125,7 @@ def _telegram(written: str) -> str:
     raise ValueError(f"This is not an address in Telegram. {wanted}")
 
 
-def _url(written: str) -> SplitResult:
+def _parse_webhook_url(written: str) -> SplitResult:
     joined = "".join(line.strip() for line in written.strip(_WRAPPING).splitlines())
     text = _ESCAPED_AMPERSAND.sub("&", _BACKSLASH.sub("", joined))
     if "\\" in text:
@@ -181,7 +181,7 @@ def _provider_of(url: SplitResult) -> str | None:
     return {"hooks.slack.com": "slack", "discord.com": "discord"}.get(url.netloc)
 
 
-def _secret(provider: str, written: str) -> str:
+def _parse_secret(provider: str, written: str) -> str:
     if provider != "webhook":
         raise ValueError("Only the provider `webhook` has a secret")
     secret = written.strip()

@@ -114,12 +114,12 @@ class DestinationStore:
         is_signed = new.provider == "webhook"
         generated = new_secret() if is_signed and not (new.secret or earlier) else None
         secret = new.secret or generated or (earlier if is_signed else None)
-        values = self._stored(key, new.address, secret)
+        values = self._build_sealed_columns(key, new.address, secret)
         (row,) = await connection.fetch(_ADD, new_id(), user_id, new.provider, new.name, *values)
         if known is None:
-            await record_all(connection, actor, [_audited("destination.added", row)])
+            await record_all(connection, actor, [_build_audit_action("destination.added", row)])
         elif (known["provider"], known["name"], earlier) != (row["provider"], row["name"], secret):
-            await record_all(connection, actor, [_audited("destination.changed", row)])
+            await record_all(connection, actor, [_build_audit_action("destination.changed", row)])
         await self._forget(connection, [user_id])
         return msgspec.convert({**row, "secret": generated}, AddedDestination), known is None
 
@@ -132,7 +132,7 @@ class DestinationStore:
         stored = set()
         for row in await connection.fetch(_OF_USERS, [user_id for user_id, _ in wanted]):
             with suppress(Unsealable):
-                address, secret = self._opened(row)
+                address, secret = self._unseal_row(row)
                 one = partial(CheckedDestination, provider=row["provider"], address=address, secret=secret)
                 stored |= {(row["user_id"], one(name=name)) for name in (row["name"], None)}
         return stored.intersection(wanted)
@@ -142,7 +142,7 @@ class DestinationStore:
         async with self._database.transaction() as connection:
             user_id = await lock_remaining_id(connection, user_id)
             rows = await connection.fetch(_ONE, user_id, destination_id)
-            await self._remove(connection, rows, kept_reason(reason), actor)
+            await self._remove_destinations(connection, rows, kept_reason(reason), actor)
 
     async def remove_everywhere(
         self, user_id: UUID, destination_id: UUID, reason: str, *, actor: str
@@ -153,7 +153,7 @@ class DestinationStore:
             rows = await connection.fetch(_SHARED, user_id, destination_id)
             for row in rows:
                 await note_removed(connection, row["user_id"], msgspec.convert(dict(row), Destination), kept)
-            await self._remove(connection, rows, kept, actor)
+            await self._remove_destinations(connection, rows, kept, actor)
 
     async def move(self, user_id: UUID, destination_id: UUID, written: str, *, actor: str) -> None:
         """Change an address for all users who share it. Moving it twice changes nothing.
@@ -171,10 +171,16 @@ class DestinationStore:
                 return
             there = {row["user_id"] for row in await connection.fetch(_OWNERS, key)}
             moving = [row for row in rows if row["user_id"] not in there]
-            changes = [(row["id"], *self._stored(key, address, self._secret_of(row))) for row in moving]
+            changes = [
+                (row["id"], *self._build_sealed_columns(key, address, self._secret_of(row))) for row in moving
+            ]
             await connection.executemany(_CHANGE, changes)
-            await record_all(connection, actor, [_audited("destination.moved", row) for row in moving])
-            await self._remove(connection, [row for row in rows if row["user_id"] in there], MOVED, actor)
+            await record_all(
+                connection, actor, [_build_audit_action("destination.moved", row) for row in moving]
+            )
+            await self._remove_destinations(
+                connection, [row for row in rows if row["user_id"] in there], MOVED, actor
+            )
             await self._forget(connection, [row["user_id"] for row in moving])
 
     async def seal_again(self) -> bool:
@@ -184,7 +190,9 @@ class DestinationStore:
             return False
         async with self._database.transaction() as connection:
             rows = await connection.fetch(_OUTDATED, outdated, BATCH)
-            changes = [(row["id"], *self._stored(row["key"], *self._opened(row))) for row in rows]
+            changes = [
+                (row["id"], *self._build_sealed_columns(row["key"], *self._unseal_row(row))) for row in rows
+            ]
             await connection.executemany(_CHANGE, changes)
             await self._forget(connection, {row["user_id"] for row in rows})
         return len(rows) == BATCH
@@ -196,30 +204,32 @@ class DestinationStore:
         key = await destination_key(connection, new.address)
         rows = await connection.fetch(_LOCK_OWN, user_id)
         if others := [row for row in rows if row["provider"] == new.provider and row["key"] != key]:
-            await self._remove(connection, others, REPLACED, actor)
+            await self._remove_destinations(connection, others, REPLACED, actor)
 
-    async def _remove(
+    async def _remove_destinations(
         self, connection: Connection, rows: Sequence[asyncpg.Record], reason: str | None, actor: str
     ) -> None:
         await connection.execute(_REMOVE, [row["id"] for row in rows], reason)
-        await record_all(connection, actor, [_audited("destination.removed", row) for row in rows])
+        await record_all(connection, actor, [_build_audit_action("destination.removed", row) for row in rows])
         await self._forget(connection, [row["user_id"] for row in rows])
 
-    def _stored(self, key: str, address: str, secret: str | None) -> tuple[str, str, str, bytes]:
+    def _build_sealed_columns(
+        self, key: str, address: str, secret: str | None
+    ) -> tuple[str, str, str, bytes]:
         """The columns `shown`, `key`, `sealed` and `sealed_with`."""
         return shown(address), key, seal_destination(self._secrets[0], key, address, secret), self._mark
 
-    def _opened(self, row: asyncpg.Record) -> tuple[str, str | None]:
+    def _unseal_row(self, row: asyncpg.Record) -> tuple[str, str | None]:
         return unseal_destination(self._secrets, msgspec.convert(dict(row), SealedDestination))
 
     def _secret_of(self, row: asyncpg.Record | None) -> str | None:
         # If the service secret was lost, adding the destination again repairs it.
         with suppress(Unsealable):
-            return self._opened(row)[1] if row else None
+            return self._unseal_row(row)[1] if row else None
         return None
 
 
-def _audited(action: str, row: asyncpg.Record) -> AuditedAction:
+def _build_audit_action(action: str, row: asyncpg.Record) -> AuditedAction:
     # The log outlives an erasure, and a name or a host may identify a person.
     detail = {"user_id": row["user_id"], "provider": row["provider"]}
     return AuditedAction(action=action, subject=str(row["id"]), detail=detail)

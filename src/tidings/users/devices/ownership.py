@@ -62,15 +62,15 @@ async def find_due(connection: Connection, sign_ins: Sequence[SignIn]) -> list[S
     """The sign-ins that have to be stored, in the order in which devices are locked."""
     if not sign_ins:
         return []
-    rows = [(*_columns(one), one.by_external_id) for one in sign_ins]
+    rows = [(*_to_columns(one), one.by_external_id) for one in sign_ins]
     due = await connection.fetch(_FIND_DUE, *map(list, zip(*rows, strict=True)))
     return [sign_ins[row["place"] - 1] for row in due]
 
 
 async def is_outdated(connection: Connection, sign_in: SignIn) -> bool:
     """Whether someone has signed in on the device since, or this user has signed out."""
-    return sign_in.written_at is not None and bool(await connection.fetchval(_CHECK, *_columns(sign_in)))
+    return sign_in.written_at is not None and bool(await connection.fetchval(_CHECK, *_to_columns(sign_in)))
 
 
-def _columns(sign_in: SignIn) -> tuple[UUID, str, bytes, datetime | None]:
+def _to_columns(sign_in: SignIn) -> tuple[UUID, str, bytes, datetime | None]:
     return sign_in.user_id, sign_in.device.provider, sign_in.device.digest, sign_in.written_at

@@ -89,10 +89,10 @@ def _subscription_faults(subscription: WebPushSubscription) -> list[FieldFault]:
     if not _has_host(subscription.endpoint):
         message = "This is not a URL with a host. Send the result of `PushSubscription.toJSON()` unchanged"
         faults.append(FieldFault(field="$.subscription.endpoint", message=message))
-    if not _is_public_key(_decoded(subscription.keys.p256dh)):
+    if not _is_public_key(_decode_key(subscription.keys.p256dh)):
         message = "This is not an uncompressed P-256 public key (65 bytes) in base64url"
         faults.append(FieldFault(field="$.subscription.keys.p256dh", message=message))
-    if len(_decoded(subscription.keys.auth)) != SECRET_BYTES:
+    if len(_decode_key(subscription.keys.auth)) != SECRET_BYTES:
         message = f"This is not a secret of {SECRET_BYTES} bytes in base64url"
         faults.append(FieldFault(field="$.subscription.keys.auth", message=message))
     return faults
@@ -106,7 +106,7 @@ def _has_host(endpoint: str) -> bool:
         return False
 
 
-def _decoded(text: str) -> bytes:
+def _decode_key(text: str) -> bytes:
     """Decode base64url with or without padding; empty for anything else."""
     bare = text.rstrip("=")
     try:

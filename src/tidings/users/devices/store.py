@@ -140,9 +140,9 @@ class DeviceStore:
             Conflict: the sign-in is outdated, and the user does not have the device.
         """
         async with self._database.transaction() as connection:
-            user_id, had_by = await _lock(connection, user_id, device)
+            user_id, had_by = await _lock_user_and_device(connection, user_id, device)
             sign_in = SignIn(user_id, device, written_at, by_external_id=True, actor=actor)
-            if registered := await self._store(connection, sign_in, had_by):
+            if registered := await self._store_sign_in(connection, sign_in, had_by):
                 return registered
             own = await connection.fetchval(FIND_OWN_DEVICE, user_id, device.provider, device.digest)
         if own is None:
@@ -157,8 +157,8 @@ class DeviceStore:
 
     async def register(self, connection: Connection, sign_in: SignIn) -> None:
         """Register the device of a request, unless it is outdated. The transaction must be about to end."""
-        user_id, had_by = await _lock(connection, sign_in.user_id, sign_in.device)
-        await self._store(connection, sign_in._replace(user_id=user_id), had_by)
+        user_id, had_by = await _lock_user_and_device(connection, sign_in.user_id, sign_in.device)
+        await self._store_sign_in(connection, sign_in._replace(user_id=user_id), had_by)
 
     async def remove_device(self, user_id: UUID, named: IdOrToken, reason: str | None, *, actor: str) -> bool:
         """Remove a user's device, and store the reason and the time. Removing it twice is not an error.
@@ -174,11 +174,11 @@ class DeviceStore:
             user_id = user["id"]
             gone = await connection.fetch(REMOVE_DEVICE, user_id, named.id, kept, named.token)
             is_removed = bool(gone) or await _sign_out_without_device(connection, user_id, named, kept)
-            await record_all(connection, actor, [_removed(user_id, row["id"]) for row in gone])
+            await record_all(connection, actor, [_build_removal_action(user_id, row["id"]) for row in gone])
             await self._forget(connection, [user_id])
             return is_removed
 
-    async def _store(
+    async def _store_sign_in(
         self, connection: Connection, sign_in: SignIn, had_by: UUID | None
     ) -> tuple[PushToken, bool] | None:
         """The token and whether it is new; None if the sign-in is outdated."""
@@ -197,14 +197,16 @@ class DeviceStore:
             return None
         token = msgspec.convert(row["device"], PushToken)
         dropped = await connection.fetch(DROP_STALEST, user_id, self._most, OVER_LIMIT)
-        actions = [] if had_by == user_id else [_registered(user_id, token, row["moved_from"])]
-        actions += [_removed(user_id, stale["id"], OVER_LIMIT) for stale in dropped]
+        actions = [] if had_by == user_id else [_build_registration_action(user_id, token, row["moved_from"])]
+        actions += [_build_removal_action(user_id, stale["id"], OVER_LIMIT) for stale in dropped]
         await record_all(connection, sign_in.actor, actions)
         await self._forget(connection, {user_id, row["moved_from"] or user_id})
         return token, token.id == proposed
 
 
-async def _lock(connection: Connection, user_id: UUID, device: Device) -> tuple[UUID, UUID | None]:
+async def _lock_user_and_device(
+    connection: Connection, user_id: UUID, device: Device
+) -> tuple[UUID, UUID | None]:
     """Lock a user and a device; returns the user's id after any merge, and the id of the device's owner."""
     # Devices of one user are added one after the other, because the limit applies to all of them.
     user_id = (await lock_user(connection, user_id))["id"]
@@ -224,12 +226,12 @@ async def _sign_out_without_device(
     return is_signed_out
 
 
-def _registered(user_id: UUID, token: PushToken, moved_from: UUID | None) -> AuditedAction:
+def _build_registration_action(user_id: UUID, token: PushToken, moved_from: UUID | None) -> AuditedAction:
     detail = {"user_id": user_id, "provider": token.provider, "moved_from": moved_from}
     return AuditedAction(action="device.registered", subject=str(token.id), detail=detail)
 
 
-def _removed(user_id: UUID, token_id: UUID, why: str | None = None) -> AuditedAction:
+def _build_removal_action(user_id: UUID, token_id: UUID, why: str | None = None) -> AuditedAction:
     # A caller's reason is free text. It often quotes a provider's response, which may contain an address.
     detail = {"user_id": user_id, "why": why}
     return AuditedAction(action="device.removed", subject=str(token_id), detail=detail)

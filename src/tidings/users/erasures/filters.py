@@ -19,17 +19,19 @@ async def remove_from_filters(connection: Connection, user_id: UUID) -> None:
         return
     unused = f"erased-{uuid4().hex}"
     for row in await connection.fetch(_FILTERS_WITH_ID, external_id):
-        await connection.execute(_CHANGE_FILTER, row["id"], _replaced(row["filter"], external_id, unused))
+        await connection.execute(
+            _CHANGE_FILTER, row["id"], _replace_external_id(row["filter"], external_id, unused)
+        )
 
 
-def _replaced(part: object, old: str, new: str, *, is_value: bool = False) -> object:
+def _replace_external_id(part: object, old: str, new: str, *, is_value: bool = False) -> object:
     match part:
         case dict():
             compares = part.get("field") == "external_id"
             return {
-                name: _replaced(one, old, new, is_value=compares and name != "field")
+                name: _replace_external_id(one, old, new, is_value=compares and name != "field")
                 for name, one in part.items()
             }
         case list():
-            return [_replaced(one, old, new, is_value=is_value) for one in part]
+            return [_replace_external_id(one, old, new, is_value=is_value) for one in part]
     return new if is_value and part == old else part

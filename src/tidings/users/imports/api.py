@@ -207,14 +207,14 @@ async def import_users(
             "provider's list, add means=unsubscribes, means=bounces or means=complaints"
         )
         raise UnsupportedMediaType(message, code="unsupported_media_type")
-    lines = _lines(request, upload, workbooks, sheet, report)
+    lines = _read_upload_lines(request, upload, workbooks, sheet, report)
     corrections = read_corrections(column or ())
     subject.check(audience=audience, confirmed=confirmed, meanings=corrections.values())
     list_category = None
     if audience is not None:
         await import_store.check_audience(audience)
         list_category = (await audience_store.read(audience)).category
-    phones = _phones(phone_country or phone_numbers.country)
+    phones = _build_phone_reader(phone_country or phone_numbers.country)
     options = Options(phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject)
     rows = _read_rows(request, lines, options, report)
     leavers = LeaverStore(import_store, suppression_store, cause_store, subject)
@@ -257,7 +257,7 @@ async def outline_user_import(
     upload = request.stream()
     async with refusing(upload):
         try:
-            found = await outline(_lines(request, upload, workbooks, sheet, Report()))
+            found = await outline(_read_upload_lines(request, upload, workbooks, sheet, Report()))
         except SheetNeeded as error:
             found = ImportOutline(sheets=error.sheets)
     await drain(upload)
@@ -294,8 +294,8 @@ async def import_suppressions(
     upload = request.stream()
     report = Report(_max_rows(request))
     seen = set[str]()
-    lines = _lines(request, upload, workbooks, sheet, report)
-    phones = _phones(phone_country or phone_numbers.country)
+    lines = _read_upload_lines(request, upload, workbooks, sheet, report)
+    phones = _build_phone_reader(phone_country or phone_numbers.country)
 
     async def store(rows: Sequence[SuppressionRow], import_id: UUID) -> Stored:
         entries = [entry for row in rows for entry in row.entries]
@@ -338,7 +338,7 @@ def _read_rows(
     return reader.read_ndjson(lines) if is_ndjson else reader.read_csv(lines)
 
 
-def _phones(country: str | None) -> ImportedPhones:
+def _build_phone_reader(country: str | None) -> ImportedPhones:
     if country and (message := unknown_country([country.upper()[:100]])):
         raise invalid_field("$.phone_country", message, code="unreadable_import")
     return ImportedPhones(country.upper() if country else None)
@@ -349,7 +349,7 @@ def _max_rows(request: AuthenticatedRequest, asked: int | None = None) -> int:
     return min(most, asked or most)
 
 
-def _lines(
+def _read_upload_lines(
     request: AuthenticatedRequest, upload: Chunks, workbooks: Workbooks, sheet: str | None, report: Report
 ) -> AsyncIterator[Line]:
     """The lines, in time slices: a sheet can end in a million empty ones, which never become rows."""

@@ -54,7 +54,7 @@ class AttributeKeys:
         attributes = _DECODER.decode(cell)
         for key in self._ignored:
             attributes.pop(key, None)
-        return attributes, list(self._choices(attributes)) if self._reads_all or self._corrected else []
+        return attributes, list(self._read_choices(attributes)) if self._reads_all or self._corrected else []
 
     def choices_among(self, cells: list[tuple[str, str]]) -> list[tuple[str, str]]:
         """The keys about consent in the cells of a rejected row."""
@@ -87,19 +87,19 @@ class AttributeKeys:
             f"the key's value, {advice}"
         )
 
-    def _choices(self, attributes: Mapping[str, object]) -> Iterator[tuple[str, str]]:
+    def _read_choices(self, attributes: Mapping[str, object]) -> Iterator[tuple[str, str]]:
         for key, value in attributes.items():
-            field = self._fields[key] if key in self._fields else self._learn(key)
+            field = self._fields[key] if key in self._fields else self._learn_field(key)
             if field and value is not None:
                 is_status = field.endswith(ColumnPart.ANY_STATUS)  # it can have any word
                 if key in self._corrected or is_status or is_choice(field, str(value)):
                     yield field, str(value)
                 else:
-                    self._warn(key, f"contains {str(value)[:100]!r}, which is not read as consent")
+                    self._warn_about_key(key, f"contains {str(value)[:100]!r}, which is not read as consent")
             elif field is None and isinstance(value, str) and cell_warning(key, value):
-                self._warn(key, f"is not read as consent, but contains {value!r}")
+                self._warn_about_key(key, f"is not read as consent, but contains {value!r}")
 
-    def _learn(self, key: str) -> str | None:
+    def _learn_field(self, key: str) -> str | None:
         """The consent field of a key; empty if it is certainly about something else, and None if unknown."""
         field = self._field_of(key)
         if len(self._fields) < MAX_REMEMBERED:
@@ -118,10 +118,10 @@ class AttributeKeys:
         if doubt := self._subject.doubt_about(key, ATTRIBUTE + key):
             self._warn_once(key, doubt)
         elif known is None and (may_refuse(key) or resembles_consent(key)):
-            self._warn(key, "is not read as consent")
+            self._warn_about_key(key, "is not read as consent")
         return known and (known if known in CONSENT else "")
 
-    def _warn(self, key: str, problem: str) -> None:
+    def _warn_about_key(self, key: str, problem: str) -> None:
         column = f"column={ATTRIBUTE}{key[:100]}"
         message = (
             f"The key {key[:100]!r} in attributes {problem}. If yes in it means that the user wants no "

@@ -118,7 +118,7 @@ async def import_rows(
     import_id = new_id()
     counted = Counter[str]()
     guesses = list[ImportFault]()
-    async for batch, end in _batches(rows, report.most_rows):
+    async for batch, end in _split_into_batches(rows, report.most_rows):
         if batch is None:
             yield ImportEvent(progress=counts)
             continue
@@ -129,7 +129,7 @@ async def import_rows(
         try:
             stored = await store(kept, import_id) if kept else Stored(created=0, updated=0)
         except (Unavailable, NotFound) as error:
-            yield _ended(batch[0].line, error.detail)
+            yield _build_abort_event(batch[0].line, error.detail)
             break
         counts = ImportCounts(
             lines=counts.lines + len(batch),
@@ -138,18 +138,18 @@ async def import_rows(
             failed=counts.failed + len(batch) - len(good),
         )
         counted.update(name for row in kept for name in row.counted)
-        guessed = (_at(row, guess) for row in good for guess in row.guesses)
+        guessed = (_to_import_fault(row, guess) for row in good for guess in row.guesses)
         guesses += islice(guessed, MAX_GUESSES - len(guesses))
-        for event in _remarks(batch, stored, report):
+        for event in _report_batch(batch, stored, report):
             yield event
         if batch:
             yield ImportEvent(progress=counts)
         if end:
-            yield _ended(end.line, str(end))
+            yield _build_abort_event(end.line, str(end))
         elif not counts.lines:
             message = "The file has no lines with data, so nothing was imported"
             yield ImportEvent(warning=ImportFault(line=1, field="$", message=message))
-    for event in _findings(report, dry_run=dry_run):
+    for event in _report_findings(report, dry_run=dry_run):
         yield event
     yield ImportEvent(
         summary=ImportSummary(
@@ -163,30 +163,30 @@ async def import_rows(
     )
 
 
-def _findings(report: Report, *, dry_run: bool) -> Iterator[ImportEvent]:
+def _report_findings(report: Report, *, dry_run: bool) -> Iterator[ImportEvent]:
     if effects := report.effects():
         yield ImportEvent(effects=effects)
     if dry_run and (columns := report.columns()):
         yield ImportEvent(columns=columns)
 
 
-def _remarks(batch: Sequence[ReadRow], stored: Stored, report: Report) -> Iterator[ImportEvent]:
+def _report_batch(batch: Sequence[ReadRow], stored: Stored, report: Report) -> Iterator[ImportEvent]:
     for one in (*stored.notes, *(one for row in batch for one in row.notes)):
         report.adjust(one)
     while report.warnings:
         yield ImportEvent(warning=report.warnings.pop(0))
     for row in batch:
-        yield from (ImportEvent(error=_at(row, fault)) for fault in row.faults)
-        yield from (ImportEvent(warning=_at(row, one)) for one in row.guesses)
+        yield from (ImportEvent(error=_to_import_fault(row, fault)) for fault in row.faults)
+        yield from (ImportEvent(warning=_to_import_fault(row, one)) for one in row.guesses)
         if report.rejected:
             yield from (ImportEvent(rejected=cells) for cells in report.rejected.pop(row.line, ()))
 
 
-def _at(row: ReadRow, fault: FieldFault) -> ImportFault:
+def _to_import_fault(row: ReadRow, fault: FieldFault) -> ImportFault:
     return ImportFault(line=row.line, field=fault.field, message=fault.message)
 
 
-async def _batches(
+async def _split_into_batches(
     rows: AsyncIterator[Row | None], most: int
 ) -> AsyncIterator[tuple[list[Row] | None, Unreadable | None]]:
     """Split the rows into batches. If reading has failed, the error comes with the last one."""
@@ -212,5 +212,5 @@ async def _batches(
         yield batch, None
 
 
-def _ended(line: int, text: str) -> ImportEvent:
+def _build_abort_event(line: int, text: str) -> ImportEvent:
     return ImportEvent(error=ImportFault(line=line, field="$", message=f"{text}. {NOT_IMPORTED}"))

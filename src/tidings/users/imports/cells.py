@@ -76,19 +76,24 @@ async def read_rows(
     quotes = Quotes(separator)
     again = deque[Line]()
     left = MAX_AGAIN
-    while (first := await _next(again, lines)) is not None:
+    while (first := await _read_next_line(again, lines)) is not None:
         taken = [first]
         size = len(first.text)
         inside = quotes.left_open(first.text)
-        while inside and left > 0 and size <= MAX_LINE and (more := await _next(again, lines)) is not None:
+        while (
+            inside
+            and left > 0
+            and size <= MAX_LINE
+            and (more := await _read_next_line(again, lines)) is not None
+        ):
             taken.append(more)
             size += len(more.text)
             inside = quotes.left_open(more.text, inside=True)
-        row = _row(taken, separator, closed=not inside)
+        row = _parse_row(taken, separator, closed=not inside)
         if len(taken) > 1 and (row.fault or not fits(row.cells)):
             left -= len(taken)
             again.extendleft(reversed(taken[1:]))
-            row = _row(taken[:1], separator, closed=False)
+            row = _parse_row(taken[:1], separator, closed=False)
         if row.fault:
             yield row._replace(refused=quotes.split_loosely(first.text))
         elif len(taken) > 1 and any(row.cells):
@@ -118,7 +123,7 @@ _UNSEEN = "".join(map(chr, [*range(33), 0x85, 0xA0, 0x200B, 0x200E, 0x200F, *ran
 """White space, and zero-width characters that are copied from web pages and emails."""
 
 
-def _row(lines: list[Line], separator: str, *, closed: bool) -> Cells:
+def _parse_row(lines: list[Line], separator: str, *, closed: bool) -> Cells:
     number = lines[0].number
     if any(line.too_long for line in lines):
         return Cells(number, [], TOO_LONG)
@@ -136,5 +141,5 @@ def _row(lines: list[Line], separator: str, *, closed: bool) -> Cells:
         return Cells(number, [], message)
 
 
-async def _next(again: deque[Line], lines: AsyncIterator[Line]) -> Line | None:
+async def _read_next_line(again: deque[Line], lines: AsyncIterator[Line]) -> Line | None:
     return again.popleft() if again else await anext(lines, None)

@@ -109,7 +109,7 @@ def _find_stored_values(emptied: Collection[str], user: StoredUser, given: Seque
     for detail in emptied:
         name = detail.removeprefix(ATTRIBUTE)
         is_stored = user[name] if name == detail else has_attribute(user, name)
-        if is_stored and not any(_gives(one, detail) for one in given):
+        if is_stored and not any(_gives_detail(one, detail) for one in given):
             found.append(detail)
     if "phone" in found:
         # A column of phone numbers can also be an attribute, which stays as long as the number does.
@@ -121,7 +121,7 @@ def _is_phone_attribute(detail: str) -> bool:
     return plain(detail.removeprefix(ATTRIBUTE)) in PHONE_NAMES
 
 
-def _gives(person: NewUser, detail: str) -> bool:
+def _gives_detail(person: NewUser, detail: str) -> bool:
     if detail.startswith(ATTRIBUTE):
         return detail.removeprefix(ATTRIBUTE) in person.attributes
     # Clearing the name would also remove the parts that the line gives.

@@ -114,7 +114,7 @@ def with_fields(header: ColumnNames, others: OtherColumns) -> ColumnNames:
     Raises:
         UnreadableImport: it has an unknown column, or the same one twice.
     """
-    header = replace(header, fields=_fields(header.line, header.cells, others))
+    header = replace(header, fields=_map_columns(header.line, header.cells, others))
     has_phone = "phone" in map(field_of, header.cells)
     warnings = {
         place: name_warning(cell, drops_phone=has_phone and _hides_refused_texts(cell))
@@ -184,7 +184,7 @@ async def first_header(
         if chosen := _SEPARATOR_LINE.fullmatch(line.text):
             separators = chosen[1]
             continue
-        if latest and any(map(is_address_for, latest.fields, _split(line, latest.separator))):
+        if latest and any(map(is_address_for, latest.fields, _split_header_line(line, latest.separator))):
             header = latest
             break
         if latest is None:
@@ -218,11 +218,11 @@ def _join_wrapped(seen: list[Line], separators: str, name: Names) -> None:
 
 def best_split(line: Line, separators: str, name: Names) -> tuple[list[str], str]:
     """The cells, split by the separator that results in the most known columns."""
-    found = [(_split(line, one), one) for one in separators]
+    found = [(_split_header_line(line, one), one) for one in separators]
     return max(found, key=lambda split: sum(name(cell) is not None for cell in split[0]))
 
 
-def _split(line: Line, separator: str) -> list[str]:
+def _split_header_line(line: Line, separator: str) -> list[str]:
     try:
         return split(line.text, separator)
     except csv.Error:
@@ -230,7 +230,7 @@ def _split(line: Line, separator: str) -> list[str]:
         return [] if line.text.count('"') == 1 else [line.text.strip()]
 
 
-def _fields(line: int, cells: Sequence[str], others: OtherColumns) -> list[str | None]:
+def _map_columns(line: int, cells: Sequence[str], others: OtherColumns) -> list[str | None]:
     fields = with_one_phone(cells, _with_one_name(line, cells, [field_of(cell) for cell in cells]))
     unknown = [cell for cell, field in zip(cells, fields, strict=True) if cell and field is None]
     if others is not OtherColumns.REFUSE and any(map(_hides_refused_texts, unknown)):
@@ -251,7 +251,9 @@ def _fields(line: int, cells: Sequence[str], others: OtherColumns) -> list[str |
             IGNORED if field is None and cell else field for cell, field in zip(cells, named, strict=True)
         ]
     both = [field if field and _is_also_attribute(field, others) else None for field in named]
-    kept = _kept(cells, [None if twice else field for field, twice in zip(named, both, strict=True)])
+    kept = _assign_attribute_names(
+        cells, [None if twice else field for field, twice in zip(named, both, strict=True)]
+    )
     return [f"{field}\n{name}" if field else name for field, name in zip(both, kept, strict=True)]
 
 
@@ -312,7 +314,7 @@ def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, 
             f"Unknown column: {', '.join(map(repr, unknown[:MAX_NAMED]))}. "
             f"{''.join(map(_suggest_meaning, unknown[:MAX_NAMED]))}To store such columns "
             f"as attributes ({kept}), add ?other_columns=attributes to the URL. To leave them "
-            f"out, add ?other_columns=ignore. {_known()}"
+            f"out, add ?other_columns=ignore. {_describe_known_columns()}"
         )
         raise UnreadableImport(line, message)
 
@@ -356,7 +358,7 @@ def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) 
         known[field] = cell
 
 
-def _kept(cells: Sequence[str], fields: Sequence[str | None]) -> list[str | None]:
+def _assign_attribute_names(cells: Sequence[str], fields: Sequence[str | None]) -> list[str | None]:
     """The fields, with a different attribute for each unknown column."""
     kept = list[str | None]()
     numbers = Counter[str]()
@@ -373,7 +375,7 @@ def _kept(cells: Sequence[str], fields: Sequence[str | None]) -> list[str | None
     return kept
 
 
-def _known() -> str:
+def _describe_known_columns() -> str:
     ours = [field for field in FIELDS if not isinstance(field, ColumnPart) and field != "external_id"]
     return (
         f"The known columns are external_id (your own id of a user), {', '.join(ours)}, first "
@@ -381,4 +383,4 @@ def _known() -> str:
     )
 
 
-HINT = f"external_id,name,email. {_known()}"
+HINT = f"external_id,name,email. {_describe_known_columns()}"

@@ -113,7 +113,7 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool, category: s
     cells = [
         one
         for field, cell in cells
-        for one in _choices(field, cell)
+        for one in _split_choices(field, cell)
         if _meaning_of(one[1]) is not _Meaning.NOTHING
     ]
     for_all = has_phone and not any(field.startswith(TEXTS) for field, _ in cells)
@@ -121,10 +121,10 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool, category: s
         part = part_of(field)
         about = category_of(field) or category
         if not field.startswith(TEXTS):
-            consent |= _consent(Channel.EMAIL, part, cell, about)
+            consent |= _parse_consent(Channel.EMAIL, part, cell, about)
         if field.startswith(TEXTS) or (for_all and field.startswith((EVERYTHING, AS_CATEGORY))):
             # A bounce says nothing about the phone number: the column may be about emails.
-            consent |= Consent(_consent(Channel.SMS, part, cell, about).refused)
+            consent |= Consent(_parse_consent(Channel.SMS, part, cell, about).refused)
     return consent
 
 
@@ -133,7 +133,7 @@ def clear_consent_in(
 ) -> Consent:
     """Like `consent_in`, but cells with an unknown meaning are left out."""
     clear = []
-    for choice in (one for field, cell in cells for one in _choices(field, cell)):
+    for choice in (one for field, cell in cells for one in _split_choices(field, cell)):
         with suppress(ValueError):
             consent_in([choice], has_phone=False)
             clear.append(choice)
@@ -146,21 +146,21 @@ def states_consent(cells: Sequence[tuple[str, str]]) -> str | None:
     A date does not count, because it may be that of a subscription which has ended.
     """
     cells = [one for one in cells if not one[0].startswith((TEXTS, AS_CATEGORY))]
-    agreeing = [cell for field, cell in cells if _agrees(part_of(field), cell)]
+    agreeing = [cell for field, cell in cells if _is_agreement(part_of(field), cell)]
     return agreeing[0] if agreeing and clear_consent_in(cells, has_phone=False) == Consent() else None
 
 
-def _agrees(part: ColumnPart, cell: str) -> bool:
+def _is_agreement(part: ColumnPart, cell: str) -> bool:
     answers = {ColumnPart.SUBSCRIBED: True, ColumnPart.STATUS: True, ColumnPart.UNSUBSCRIBED: False}
     return says_subscribed(cell) or (part in answers and boolean_of(cell) is answers[part])
 
 
 def is_choice(field: str, cell: str) -> bool:
     """Whether a cell can stand in a column about consent. An empty one can."""
-    return all(_meaning_of(one) for _, one in _choices(field, cell))
+    return all(_meaning_of(one) for _, one in _split_choices(field, cell))
 
 
-def _choices(field: str, cell: str) -> list[tuple[str, str]]:
+def _split_choices(field: str, cell: str) -> list[tuple[str, str]]:
     """The choices in a cell, each with its field. A list has several."""
     listed = [_CHANNEL.fullmatch(one) for one in tags_of(cell)] if cell.startswith("[") else []
     if listed and all(listed) and not category_of(field):
@@ -233,8 +233,8 @@ def _meaning_of(cell: str) -> _Meaning | None:
     return _Meaning.YES if is_date(cell) else None
 
 
-def _consent(channel: Channel, part: ColumnPart, cell: str, category: str | None) -> Consent:
-    match _meant(part, cell):
+def _parse_consent(channel: Channel, part: ColumnPart, cell: str, category: str | None) -> Consent:
+    match _interpret_cell(part, cell):
         case _Meaning.AGREED:
             return Consent()
         case _Meaning.NEVER_AGREED:
@@ -274,7 +274,7 @@ _AS_ANSWER: dict[_Meaning | None, _Meaning] = {
 """Yes and no in a column that asks for consent."""
 
 
-def _meant(part: ColumnPart, cell: str) -> _Meaning | None:
+def _interpret_cell(part: ColumnPart, cell: str) -> _Meaning | None:
     """The state of the subscription, from a cell and its column; None if it is unclear."""
     word = plain(cell)
     meaning = _meaning_of(cell)

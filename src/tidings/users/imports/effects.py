@@ -44,12 +44,12 @@ class Effects:
             for row in rows:
                 if row.person:
                     key = hash(key_of(row.person) or row.line)
-                    self._add(key, row.consent, has_email=bool(row.person.email))
+                    self._add_consent(key, row.consent, has_email=bool(row.person.email))
             return stored
 
         return store_and_count
 
-    def _add(self, key: int, consent: Consent, *, has_email: bool) -> None:
+    def _add_consent(self, key: int, consent: Consent, *, has_email: bool) -> None:
         effect = self._people.get(key, frozenset()) | consent.refused
         if consent.suppressed and has_email:
             effect |= {consent.suppressed}
@@ -59,7 +59,7 @@ class Effects:
         """One text for each group of people. A person with several opt-outs counts in several groups."""
         counts = Counter[Choice | SuppressionReason | None]()
         for effect, count in Counter(self._people.values()).items():
-            for part in _decisive(effect):
+            for part in _find_decisive_parts(effect):
                 counts[part] += count
         sentences = list(self._describe_others(counts[None])) if None in counts else []
         choices = [one for one in counts if isinstance(one, Choice)]
@@ -77,9 +77,9 @@ class Effects:
 
     def _describe_others(self, count: int) -> Iterator[str]:
         effect = (
-            f"imports {_people(count)} without unsubscribing them"
+            f"imports {_format_people(count)} without unsubscribing them"
             if self._subject.adds_users
-            else f"changes nothing for {_people(count)}"
+            else f"changes nothing for {_format_people(count)}"
         )
         yield f"This file {effect}. Earlier opt-outs and the suppression list still apply."
         category = self._subject.categories.get(self._subject.category or "")
@@ -89,7 +89,7 @@ class Effects:
     def _describe_opt_out(self, choice: Choice, count: int) -> str:
         is_email = choice.channel is Channel.EMAIL
         messages = CHANNELS[choice.channel].plural
-        subject = f"{_people(count)} no longer {_get(count)}"
+        subject = f"{_format_people(count)} no longer {_conjugate_get(count)}"
         if choice.category is None:
             example = "password resets" if is_email else "sign-in codes"
             return f"{subject} optional {messages}. They still get {example} and other required {messages}."
@@ -99,7 +99,7 @@ class Effects:
         return f"{subject} {name} by {CHANNELS[choice.channel].notification}. They still get {still}."
 
     def _describe_suppression(self, reason: SuppressionReason, count: int) -> str:
-        stopped = f"{_people(count)} {_CAUSES[reason]} {_get(count)} no emails"
+        stopped = f"{_format_people(count)} {_CAUSES[reason]} {_conjugate_get(count)} no emails"
         nothing = f"{stopped}, not even password resets."
         if self._subject.adds_users or self._stop_security:
             return nothing
@@ -123,7 +123,7 @@ class Effects:
         return nothing
 
 
-def _decisive(effect: _Effect) -> list[Choice | SuppressionReason | None]:
+def _find_decisive_parts(effect: _Effect) -> list[Choice | SuppressionReason | None]:
     """The parts of a person's effect that no wider part covers. None means that nothing is stopped."""
     reasons = [one for one in effect if isinstance(one, SuppressionReason)]
     choices = [one for one in effect if isinstance(one, Choice)]
@@ -136,9 +136,9 @@ def _decisive(effect: _Effect) -> list[Choice | SuppressionReason | None]:
     return parts or [None]
 
 
-def _people(count: int) -> str:
+def _format_people(count: int) -> str:
     return f"{count:,} {'person' if count == 1 else 'people'}"
 
 
-def _get(count: int) -> str:
+def _conjugate_get(count: int) -> str:
     return "gets" if count == 1 else "get"

@@ -29,14 +29,14 @@ class DetailColumns:
     header: ColumnNames
 
     @cached_property
-    def _details(self) -> frozenset[str]:
+    def _header_details(self) -> frozenset[str]:
         fields = {one for some in self.header.fields for one in (some or "").splitlines()}
         details = {one for one in fields if one in _FIELDS or one.startswith(ATTRIBUTE)}
         return frozenset(details | {"name"} if fields >= _NAME_PARTS else details)
 
     def find_empty(self, cells: Iterable[tuple[str, str]]) -> frozenset[str]:
         """The details that have none of these cells, which are a row's filled ones with their fields."""
-        return self._details.difference(dict(cells))
+        return self._header_details.difference(dict(cells))
 
 
 def find_empty_keys(given: object) -> frozenset[str]:

@@ -82,15 +82,17 @@ async def find_header(
     for place, cell in enumerate(header.cells):
         if subject.names_category(cell):
             meant.setdefault(place, f"{AS_CATEGORY}{subject.category}")
-    advice = _advise(header, meant, subject)
+    advice = _warn_about_header(header, meant, subject)
     try:
         read = _read_columns(header, meant, others, confirms_all=confirms_all)
     except UnreadableImport as error:
         raise UnreadableImport(error.line, ". ".join([*advice, str(error)])) from error
-    return replace(read, warnings=[*advice, *read.warnings, *_doubts(read, corrections)]), below
+    return replace(
+        read, warnings=[*advice, *read.warnings, *_warn_of_missing_header(read, corrections)]
+    ), below
 
 
-def _advise(header: ColumnNames, meant: Mapping[int, str], subject: Subject) -> list[str]:
+def _warn_about_header(header: ColumnNames, meant: Mapping[int, str], subject: Subject) -> list[str]:
     """The warnings for a known export, and for columns that are named like a category."""
     doubts = [
         subject.doubt_about(cell, cell) for place, cell in enumerate(header.cells) if place not in meant
@@ -125,7 +127,7 @@ def _read_columns(
     return replace(read, cells=header.cells, fields=fields, warnings=[*read.warnings, *warnings])
 
 
-def _doubts(header: ColumnNames, corrections: Corrections) -> Iterator[str]:
+def _warn_of_missing_header(header: ColumnNames, corrections: Corrections) -> Iterator[str]:
     """A warning if the header may be a row: a column for ids or addresses has no word as its name."""
     for place, (cell, field) in enumerate(zip(header.cells, header.first_fields, strict=True), 1):
         is_named = field_of(cell) or cell in corrections or cell == _NUMBERED.format(place)
@@ -161,11 +163,11 @@ async def locate_header(lines: Lines, *, guess: bool) -> tuple[ColumnNames | Non
     except NoHeader as error:
         if not guess:
             raise
-        header, first_row = _guessed(error.seen)
+        header, first_row = _guess_header(error.seen)
         return header, chained(error.seen[first_row:], lines)
 
 
-def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
+def _guess_header(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
     """The header, and the place of the line below it. Without a header, the columns are numbered.
 
     The header is above the first address, and unlike a title, it fills nearly all columns.

@@ -30,7 +30,7 @@ async def json_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]
     keys: dict[str, None] = {}
     count = 0
     with SpooledTemporaryFile(IN_MEMORY) as waiting:
-        async for item in _items(_Window(read_texts(chunks, charset))):
+        async for item in _read_items(_Window(read_texts(chunks, charset))):
             count += 1
             cells = {"email": item} if isinstance(item, str) else item
             if not isinstance(cells, dict):
@@ -41,11 +41,11 @@ async def json_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]
             waiting.write(json.dumps({key: cell_of(value) for key, value in cells.items()}).encode() + b"\n")
             yield Line(count, "\n")  # lets other requests run, and is skipped like any empty line
         if count:
-            yield Line(1, _joined(keys).encode(errors="replace").decode())
+            yield Line(1, _format_csv_line(keys).encode(errors="replace").decode())
         waiting.seek(0)
         for number, line in enumerate(waiting, 1):
             cells = json.loads(line)
-            yield Line(number, _joined(cells.get(key, "") for key in keys))
+            yield Line(number, _format_csv_line(cells.get(key, "") for key in keys))
 
 
 def cell_of(value: object) -> str:
@@ -79,7 +79,7 @@ class _Window:
         return True
 
 
-async def _items(window: _Window) -> AsyncIterator[object]:
+async def _read_items(window: _Window) -> AsyncIterator[object]:
     await window.fill()
     is_list = window.skip(_OPENING)
     number = 1
@@ -110,7 +110,7 @@ async def _refuse_more_data(window: _Window, number: int) -> None:
         window.place = len(window.text)
 
 
-def _joined(cells: Iterable[str]) -> str:
+def _format_csv_line(cells: Iterable[str]) -> str:
     text = io.StringIO()
     csv.writer(text).writerow(cells)
     return text.getvalue()

@@ -26,10 +26,10 @@ _SCRIPT_LENGTH = 4
 def language_tag(cell: str) -> tuple[str, bool]:
     """The tag for a name, and whether it leaves out a part of the name. Any other text is unchanged."""
     name, *details = map(plain, _BETWEEN.split(cell))
-    if name not in _tags():
+    if name not in _load_language_tags():
         return cell, False
-    language, *subtags = _tags()[name].split("-")
-    found = [_subtags().get(one) for one in details if one]
+    language, *subtags = _load_language_tags()[name].split("-")
+    found = [_load_subtags().get(one) for one in details if one]
     subtags += filter(None, found)
     scripts = list(dict.fromkeys(one for one in subtags if len(one) == _SCRIPT_LENGTH))
     regions = list(dict.fromkeys(one for one in subtags if len(one) != _SCRIPT_LENGTH))
@@ -38,7 +38,7 @@ def language_tag(cell: str) -> tuple[str, bool]:
 
 
 @lru_cache(maxsize=1)
-def _tags() -> Mapping[str, str]:
+def _load_language_tags() -> Mapping[str, str]:
     own = {plain(str(Locale(tag).languages[tag])): tag for tag in _BY_THEMSELVES.split()}
     named = {
         plain(str(name)): tag.replace("_", "-")
@@ -50,7 +50,7 @@ def _tags() -> Mapping[str, str]:
 
 
 @lru_cache(maxsize=1)
-def _subtags() -> Mapping[str, str]:
+def _load_subtags() -> Mapping[str, str]:
     """The code of each script and country, by its name or its code."""
     return _SHORT_NAMES | {
         plain(str(written)): code

@@ -60,14 +60,14 @@ class LeaverStore:
     subject: Subject
 
     @property
-    def _cause(self) -> SuppressionCause:
+    def _suppression_cause(self) -> SuppressionCause:
         return SuppressionCause(category=self.subject.category)
 
     async def store(self, rows: Sequence[Row], import_id: UUID, *, actor: str) -> Stored:
         """Store a batch as a whole, with one entry in the audit log."""
         async with self.imports.transaction() as connection:
             misread = await _find_misread(connection, rows)
-            stored = await self._forecast(connection, rows, misread, set())
+            stored = await self._forecast_batch(connection, rows, misread, set())
             refusing = [
                 ImportedUser(row.line, row.person, row.consent, {})
                 for row in rows
@@ -75,8 +75,8 @@ class LeaverStore:
             ]
             await self.imports.store_opt_outs(connection, refusing)
             await self.suppressions.remove_all(connection, list(misread), why=_WHY_REMOVED, actor=actor)
-            entries = _entries(rows)
-            await self.causes.add_all(connection, entries, self._cause)
+            entries = _build_suppressions(rows)
+            await self.causes.add_all(connection, entries, self._suppression_cause)
             detail: dict[str, object] = {"means": self.subject.means, "created": stored.created}
             detail |= {"updated": stored.updated, "opted_out": len(refusing), "suppressed": len(entries)}
             detail |= {"category": self.subject.category} if self.subject.category else {}
@@ -87,9 +87,9 @@ class LeaverStore:
         """The result that `store` would have. `new_ids` collects the users of earlier batches."""
         async with self.imports.transaction() as connection:
             misread = await _find_misread(connection, rows)
-            return await self._forecast(connection, rows, misread, new_ids)
+            return await self._forecast_batch(connection, rows, misread, new_ids)
 
-    async def _forecast(
+    async def _forecast_batch(
         self, connection: Connection, rows: Sequence[Row], misread: Mapping[UUID, int], new_ids: set[str]
     ) -> Stored:
         """Count users and collect warnings. Only an unknown id without an email address becomes a user."""
@@ -112,7 +112,7 @@ class LeaverStore:
         ]
         notes += await warn_of_ended_subscriptions(connection, rows, ids, self.imports.opt_out_keys)
         if not self.suppressions.rows.stop_security:
-            notes += await _warn_of_stricter_entries(connection, rows, self._cause)
+            notes += await _warn_of_stricter_entries(connection, rows, self._suppression_cause)
         return Stored(created, updated, notes)
 
 
@@ -141,7 +141,7 @@ async def _warn_of_stricter_entries(
     ]
 
 
-def _entries(rows: Sequence[Row]) -> list[NewSuppression]:
+def _build_suppressions(rows: Sequence[Row]) -> list[NewSuppression]:
     """Bounces do not expire, or one broadcast would then go to the dead addresses of many years."""
     return [
         NewSuppression(

@@ -86,14 +86,14 @@ class LeaverReader:
             header, lines = await find_list_header(lines, _field_of, "email")
         if header:
             table = Table(self._with_fields(header), self._report, category=self._category, surveys=False)
-            rows = read_table(lines, table, row_of=self._of_cells, refuse=at_fault, rescue=self._rescue)
+            rows = read_table(lines, table, row_of=self._of_cells, refuse=at_fault, rescue=self._rescue_row)
             async for row in rows:
                 yield row
 
     def _with_fields(self, header: ColumnNames) -> ColumnNames:
         meant = meanings_by_index(header, self._options.corrections)
         names = [name or "" for name in corrected_names(header, meant, OtherColumns.IGNORE)]
-        fields: list[str | None] = [*_fields(header.line, names)]
+        fields: list[str | None] = [*_map_columns(header.line, names)]
         for place, meaning in meant.items():
             if meaning.startswith(AS_CATEGORY):
                 fields[place] = meaning
@@ -111,9 +111,9 @@ class LeaverReader:
     def _of_object(self, line: int, given: object) -> Row:
         keys = msgspec.convert(given, dict[str, object])
         try:
-            fields = _fields(line, list(keys))
+            fields = _map_columns(line, list(keys))
         except UnreadableImport as error:
-            return _rejected(line, str(error))
+            return _reject_line(line, str(error))
         cells = zip(fields, map(cell_of, keys.values()), strict=True)
         return self._of_cells(line, [(field, cell) for field, cell in cells if field and cell])
 
@@ -132,10 +132,10 @@ class LeaverReader:
             needed = (
                 "an email address, a phone number or an external_id" if is_opt_out else "an email address"
             )
-            return at_fault(line, faults) if faults else _rejected(line, f"This line needs {needed}")
+            return at_fault(line, faults) if faults else _reject_line(line, f"This line needs {needed}")
         choices = [one for one in cells if is_consent(one[0])]
         if is_opt_out and (agreed := states_consent(choices)):
-            return _rejected(line, _CONTRADICTION.format(agreed[:100]))
+            return _reject_line(line, _CONTRADICTION.format(agreed[:100]))
         if is_opt_out:
             about = TEXTS if valid.keys() == {"phone"} else EVERYTHING
             choices.append((f"{about}{ColumnPart.UNSUBSCRIBED}", "yes"))
@@ -155,7 +155,7 @@ class LeaverReader:
             corrects_manual=is_own_unsubscribe(cells),
         )
 
-    def _rescue(self, row: Row, cells: list[tuple[str, str]]) -> Row:
+    def _rescue_row(self, row: Row, cells: list[tuple[str, str]]) -> Row:
         """A row that does not fit the header, with the effect of the cells whose column is certain."""
         read = self._of_cells(row.line, cells)
         if read.person is None:
@@ -179,7 +179,7 @@ def _field_of(name: str) -> str | None:
     return field if field in {*_NAMING, REASON, ORIGIN} or is_consent(field or "") else None
 
 
-def _fields(line: int, names: list[str]) -> list[str]:
+def _map_columns(line: int, names: list[str]) -> list[str]:
     """The field of each column.
 
     Raises:
@@ -193,7 +193,7 @@ def _fields(line: int, names: list[str]) -> list[str]:
     return fields
 
 
-def _rejected(line: int, message: str) -> Row:
+def _reject_line(line: int, message: str) -> Row:
     return at_fault(line, [FieldFault(field="$", message=message)])
 
 

@@ -80,7 +80,7 @@ async def read_lines(chunks: Chunks, charset: str | None = None) -> AsyncIterato
             begin = 0
             for end in _END.finditer(text):
                 parts.append(text[begin : end.end()])
-                yield _line(number, parts, size + end.end() - begin)
+                yield _build_line(number, parts, size + end.end() - begin)
                 number, parts, size, begin = number + 1, [], 0, end.end()
             size += len(text) - begin
             if size <= MAX_LINE:
@@ -91,13 +91,13 @@ async def read_lines(chunks: Chunks, charset: str | None = None) -> AsyncIterato
         error.line = number
         raise
     if size:
-        yield _line(number, parts, size)
+        yield _build_line(number, parts, size)
 
 
 async def read_texts(chunks: Chunks, charset: str | None) -> AsyncIterator[str]:
     """Read the text of an upload in pieces. The encoding and the errors are those of `read_lines`."""
     try:
-        async for text in _decoded(chunks, charset):
+        async for text in _decode_chunks(chunks, charset):
             yield text
     except UnicodeError as error:  # in UTF-16, not every invalid byte can become a surrogate
         message = "The file is cut off, or has bytes that its encoding does not allow. Save it as “CSV UTF-8”"
@@ -131,11 +131,11 @@ async def chained(first: Sequence[Line], rest: AsyncIterator[Line]) -> AsyncIter
         yield line
 
 
-def _line(number: int, parts: list[str], size: int) -> Line:
+def _build_line(number: int, parts: list[str], size: int) -> Line:
     return Line(number, "".join(parts)) if size <= MAX_LINE else Line(number, "\n", too_long=True)
 
 
-async def _decoded(chunks: Chunks, charset: str | None) -> AsyncIterator[str]:
+async def _decode_chunks(chunks: Chunks, charset: str | None) -> AsyncIterator[str]:
     head = b""
     decoder = None
     taken = 0
@@ -147,16 +147,16 @@ async def _decoded(chunks: Chunks, charset: str | None) -> AsyncIterator[str]:
             head += chunk
             if len(head) < _LONGEST_MARK:
                 continue
-            mark, decoder = _decoder(head, charset)
+            mark, decoder = _choose_decoder(head, charset)
             chunk = head[len(mark) :]  # noqa: PLW2901 - the first chunk is what was waited for
         yield decoder.decode(chunk)
     if decoder is None:
-        mark, decoder = _decoder(head, charset)
+        mark, decoder = _choose_decoder(head, charset)
         yield decoder.decode(head[len(mark) :])
     yield decoder.decode(b"", final=True)
 
 
-def _decoder(head: bytes, charset: str | None) -> tuple[bytes, IncrementalNewlineDecoder]:
+def _choose_decoder(head: bytes, charset: str | None) -> tuple[bytes, IncrementalNewlineDecoder]:
     """The byte-order mark, which may be empty, and a decoder for the rest that does not split line ends."""
     if head.startswith(_WORKBOOKS):
         message = (

@@ -27,7 +27,7 @@ class ListCategory:
 
         async def give_and_store(rows: Sequence[Row], import_id: UUID) -> Stored:
             if not self._is_decided:
-                await self._give(actor, dry_run=dry_run)
+                await self._assign_category(actor, dry_run=dry_run)
                 self._is_decided = True
             return await store(rows, import_id)
 
@@ -41,10 +41,10 @@ class ListCategory:
         )
         return [sentence] if self.has_category else []
 
-    async def _give(self, actor: str, *, dry_run: bool) -> None:
+    async def _assign_category(self, actor: str, *, dry_run: bool) -> None:
         stored = await self.audiences.read(self.audience)
         if stored.category and stored.category != self.category:
-            self._warn(
+            self._add_warning(
                 f"The list {self.audience} keeps its category {stored.category}, so its broadcasts still "
                 f"reach people who have only left {self.category}. If that is wrong, change its category"
             )
@@ -56,10 +56,10 @@ class ListCategory:
             new = NewAudience(name=stored.name, category=self.category)
             await self.audiences.put(self.audience, new, actor=actor)
         if await self.audiences.find_other_lists(self.audience, self.category):
-            self._warn(
+            self._add_warning(
                 f"Another list has the category {self.category}, so unsubscribing from one stops both. If "
                 "people can leave them separately, give each list a category of its own"
             )
 
-    def _warn(self, message: str) -> None:
+    def _add_warning(self, message: str) -> None:
         self.report.warnings.append(ImportFault(line=1, field="$", message=message))

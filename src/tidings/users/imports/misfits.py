@@ -39,7 +39,7 @@ def certain_cells(refused: Sequence[str], header: ColumnNames) -> list[str]:
     In a row of another length, each cell after a text may have moved. It is certain if only one of its two
     places has a suitable value. A guess would be worse than the error, because no import removes an opt-out.
     """
-    cells = _bare(refused)
+    cells = _clean_cells(refused)
     if _without_data(cells, header):
         return []
     certain = []
@@ -47,7 +47,9 @@ def certain_cells(refused: Sequence[str], header: ColumnNames) -> list[str]:
     surplus = len(cells) - len(header.fields)
     for place, field in enumerate(header.first_fields[: len(cells)]):
         options = {shift: cells[max(0, place + shift)] for shift in shifts}
-        suitable = {shift: one for shift, one in options.items() if len(shifts) == 1 or _suits(field, one)}
+        suitable = {
+            shift: one for shift, one in options.items() if len(shifts) == 1 or _suits_field(field, one)
+        }
         values = set(suitable.values())
         certain.append(values.pop() if len(values) == 1 else "")
         if field == "email" and suitable:
@@ -75,7 +77,7 @@ def other_fields(cells: list[str], header: ColumnNames) -> list[str | None]:
 
 def joins_rows(row: Cells, header: ColumnNames) -> bool:
     """Whether several lines of a row look like rows of their own, which two stray quotation marks join."""
-    return sum(_is_row(_bare(cells), header) for _, cells in row.apart) > 1
+    return sum(_is_row(_clean_cells(cells), header) for _, cells in row.apart) > 1
 
 
 def _is_row(cells: list[str], header: ColumnNames) -> bool:
@@ -83,16 +85,16 @@ def _is_row(cells: list[str], header: ColumnNames) -> bool:
     if len(cells) > 1 and any(field == "email" and is_address(cell) for field, cell in named):
         return True
     known = [(field, cell) for field, cell in named if cell and (field in IDENTIFYING or is_consent(field))]
-    return len(cells) == len(header.fields) and bool(known) and all(_suits(*one) for one in known)
+    return len(cells) == len(header.fields) and bool(known) and all(_suits_field(*one) for one in known)
 
 
-def _suits(field: str, cell: str) -> bool:
+def _suits_field(field: str, cell: str) -> bool:
     if is_consent(field):
         return is_choice(field, cell)
     return is_address_for(field, cell) if field in {"email", "phone"} else True
 
 
-def _bare(cells: Sequence[str]) -> list[str]:
+def _clean_cells(cells: Sequence[str]) -> list[str]:
     return ["" if UNDECODED in cell else cell.strip('" ') for cell in cells]
 
 

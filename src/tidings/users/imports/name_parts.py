@@ -27,7 +27,7 @@ def warn_of_removed_parts(line: int, person: NewUser, stored: StoredUser) -> dic
         if "name" not in reading or person.attributes.get(part, reading["cell"]) != reading["cell"]:
             continue
         was_in_name = reading["cell"].lower() in (stored["name"] or "").lower()
-        if was_in_name and not _words(reading["cell"]) <= _words(person.name or ""):
+        if was_in_name and not _split_words(reading["cell"]) <= _split_words(person.name or ""):
             message = (
                 f"The stored {part} is removed, because it is not a part of the new name. If your templates "
                 "use it, add columns for the first and the last name"
@@ -36,5 +36,5 @@ def warn_of_removed_parts(line: int, person: NewUser, stored: StoredUser) -> dic
     return notes
 
 
-def _words(name: str) -> set[str]:
+def _split_words(name: str) -> set[str]:
     return set(_BETWEEN_WORDS.split(name.lower()))

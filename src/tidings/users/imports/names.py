@@ -131,18 +131,18 @@ PHONE_NAMES = [plain(name) for name in FIELDS["phone"].split("; ")]
 def field_of(header: str) -> str | None:
     """The field or part for a column name; None if it is unknown."""
     if header.lower().startswith(ATTRIBUTE):
-        return _attribute(header) if len(header) > len(ATTRIBUTE) else None
+        return _parse_attribute_header(header) if len(header) > len(ATTRIBUTE) else None
     letters = plain(header)
     if is_about_texts(header) and letters not in PHONE_NAMES:
         # Such a column has the name of one about emails, as in `Accepts SMS Marketing`, or of a general one.
-        parts = (_named(_TEXTS.sub(instead, letters)) for instead in ("email", ""))
+        parts = (_look_up_field(_TEXTS.sub(instead, letters)) for instead in ("email", ""))
         part = next((part for part in parts if part in CONSENT), None)
         return part and f"{TEXTS}{ColumnPart.STATUS if part == ColumnPart.ANY_STATUS else part}"
-    field = _named(letters)
+    field = _look_up_field(letters)
     return f"{EVERYTHING}{field}" if field in CONSENT and not _EMAILS.search(letters) else field
 
 
-def _named(letters: str) -> str | None:
+def _look_up_field(letters: str) -> str | None:
     return _NAMES.get(letters) or (ColumnPart.NO_MARKETING if _OPTED_OUT_OF.match(letters) else None)
 
 
@@ -218,7 +218,7 @@ def attribute_named(header: str) -> str:
     return ATTRIBUTE + (re.sub(r"\W+", "_", bare.strip().lower()).strip("_") or "<name>")
 
 
-def _attribute(header: str) -> str | None:
+def _parse_attribute_header(header: str) -> str | None:
     """An attribute has the letters that it is given, unless a program put the whole header into capitals."""
     name = header[len(ATTRIBUTE) :]
     if header.startswith(ATTRIBUTE):

@@ -127,7 +127,7 @@ class Overlaps:
         this = _Earlier(line, has_id, address or (earlier.address if earlier else None))
         self._earlier |= dict.fromkeys([hash(key), *addresses], this)
         if earlier:
-            yield _merged(earlier, this, f"$.{key[0]}")
+            yield _warn_of_merged_lines(earlier, this, f"$.{key[0]}")
             return
         if stored is None or only_fills_gaps(person, stored):
             return
@@ -140,7 +140,7 @@ class Overlaps:
                 yield note(Adjustment.CHANGED_ADDRESSES, line, message, f"$.{kind.name}")
 
 
-def _merged(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
+def _warn_of_merged_lines(earlier: _Earlier, this: _Earlier, path: str) -> ImportFault:
     if path == "$.external_id" and earlier.address and earlier.address != this.address:
         message = (
             f"Line {earlier.line} has the same external_id with another address. Both lines become one user, "
@@ -311,24 +311,30 @@ class ImportForecast:
         if person.confirmed is False:
             addresses = []  # other lines with these addresses mean a guest
         if person.external_id is not None:
-            known = person.external_id in self._external_ids or self._names(addresses, person, stored)
+            known = person.external_id in self._external_ids or self._claim_known_user(
+                addresses, person, stored
+            )
             self._external_ids.add(person.external_id)
         else:
             known = bool(stored) or not self._addresses.isdisjoint(addresses[:1])
-            known = known or self._takes(addresses, person)
+            known = known or self._claim_earlier_guest(addresses, person)
             if not known:
                 self._nameless |= dict.fromkeys(addresses, replace(person, attributes={}))
         self._addresses.update(addresses)
         return not known
 
-    def _names(self, addresses: list[str], person: NewUser, stored: tuple[UUID, str | None] | None) -> bool:
+    def _claim_known_user(
+        self, addresses: list[str], person: NewUser, stored: tuple[UUID, str | None] | None
+    ) -> bool:
         """Whether a line with an external id means a known user. A user gets only one such id."""
         if stored is None or (stored[1] is None and stored[0] in self._named):
-            return self._takes(addresses, person) and not person.confirmed  # a merge leaves a new account
+            return (
+                self._claim_earlier_guest(addresses, person) and not person.confirmed
+            )  # a merge leaves a new account
         self._named.add(stored[0])
         return True
 
-    def _takes(self, addresses: list[str], person: NewUser) -> bool:
+    def _claim_earlier_guest(self, addresses: list[str], person: NewUser) -> bool:
         """Whether a line completes the user of an earlier line that had no external id."""
         for address in addresses:
             earlier = self._nameless.get(address)

@@ -27,7 +27,7 @@ class ImportedPhones(PhoneNumbers):
             )
             raise ValueError(message)
         try:
-            return super().normal(_bare(text))
+            return super().normal(_strip_spreadsheet_marks(text))
         except ValueError as error:
             if with_plus := self._with_plus(text):
                 return with_plus
@@ -48,17 +48,17 @@ class ImportedPhones(PhoneNumbers):
         else:
             doubt = "It can also be a number of another country, without its country code"
         message = (
-            f"{_bare(text)} has no plus sign, and is read as {stored} ({country}). {doubt}. To be sure, "
-            "write it with + and its country code"
+            f"{_strip_spreadsheet_marks(text)} has no plus sign, and is read as {stored} ({country}). "
+            f"{doubt}. To be sure, write it with + and its country code"
         )
         return [FieldFault(field="$.phone", message=message)]
 
     def _with_plus(self, text: str) -> str | None:
-        if _DIGITS.fullmatch(digits := _bare(text)):
+        if _DIGITS.fullmatch(digits := _strip_spreadsheet_marks(text)):
             with suppress(ValueError):
                 return super().normal(f"+{digits}")
         return None
 
 
-def _bare(text: str) -> str:
+def _strip_spreadsheet_marks(text: str) -> str:
     return text.removeprefix("'").removesuffix(".0")  # an apostrophe marks text, and `.0` a number

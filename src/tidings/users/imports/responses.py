@@ -67,7 +67,7 @@ async def stream_events(upload: Chunks, events: AsyncIterator[ImportEvent]) -> D
     """
     async with refusing(upload):
         first = await anext(events)
-    return DuplexResponse(iterator=_lines(upload, first, events), media_type=NDJSON)
+    return DuplexResponse(iterator=_stream_events(upload, first, events), media_type=NDJSON)
 
 
 @asynccontextmanager
@@ -85,7 +85,7 @@ async def refusing(upload: Chunks) -> AsyncIterator[None]:
         raise Unprocessable(message, code="unreadable_import", errors=[fault]) from error
 
 
-async def _lines(
+async def _stream_events(
     upload: Chunks, first: ImportEvent, events: AsyncIterator[ImportEvent]
 ) -> AsyncIterator[bytes]:
     try:

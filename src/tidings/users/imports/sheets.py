@@ -38,24 +38,24 @@ class Sheet:
 
     def __init__(self, archive: ZipFile, name: str) -> None:
         self._archive = archive
-        self._parts = {_normal(one): one for one in archive.namelist()}
+        self._parts = {_normalize_path(one): one for one in archive.namelist()}
         book = "xl/workbook.xml"
         if book not in self._parts:
-            links = self._tree("_rels/.rels")
+            links = self._parse_part("_rels/.rels")
             book = {one.get("Type", "").rpartition("/")[2]: one.get("Target", "") for one in links}[
                 "officeDocument"
             ]
-        self._folder, file = posixpath.split(_normal(book))
-        self._is_calculated = not _NEVER_CALCULATED.search(self._read(book))
-        links = self._tree(f"{self._folder}/_rels/{file}.rels")
+        self._folder, file = posixpath.split(_normalize_path(book))
+        self._is_calculated = not _NEVER_CALCULATED.search(self._read_part(book))
+        links = self._parse_part(f"{self._folder}/_rels/{file}.rels")
         targets = {link.get("Id"): link.get("Target", "") for link in links}
         self._others = {
-            one.get("name", ""): self._path(targets.get(value, ""))
-            for one in self._tree(book).iterfind("{*}sheets/{*}sheet")
+            one.get("name", ""): self._resolve_path(targets.get(value, ""))
+            for one in self._parse_part(book).iterfind("{*}sheets/{*}sheet")
             for key, value in one.items()
             if key.endswith("}id")
         }
-        self._xml = self._read(self._others.pop(name))
+        self._xml = self._read_part(self._others.pop(name))
         if prefix := re.search(rb"<(\w+:)worksheet\b", self._xml[:1000]):
             self._xml = self._xml.replace(b"<" + prefix[1], b"<").replace(b"</" + prefix[1], b"</")
 
@@ -72,7 +72,7 @@ class Sheet:
                 has_result = bool(result) and b't="str"' in marks  # an empty text
             if not has_result:
                 found.append((letters, row, UNCALCULATED.encode()))
-        return [(int(row) - 1, _column(letters), text.decode()) for letters, row, text in found]
+        return [(int(row) - 1, _parse_column_letters(letters), text.decode()) for letters, row, text in found]
 
     def hidden_rows(self) -> set[int]:
         """The numbers of the rows that a person or a filter has hidden, from 1."""
@@ -88,13 +88,13 @@ class Sheet:
     def others_with_data(self) -> list[str]:
         """The names of the workbook's other sheets that have a value, even hidden ones."""
         paths = self._parts.keys() & self._others.values()
-        filled = {path for path in paths if _VALUE.search(self._read(path))}
+        filled = {path for path in paths if _VALUE.search(self._read_part(path))}
         return [name for name, path in self._others.items() if path in filled]
 
     def padded(self) -> dict[str, tuple[int, int]]:
         """The first row and the count of the numbers that are shown with zeros in front, by column."""
         path = f"{self._folder}/styles.xml"
-        styles = self._tree(path) if _normal(path) in self._parts else Element("styleSheet")
+        styles = self._parse_part(path) if _normalize_path(path) in self._parts else Element("styleSheet")
         zeros = {
             one.get("numFmtId"): _NOT_DIGITS.sub("", one.get("formatCode", "")).count("0")
             for one in styles.iterfind("{*}numFmts/{*}numFmt")
@@ -109,21 +109,21 @@ class Sheet:
                 columns[cell[1].decode()] = first, count + 1
         return columns
 
-    def _path(self, target: str) -> str:
-        beside = _normal(f"{self._folder}/{target}")
-        return beside if beside in self._parts else _normal(target)
+    def _resolve_path(self, target: str) -> str:
+        beside = _normalize_path(f"{self._folder}/{target}")
+        return beside if beside in self._parts else _normalize_path(target)
 
-    def _read(self, path: str) -> bytes:
-        return self._archive.read(self._parts[_normal(path)])
+    def _read_part(self, path: str) -> bytes:
+        return self._archive.read(self._parts[_normalize_path(path)])
 
-    def _tree(self, path: str) -> Element:
-        return fromstring(self._read(path))  # noqa: S314 - in a process with limits
+    def _parse_part(self, path: str) -> Element:
+        return fromstring(self._read_part(path))  # noqa: S314 - in a process with limits
 
 
-def _normal(path: str) -> str:
+def _normalize_path(path: str) -> str:
     """Some programs write the paths in a workbook with backslashes, or in another case."""
     return posixpath.normpath(path.replace("\\", "/").lower()).lstrip("/")
 
 
-def _column(letters: bytes) -> int:
+def _parse_column_letters(letters: bytes) -> int:
     return sum((letter - ord("A") + 1) * int(26**place) for place, letter in enumerate(letters[::-1])) - 1

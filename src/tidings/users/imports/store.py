@@ -114,7 +114,7 @@ class ImportStore:
                 with suppress(asyncpg.LockNotAvailableError):
                     # The rollback releases the locks on addresses, which all new recipients need.
                     async with connection.transaction():
-                        stored = await self._store(connection, rows, import_id, caller, audience)
+                        stored = await self._store_batch(connection, rows, import_id, caller, audience)
                         await connection.execute(lock_timeout_sql(0))  # triggers take a lock at the commit
                         return replace(stored, notes=[*notes, *stored.notes])
         message = "Another transaction in PostgreSQL has locked data of these users. Import the file again"
@@ -137,9 +137,9 @@ class ImportStore:
             rows, notes = await compare_with_stored(connection, rows, overlaps, self._opt_outs.keys, audience)
             found = await find_ids(connection, [one.person for one in people])
         created = sum(forecast.creates(one.person, found.get(place)) for place, one in enumerate(people))
-        for one in _only_ids(_rejected(rows)).values():
+        for one in _only_ids(_list_rejected_users(rows)).values():
             forecast.creates(one.person, None)
-        return _stored(rows, created, notes)
+        return _summarize_batch(rows, created, notes)
 
     async def count_new_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
         """The number of entries that would be new. `seen` collects those of earlier batches."""
@@ -157,7 +157,7 @@ class ImportStore:
 
     async def store_opt_outs(self, connection: Connection, people: Sequence[ImportedUser]) -> None:
         """Store only the opt-outs of these lines: at their addresses, and for the users whom they find."""
-        await self._refuse(connection, await self._refuse_at_addresses(connection, people))
+        await self._store_opt_outs(connection, await self._refuse_at_addresses(connection, people))
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[Connection]:
@@ -167,7 +167,7 @@ class ImportStore:
             await connection.execute(f"{planner_sql(BY_KEY)}; discard plans")
             yield connection
 
-    async def _store(
+    async def _store_batch(
         self,
         connection: Connection,
         rows: list[Row],
@@ -185,7 +185,7 @@ class ImportStore:
         ids |= await self._writer.write_others(connection, proposed, by_key)
         cleared = await clear_details(connection, rows, ids.values())
         known = set(ids.values()).difference(proposed)
-        owners = await self._refuse_at_addresses(connection, _rejected(rows))
+        owners = await self._refuse_at_addresses(connection, _list_rejected_users(rows))
         await self._opt_outs.refuse_at_addresses(connection, _opt_outs_at_left_out_addresses(rows, ids))
         opted_out = await self._keep_consent(
             connection, [*((ids.get(key), one) for key, one in by_key.items()), *owners]
@@ -205,7 +205,7 @@ class ImportStore:
             await self._forget(connection, known)
         created = sum(proposed.get(user_id) == key for key, user_id in ids.items())
         lines = {ids[key]: by_key[key].line for key in statements if key in ids}
-        return _stored(rows, created, warn_of_unmerged_guests(matches, lines))
+        return _summarize_batch(rows, created, warn_of_unmerged_guests(matches, lines))
 
     async def _refuse_at_addresses(
         self, connection: Connection, rejected: Sequence[ImportedUser]
@@ -232,7 +232,7 @@ class ImportStore:
         self, connection: Connection, people: Sequence[tuple[UUID | None, ImportedUser]]
     ) -> int:
         """Store opt-outs as the users' own choice, and put invalid addresses on the suppression list."""
-        opted_out = await self._refuse(connection, people)
+        opted_out = await self._store_opt_outs(connection, people)
         # These entries never expire: the other service may have stopped sending to the address years ago.
         suppressed = [
             NewSuppression(email=email, reason=reason, source=IMPORT_SOURCE)
@@ -244,7 +244,7 @@ class ImportStore:
             await self._suppressions.add_all(connection, suppressed)
         return opted_out
 
-    async def _refuse(
+    async def _store_opt_outs(
         self, connection: Connection, people: Sequence[tuple[UUID | None, ImportedUser]]
     ) -> int:
         """Store the opt-outs of users; returns how many have any."""
@@ -301,12 +301,12 @@ def _key_of_line(line: int, person: NewUser) -> str:
     return " ".join(key_of(person) or ("line", str(line)))
 
 
-def _stored(rows: Sequence[Row], created: int, notes: Sequence[ImportFault]) -> Stored:
+def _summarize_batch(rows: Sequence[Row], created: int, notes: Sequence[ImportFault]) -> Stored:
     """If a user is in the batch twice, the second line counts as an update."""
     return Stored(created, sum(not row.faults for row in rows) - created, notes)
 
 
-def _rejected(rows: Sequence[Row]) -> list[ImportedUser]:
+def _list_rejected_users(rows: Sequence[Row]) -> list[ImportedUser]:
     return [ImportedUser(row.line, row.person, row.consent, {}) for row in rows if row.person and row.faults]
 
 

@@ -44,11 +44,15 @@ class Subject:
                 f"A file of {self.means} adds no one to a list. Leave this out. Broadcasts to the list skip "
                 "the people who have opted out or are suppressed"
             )
-            raise _refusal("audience", message)
+            raise _build_parameter_error("audience", message)
         if confirmed is not None and not self.adds_users:
-            raise _refusal("confirmed", f"A file of {self.means} stores no addresses. Leave this out")
+            raise _build_parameter_error(
+                "confirmed", f"A file of {self.means} stores no addresses. Leave this out"
+            )
         if self.category is not None and self.means is ImportMeaning.BOUNCES:
-            raise _refusal("category", "An address that bounces gets no category of email. Leave this out")
+            raise _build_parameter_error(
+                "category", "An address that bounces gets no category of email. Leave this out"
+            )
         if self.category is not None:
             self._check_category(self.category, "category")
         for meaning in meanings:
@@ -66,11 +70,13 @@ class Subject:
             else f"There is no category {category_id[:100]!r}. Add it first"
         )
         choice = f". Or use the id of an optional category: {', '.join(optional[:MAX_LISTED])}"
-        raise _refusal(parameter, problem + (choice if optional else ""))
+        raise _build_parameter_error(parameter, problem + (choice if optional else ""))
 
     def names_category(self, column: str) -> bool:
         """Whether an unknown column has the id or the name of the file's category."""
-        return field_of(column) is None and any(one.id == self.category for one in self._named(column))
+        return field_of(column) is None and any(
+            one.id == self.category for one in self._find_categories(column)
+        )
 
     def doubt_about(self, name: str, column: str | None) -> str | None:
         """The warning for a column or key that is named like a category, but is not read as one.
@@ -78,7 +84,7 @@ class Subject:
         `column` is its name in a correction; None if the format has no corrections.
         """
         known = field_of(name)
-        named = self._named(name)
+        named = self._find_categories(name)
         if not named or (known and known not in CONSENT):
             return None
         asks_consent = bool(known and known.endswith(f" {ColumnPart.SUBSCRIBED}"))
@@ -95,9 +101,9 @@ class Subject:
             advice = f"If it says who wants that category, name it subscribed and add category={category.id}"
         return f"{name[:100]!r} is not read as consent to the category {category.name}. {advice}"
 
-    def _named(self, name: str) -> list[Category]:
+    def _find_categories(self, name: str) -> list[Category]:
         return self._by_name.get(plain(name), [])
 
 
-def _refusal(parameter: str, message: str) -> Unprocessable:
+def _build_parameter_error(parameter: str, message: str) -> Unprocessable:
     return invalid_field(f"$.{parameter}", message, code="unreadable_import")

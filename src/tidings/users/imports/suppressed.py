@@ -117,7 +117,7 @@ def _of_object(
         cells = [(field, cell_of(value)) for key, value in given.items() if (field := list_field_of(key))]
         if any(field in IDENTIFYING for field, _ in cells):
             return _of_cells(line, [one for one in cells if one[1]], phones=phones, reason=reason)
-    row = _row(line, given, phones=phones, reason=reason)
+    row = _build_row(line, given, phones=phones, reason=reason)
     if reason and row.entries and row.entries[0].reason is not reason:
         return replace(row, notes=[describe_other_reason(line, row.entries[0].reason, f"reason={reason}")])
     return row
@@ -155,9 +155,9 @@ def _of_fields(
     line: int, given: dict[str, str], phones: ImportedPhones, known: SuppressionReason | None
 ) -> SuppressionRow:
     if not {"email", "phone"} <= given.keys():
-        return _row(line, given, phones=phones, reason=None)
+        return _build_row(line, given, phones=phones, reason=None)
     email, phone = (
-        _row(line, {key: given[key] for key in given if key != other}, phones=phones, reason=None)
+        _build_row(line, {key: given[key] for key in given if key != other}, phones=phones, reason=None)
         for other in ("phone", "email")
     )
     if known is SuppressionReason.STOPPED:
@@ -175,7 +175,7 @@ def _of_fields(
     return SuppressionRow(line, [*email.entries, *phone.entries], notes=notes, guesses=phone.guesses)
 
 
-def _row(
+def _build_row(
     line: int, given: object, *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
     if isinstance(given, dict):

@@ -75,12 +75,14 @@ class Table:
         examples: list[dict[str, None]] = [{} for _ in self.header.cells]
         unknown = set(self.header.unknown)
         self.report.columns = lambda: [
-            _described(name, (fields or "").splitlines(), list(some), self.readers, self.category)
+            _describe_column(name, (fields or "").splitlines(), list(some), self.readers, self.category)
             for name, fields, some in zip(self.header.cells, self.header.fields, examples, strict=True)
             if name
         ]
-        needs_survey = self.surveys and (self._attributes() or self._statuses() or self._asking())
-        async for row in self._surveyed(rows) if needs_survey else rows:
+        needs_survey = self.surveys and (
+            self._list_attribute_columns() or self._list_status_columns() or self._list_opt_in_columns()
+        )
+        async for row in self._survey_rows(rows) if needs_survey else rows:
             if row and unknown:
                 unknown -= self._warn_about_cells(row.cells, unknown)
             for some, cell in zip(examples, row.cells if row else (), strict=False):
@@ -97,10 +99,10 @@ class Table:
                 found.add(place)
         return found
 
-    async def _surveyed(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
-        surveys = [(place, name, ColumnSurvey(name)) for place, name in self._attributes()]
-        statuses = {place: set[str]() for place in self._statuses()}
-        ticks = {place: Counter[bool | None]() for place in self._asking()}
+    async def _survey_rows(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
+        surveys = [(place, name, ColumnSurvey(name)) for place, name in self._list_attribute_columns()]
+        statuses = {place: set[str]() for place in self._list_status_columns()}
+        ticks = {place: Counter[bool | None]() for place in self._list_opt_in_columns()}
         end = None
         count = 0
         silent_rows = max(1, CELLS_IN_SILENCE // len(self.header.cells))
@@ -108,21 +110,21 @@ class Table:
             try:
                 while count <= self.report.most_rows and (row := await anext(rows, None)):
                     waiting.write(msgspec.json.encode(row) + b"\n")
-                    _see(dict(enumerate(row.cells)), surveys, statuses, ticks)
+                    _survey_cells(dict(enumerate(row.cells)), surveys, statuses, ticks)
                     count += 1
                     # An error in the first batch rejects the file, so the response must not begin before.
                     if count % silent_rows == 0 and count > BATCH_ROWS:
                         yield None
             except Unreadable as error:
                 end = error
-            self._decide(surveys, statuses, ticks)
+            self._decide_columns(surveys, statuses, ticks)
             waiting.seek(0)
             for line in waiting:
                 yield msgspec.json.decode(line, type=Cells)
         if end:
             raise end
 
-    def _decide(self, surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:
+    def _decide_columns(self, surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:
         for _, name, survey in surveys:
             self.readers[name] = survey.decide(date_order=self.date_order, decimal_mark=self.decimal_mark)
             if problem := self.readers[name].problem:
@@ -149,20 +151,24 @@ class Table:
                 "rename it to 'subscription status'"
             )
 
-    def _attributes(self) -> list[tuple[int, str]]:
+    def _list_attribute_columns(self) -> list[tuple[int, str]]:
         return [
-            (place, one.removeprefix(ATTRIBUTE)) for place, one in self._all() if one.startswith(ATTRIBUTE)
+            (place, one.removeprefix(ATTRIBUTE))
+            for place, one in self._list_column_fields()
+            if one.startswith(ATTRIBUTE)
         ]
 
-    def _statuses(self) -> list[int]:
-        return [place for place, one in self._all() if one == _ANY_STATUS]
+    def _list_status_columns(self) -> list[int]:
+        return [place for place, one in self._list_column_fields() if one == _ANY_STATUS]
 
-    def _asking(self) -> list[int]:
+    def _list_opt_in_columns(self) -> list[int]:
         return [
-            place for place, one in self._all() if is_consent(one) and part_of(one) is ColumnPart.SUBSCRIBED
+            place
+            for place, one in self._list_column_fields()
+            if is_consent(one) and part_of(one) is ColumnPart.SUBSCRIBED
         ]
 
-    def _all(self) -> list[tuple[int, str]]:
+    def _list_column_fields(self) -> list[tuple[int, str]]:
         return [
             (place, one) for place, some in enumerate(self.header.fields) for one in (some or "").splitlines()
         ]
@@ -190,7 +196,7 @@ class Table:
             self.report.warnings.append(ImportFault(line=self.header.line, field=path, message=message))
 
 
-def _see(cells: Mapping[int, str], surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:
+def _survey_cells(cells: Mapping[int, str], surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:
     for place, _, survey in surveys:
         survey.see(cells.get(place, ""))
     for place, words in statuses.items():
@@ -200,7 +206,7 @@ def _see(cells: Mapping[int, str], surveys: _Surveys, statuses: _Statuses, ticks
         counts[is_ticked(cells.get(place, ""))] += 1
 
 
-def _described(
+def _describe_column(
     name: str,
     fields: list[str],
     examples: list[str],

@@ -76,31 +76,31 @@ async def read_table(
     """
 
     def kept_of(row: Cells) -> Row:
-        return rescue(refuse(0, []), _filled(row, table.header))
+        return rescue(refuse(0, []), _list_filled_cells(row, table.header))
 
     reasons = [place for place in table.header.unknown if is_reason(table.header.cells[place])]
-    async for whole in table.rows(_fitting(lines, table.header)):
+    async for whole in table.rows(_fit_rows_to_header(lines, table.header)):
         if whole is None:
             yield None
             continue
         for row in _keep_or_split_row(whole, table, kept_of) if whole.apart else [whole]:
-            result = _read(row, table.header, row_of, refuse)
+            result = _parse_row(row, table.header, row_of, refuse)
             if result.faults:
                 table.reject(row, result.faults)
-                result = rescue(result, _filled(row, table.header))
+                result = rescue(result, _list_filled_cells(row, table.header))
             elif lost := [one for one in result.notes if one.kind in _TO_CORRECT]:
                 table.reject(row, lost)
             count_reasons(table.report, result, [row.cells[one] for one in reasons if one < len(row.cells)])
             yield result
 
 
-def _read(row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refuse[Row]) -> Row:
+def _parse_row(row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refuse[Row]) -> Row:
     if row.fault:
         return refuse(row.line, [FieldFault(field="$", message=row.fault)])
     if faults := list(_cell_faults(row, header)):
         return refuse(row.line, faults)
     try:
-        return row_of(row.line, _filled(row, header))
+        return row_of(row.line, _list_filled_cells(row, header))
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         return refuse(row.line, [shape_fault(error)])
 
@@ -122,7 +122,7 @@ def _keep_or_split_row(row: Cells, table: Table, kept_of: Callable[[Cells], Read
     return [row]
 
 
-async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIterator[Cells]:
+async def _fit_rows_to_header(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIterator[Cells]:
     is_marked = any(map(is_added, header.cells))
     other = 0
     fields = list[str | None]()
@@ -140,10 +140,10 @@ async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIter
             yield Cells(row.line, [], fault, row.refused or tuple(cells))
         else:
             apart = row.apart if joins_rows(row, header) else ()
-            yield Cells(row.line, list(map(_present, header.first_fields, cells)), apart=apart)
+            yield Cells(row.line, list(map(_clean_cell, header.first_fields, cells)), apart=apart)
 
 
-def _present(field: str, cell: str) -> str:
+def _clean_cell(field: str, cell: str) -> str:
     """The cell, or an empty one if it says that the field has no value. `#N/A` stays an error."""
     if _MARKED_NUMBER.fullmatch(cell):
         return cell[1:]
@@ -170,9 +170,11 @@ def _cell_faults(row: Cells, header: ColumnNames) -> Iterator[FieldFault]:
         yield FieldFault(field="$" if is_consent(field) else f"$.{field}", message=message)
 
 
-def _filled(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:
+def _list_filled_cells(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:
     """The cells with a value, each with its field. Without a mobile number, the next phone column counts."""
-    found = map(_present, header.first_fields, certain_cells(row.refused, header)) if row.fault else row.cells
+    found = (
+        map(_clean_cell, header.first_fields, certain_cells(row.refused, header)) if row.fault else row.cells
+    )
     cells = {
         place: cell
         for place, cell in enumerate(found)

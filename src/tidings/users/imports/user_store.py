@@ -134,7 +134,7 @@ class LineWriter:
                 accounts[key] = replace(accounts[key], person=person)
         async with self.opt_outs.moving(connection, list(moving)):
             new_ids = [user_id for *_, user_id in own]
-            rows = await connection.fetch(IMPORT_USERS, new_ids, *_columns(list(accounts.values())))
+            rows = await connection.fetch(IMPORT_USERS, new_ids, *_to_columns(list(accounts.values())))
             ids = {keys[row["external_id"]]: row["id"] for row in rows}
             given = {one: details_of(accounts[key].person) for key, one in ids.items() if one not in proposed}
             await unmark_inherited(connection, given)
@@ -156,7 +156,7 @@ class LineWriter:
             new = {key: user_id for user_id, key in proposed.items() if key in some and key not in known}
             if new:
                 await connection.execute(
-                    IMPORT_USERS, list(new.values()), *_columns([some[key] for key in new])
+                    IMPORT_USERS, list(new.values()), *_to_columns([some[key] for key in new])
                 )
             ids |= known | new
         return ids
@@ -197,7 +197,9 @@ class LineWriter:
                 columns = [[one[name] for one in filled.values()] for name in _FILLED_COLUMNS]
                 await connection.execute(_STORE_FILLED, list(filled), *columns)
             if replacing:
-                await connection.execute(_UPDATE_KNOWN, list(replacing), *_columns(list(replacing.values())))
+                await connection.execute(
+                    _UPDATE_KNOWN, list(replacing), *_to_columns(list(replacing.values()))
+                )
         return ids
 
     async def _refuse_at_former_addresses(
@@ -226,6 +228,6 @@ def _changes_address(person: NewUser, stored: StoredUser) -> bool:
     return any(getattr(person, name) not in {None, stored[name]} for name in _OTHER_FIELDS)
 
 
-def _columns(people: Sequence[ImportedUser]) -> list[list[object]]:
+def _to_columns(people: Sequence[ImportedUser]) -> list[list[object]]:
     rows = [(*field_values(one.person), one.readings) for one in people]
     return [list(column) for column in zip(*rows, strict=True)]

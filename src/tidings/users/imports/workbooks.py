@@ -112,20 +112,20 @@ def read_sheet(
             if other := next(filter(None, map(_OTHER_FORMATS.get, archive.namelist())), None):
                 raise RefusedWorkbook(f"This is {other}. Save it as an .xlsx file, or as “CSV UTF-8”")
             workbook = CalamineWorkbook.from_filelike(BytesIO(content))
-            name = _chosen(workbook, sheet)
+            name = _choose_sheet(workbook, sheet)
             source = Sheet(archive, name)
             cells = workbook.get_sheet_by_name(name, load_merged_cells=True)
             rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
             _fill_errors(rows, source.errors())
             _fill_merged(rows, cells.merged_cell_ranges or [])
-            return list(_as_csv(rows)), list(_adjustments(source, rows))
+            return list(_as_csv(rows)), list(_find_adjustments(source, rows))
     except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
         raise RefusedWorkbook(_DAMAGED) from error
 
 
-def _adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple[ImportFault, int]]:
+def _find_adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple[ImportFault, int]]:
     """The differences between the rows that are read and the workbook that a person sees."""
     for name in source.others_with_data():
         message = f"The sheet {name!r} has data too, and is not imported. If you do not see it, it is hidden"
@@ -142,7 +142,7 @@ def _adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple[Impo
         for place, cell in enumerate(row):
             if place in unseen and cell != "":
                 unseen.remove(place)
-                message = f"The column {_text(cell)[:100]!r} is hidden, but it is read like the others"
+                message = f"The column {_format_cell(cell)[:100]!r} is hidden, but it is read like the others"
                 yield note(Adjustment.HIDDEN_COLUMNS, number, message), 1
     for column, (number, count) in source.padded().items():
         message = (
@@ -193,7 +193,7 @@ def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], t
                     rows[number][column] = rows[top][left]
 
 
-def _chosen(workbook: "CalamineWorkbook", sheet: str | None) -> str:
+def _choose_sheet(workbook: "CalamineWorkbook", sheet: str | None) -> str:
     from python_calamine import SheetVisibleEnum  # noqa: PLC0415 - the same
 
     names = [one.name for one in workbook.sheets_metadata if one.visible == SheetVisibleEnum.Visible]
@@ -215,7 +215,7 @@ def _as_csv(rows: list[list[object]]) -> Iterator[tuple[int, str]]:
     size = 0
     writer = csv.writer(line)
     for number, row in enumerate(rows, 1):
-        if any(cells := [cell if isinstance(cell, str) else _text(cell) for cell in row]):
+        if any(cells := [cell if isinstance(cell, str) else _format_cell(cell) for cell in row]):
             line.seek(0)
             line.truncate()
             size += writer.writerow(cells)
@@ -224,7 +224,7 @@ def _as_csv(rows: list[list[object]]) -> Iterator[tuple[int, str]]:
             yield number, line.getvalue()
 
 
-def _text(cell: object) -> str:
+def _format_cell(cell: object) -> str:
     """A typed cell in the spelling that means the same in every country."""
     match cell:
         case bool():

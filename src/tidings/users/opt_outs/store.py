@@ -340,7 +340,7 @@ class OptOuts:
         if refused := [choice for choice in choices if not choice.wanted]:
             if address and (kind := kind_of(address)):
                 await self._refuse_at(connection, kind, [(user_id, address, refused)])
-            await connection.execute(_REFUSE, user_id, *_columns(refused))
+            await connection.execute(_REFUSE, user_id, *_to_columns(refused))
             await self.spread(connection, [user_id])
             stopped = await _refuse_for_guests(connection, user_id, refused)
         if wanted := [choice for choice in choices if choice.wanted]:
@@ -349,7 +349,7 @@ class OptOuts:
                 owners = {row["id"] for row in sharing if not row["is_unconfirmed"]}
                 is_from_owner = any(kind.key(row["address"]) == kind.key(address or "") for row in sharing)
                 others = owners - {user_id} if is_from_owner or user_id in owners else set()
-                await self._lift(
+                await self._lift_opt_outs(
                     connection,
                     user_id,
                     others,
@@ -363,7 +363,7 @@ class OptOuts:
     async def refuse(self, connection: Connection, refused: Collection[tuple[UUID, Choice]]) -> None:
         """Store opt-outs of many users from an import. They also apply to the users' addresses."""
         ids = [user_id for user_id, _ in refused]
-        await connection.execute(_REFUSE_MANY, ids, *_columns([choice for _, choice in refused]))
+        await connection.execute(_REFUSE_MANY, ids, *_to_columns([choice for _, choice in refused]))
         await self.spread(connection, set(ids))
         await self.stop_guests(connection, set(ids))
 
@@ -447,7 +447,7 @@ class OptOuts:
             if len(ids) < SPREAD_AT_ONCE:
                 return
 
-    async def _lift(
+    async def _lift_opt_outs(
         self,
         connection: Connection,
         user_id: UUID,
@@ -458,7 +458,7 @@ class OptOuts:
         """Remove opt-outs of a user, and of `others` with the same address, whose preferences change too."""
         if not wanted:
             return
-        lifted = await connection.fetch(_LIFT, [user_id, *others], self.keys, *_columns(wanted), address)
+        lifted = await connection.fetch(_LIFT, [user_id, *others], self.keys, *_to_columns(wanted), address)
         await _keep_exceptions(connection, lifted, wanted)
         for choice in wanted:
             path = ["categories", choice.category, choice.channel] if choice.category else [choice.channel]
@@ -482,7 +482,7 @@ async def _refuse_for_guests(
     for channel in sorted({one.channel for one in refused}):
         if guests := await find_guests_to_stop(connection, account_id, [channel]):
             choices = [one for one in refused if one.channel == channel]
-            await connection.execute(_REFUSE_FOR_GUESTS, account_id, guests, *_columns(choices))
+            await connection.execute(_REFUSE_FOR_GUESTS, account_id, guests, *_to_columns(choices))
             stopped += guests
     return stopped
 
@@ -509,12 +509,12 @@ def _rows_about(choice: Choice, rows: Sequence[Record]) -> list[Record]:
 
 async def _lift_copies(connection: Connection, user_id: UUID, wanted: Collection[Choice]) -> list[Record]:
     """Remove a user's opt-outs from former addresses, devices and other users; returns the affected users."""
-    lifted = await connection.fetch(_LIFT_COPIES, user_id, *_columns(wanted))
+    lifted = await connection.fetch(_LIFT_COPIES, user_id, *_to_columns(wanted))
     await _keep_exceptions(connection, lifted, wanted)
     subjects = [row["subject"] for row in lifted]
     heirs = [UUID(bytes=one) for one in subjects if len(one) == len(user_id.bytes)]
     return await connection.fetch(_HAD_COPIES, [user_id, *heirs], subjects) if subjects else []
 
 
-def _columns(choices: Collection[Choice]) -> tuple[list[str], list[str]]:
+def _to_columns(choices: Collection[Choice]) -> tuple[list[str], list[str]]:
     return [choice.channel for choice in choices], [choice.category or "" for choice in choices]

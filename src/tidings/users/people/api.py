@@ -187,12 +187,12 @@ async def list_users(
     """
     query = PageQuery(
         ids=tuple(ids) if ids else None,
-        email=_text("email", email),
+        email=_refuse_nul("email", email),
         phone=phone and normal_field("phone", escaped(phone), phone_numbers.normal),
         locale=locale and normal_field("locale", locale, normal_locale),
-        external_id=_text("external_id", external_id),
-        created_from=_moment("created_from", created_from),
-        created_to=_moment("created_to", created_to),
+        external_id=_refuse_nul("external_id", external_id),
+        created_from=_convert_to_utc("created_from", created_from),
+        created_to=_convert_to_utc("created_to", created_to),
         after=_position_of(cursor) if cursor is not None else None,
         limit=limit + 1,
     )
@@ -365,7 +365,7 @@ def _position_of(cursor: str) -> tuple[datetime, UUID]:
         raise bad_cursor() from error
 
 
-def _moment(name: str, given: datetime | None) -> datetime | None:
+def _convert_to_utc(name: str, given: datetime | None) -> datetime | None:
     if given is None:
         return None
     message = "The time needs a UTC offset, as in 2026-11-20T09:30:00Z"
@@ -377,7 +377,7 @@ def _moment(name: str, given: datetime | None) -> datetime | None:
     raise invalid_field(f"$.{name}", message)
 
 
-def _text(name: str, given: str | None) -> str | None:
+def _refuse_nul(name: str, given: str | None) -> str | None:
     if given and "\0" in given:
         raise invalid_field(f"$.{name}", NO_NUL)
     return given

@@ -232,10 +232,10 @@ async def _fetch_meant(
     if any(devices):
         lookups.append(_BY_DEVICE)
     statement = _MEANT.format(columns=columns, lookups=", ".join(lookups))
-    return await connection.fetch(statement, *_identifiers(people, devices))
+    return await connection.fetch(statement, *_build_identifier_columns(people, devices))
 
 
-def _identifiers(people: Sequence[NewUser], devices: Devices) -> list[list[object]]:
+def _build_identifier_columns(people: Sequence[NewUser], devices: Devices) -> list[list[object]]:
     """The columns by which users are found. PostgreSQL fills shorter ones with nulls."""
     return [
         *naming_columns(people),

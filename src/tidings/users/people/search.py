@@ -19,7 +19,7 @@ from tidings.users.phone_numbers import PhoneNumbers, endings
 from tidings.users.validation import NO_NUL
 
 
-async def _find(database: Database, phones: PhoneNumbers, text: str, *, limit: int) -> list[UUID]:
+async def _find_user_ids(database: Database, phones: PhoneNumbers, text: str, *, limit: int) -> list[UUID]:
     """The ids of matching users: first by external id, then by phone number, address and name."""
     backwards = [one[::-1] for one in endings(text)]
     rows = await database.fetch(_FIND, " ".join(text.split()), limit, phones.beginnings(text), backwards)
@@ -51,7 +51,7 @@ async def search_users(
     """
     if "\0" in data.text:
         raise invalid_field("$.text", NO_NUL)
-    ids = await _find(database, phones, data.text, limit=data.limit)
+    ids = await _find_user_ids(database, phones, data.text, limit=data.limit)
     if not ids:
         return Users(users=[])
     found = {user.id: user for user in await store.page(PageQuery(ids=tuple(ids), limit=len(ids)))}
@@ -63,7 +63,7 @@ _THIRD: Final = r"substring(search_form(name) from '^\S+\s+\S+\s+(\S.*)$')"
 _FOURTH: Final = r"substring(search_form(name) from '^\S+\s+\S+\s+\S+\s+(\S.*)$')"
 
 
-def _beginning(expression: str, *, more: str = "") -> str:
+def _select_by_prefix(expression: str, *, more: str = "") -> str:
     """The users in whose index the text is the beginning of an entry.
 
     These operators compare bytes, as the indexes do. No character comes after U+10FFFF.
@@ -76,7 +76,7 @@ def _beginning(expression: str, *, more: str = "") -> str:
     """  # noqa: S608 - constants of ours
 
 
-def _phones(expression: str, beginnings: str) -> str:
+def _select_by_phone(expression: str, beginnings: str) -> str:
     """The users in whose index one of the beginnings starts an entry. A colon follows the digit 9."""
     return f"""
     (select found.id from unnest({beginnings}::text[]) as beginning, lateral (
@@ -92,10 +92,10 @@ def _phones(expression: str, beginnings: str) -> str:
 _FIND: Final = " union all ".join(
     [
         "(select coalesce(merged_into, id) as id from users where external_id = $1)",
-        _phones("reverse(phone)", "$4"),
-        _phones("phone", "$3"),
-        _beginning("search_form(email)"),
-        _beginning("search_form(name)"),
-        *(_beginning(one, more=f" and {one} is not null") for one in (_SECOND, _THIRD, _FOURTH)),
+        _select_by_phone("reverse(phone)", "$4"),
+        _select_by_phone("phone", "$3"),
+        _select_by_prefix("search_form(email)"),
+        _select_by_prefix("search_form(name)"),
+        *(_select_by_prefix(one, more=f" and {one} is not null") for one in (_SECOND, _THIRD, _FOURTH)),
     ]
 )

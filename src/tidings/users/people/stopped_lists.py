@@ -49,14 +49,14 @@ class ListChecker:
             if row["category"] in categories and CHANNELS[channel].single_kind
         ]
         contacts = await self.read_contacts(connection, {row["user_id"] for row in rows})
-        return [one for one in candidates if _arrives(one, contacts)]
+        return [one for one in candidates if _can_receive_list(one, contacts)]
 
     async def find_stopped(self, connection: Connection, received: Sequence[ReceivedList]) -> list[str]:
         """The ids of those `received` lists that no longer arrive."""
         if not received:
             return []
         contacts = await self.read_contacts(connection, {one.user_id for one in received})
-        return sorted({one.audience_id for one in received if not _arrives(one, contacts)})
+        return sorted({one.audience_id for one in received if not _can_receive_list(one, contacts)})
 
 
 def warn_of_stopped_list(field: str, audience_id: str) -> RequestWarning:
@@ -68,7 +68,7 @@ def warn_of_stopped_list(field: str, audience_id: str) -> RequestWarning:
     return RequestWarning(code="list_stopped", field=field, message=message)
 
 
-def _arrives(received: ReceivedList, contacts: Mapping[UUID, Contact]) -> bool:
+def _can_receive_list(received: ReceivedList, contacts: Mapping[UUID, Contact]) -> bool:
     contact = contacts.get(received.user_id)
     sender = received.category.sender or DEFAULT_SENDER
     return contact is not None and find_obstacle(contact, received.category, received.channel, sender) is None

@@ -126,7 +126,9 @@ class UserStore:
 
     async def read_user(self, connection: Connection, user_id: UUID) -> User:
         """The same, inside a transaction."""
-        return _user(USER.found(await connection.fetchrow(SELECT_USER, user_id, self.opt_outs.keys), user_id))
+        return _to_user(
+            USER.found(await connection.fetchrow(SELECT_USER, user_id, self.opt_outs.keys), user_id)
+        )
 
     async def id_of(self, name: str) -> UUID:
         """The id of the user with this `id` or `external_id`.
@@ -168,7 +170,7 @@ class UserStore:
                 conditions.append(condition.format(*range(len(values) + 1, len(values) + 1 + len(operands))))
                 values += operands
         rows = await self.database.fetch(SELECT_PAGE.format(" and ".join(conditions)), *values)
-        return [_user(row) for row in rows]
+        return [_to_user(row) for row in rows]
 
 
 async def lock_user(connection: Connection, user_id: UUID) -> asyncpg.Record:
@@ -193,7 +195,7 @@ def erased_user(user_id: object) -> Gone:
     )
 
 
-def _user(row: asyncpg.Record) -> User:
+def _to_user(row: asyncpg.Record) -> User:
     fields = dict(row)
     optional = {"confirmed": confirmed_in(fields), "merged_ids": row["merged"]}
     user = convert(fields | {name: value for name, value in optional.items() if value}, User)

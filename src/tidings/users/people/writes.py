@@ -126,7 +126,7 @@ class UserWriter:
         """
         new = replace(_as_new_user(patch), confirmed=bool(patch.confirmed))
         statements = statements_of(new, actor=actor, sandbox=sandbox)
-        async with self._storing(new) as (connection, _):
+        async with self._open_write_transaction(new) as (connection, _):
             received = await self._find_received(connection, new)
             row, is_new = await self._lock_or_add(connection, new, statements, actor)
             if not is_new:
@@ -146,7 +146,7 @@ class UserWriter:
             Conflict: another user has this external id.
         """
         statements = statements_of(new, actor=actor, sandbox=sandbox)
-        async with self._storing(new) as (connection, taken_over):
+        async with self._open_write_transaction(new) as (connection, taken_over):
             received = await self._find_received(connection, new)
             if taken_over is not None:
                 given = {name: getattr(new, name) for name in FIELDS if getattr(new, name) is not None}
@@ -155,7 +155,7 @@ class UserWriter:
                 return await self._merge_and_read(connection, guest, [], received, is_new=True)
             row = await self._insert_user(connection, new, statements, actor)
             if row is None:
-                raise _taken(new.external_id)
+                raise _build_id_conflict(new.external_id)
             return await self._merge_and_read(connection, row, statements, received, is_new=True)
 
     async def put_user(self, new: NewUser, *, actor: str, sandbox: bool = False) -> WrittenUser:
@@ -167,7 +167,7 @@ class UserWriter:
             Unprocessable: the attributes would be too large.
         """
         statements = statements_of(new, actor=actor, sandbox=sandbox)
-        async with self._storing(new) as (connection, taken_over):
+        async with self._open_write_transaction(new) as (connection, taken_over):
             received = await self._find_received(connection, new)
             row, is_added = await self._lock_or_add(connection, new, statements, actor)
             if is_merged_id(new.external_id, dict(row)):
@@ -221,7 +221,7 @@ class UserWriter:
             yield connection
 
     @asynccontextmanager
-    async def _storing(self, new: NewUser) -> AsyncIterator[tuple[Connection, UUID | None]]:
+    async def _open_write_transaction(self, new: NewUser) -> AsyncIterator[tuple[Connection, UUID | None]]:
         """A transaction that stores a user, and the guest whom a call without `confirmed` took over."""
         is_stated = new.confirmed is not UNSET
         may_take_over = not is_stated and await self.takeovers.are_enabled(self.database)
@@ -323,7 +323,7 @@ class UserWriter:
         fields = NewUser(**{name: given.get(name, row[name]) for name in FIELDS})
         changed = [name for name in given if not is_same_json(given[name], row[name])]
         if "external_id" in changed and await taken_ids(connection, [fields.external_id]):
-            raise _taken(fields.external_id)
+            raise _build_id_conflict(fields.external_id)
         moving = [user_id] if any(name in changed for name in SINGLE_FIELDS) else []
         edits = read_edits(row["readings"], fields.attributes)
         async with self.opt_outs.moving(connection, moving):
@@ -409,7 +409,7 @@ def _as_new_user(patch: UserPatch) -> NewUser:
     )
 
 
-def _taken(external_id: str | None) -> Conflict:
+def _build_id_conflict(external_id: str | None) -> Conflict:
     fault = FieldFault(field="$.external_id", message="Another user has this `external_id`")
     return Conflict(
         f"Another user already has the external id {external_id!r}", code="external_id_taken", errors=[fault]

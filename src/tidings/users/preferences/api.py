@@ -97,7 +97,9 @@ async def set_preferences(
     person = await store.id_of(user_id)
     categories = await category_store.all()
     changed = await preferences_store.change(person, data, actor=request.user.owner, if_match=if_match)
-    return _respond(changed, data, await preferences_store.read_contact(person), categories, request.user)
+    return _build_response(
+        changed, data, await preferences_store.read_contact(person), categories, request.user
+    )
 
 
 @routes.patch(
@@ -134,10 +136,10 @@ async def change_preferences(
     else:
         changed = await preferences_store.change(person, data, actor=actor, if_match=if_match)
     contact = await preferences_store.read_contact(person)
-    return _respond(changed, data, contact, categories, request.user)
+    return _build_response(changed, data, contact, categories, request.user)
 
 
-def _respond(
+def _build_response(
     stored: Preferences,
     sent: NewPreferences | PreferencesPatch,
     contact: Contact,

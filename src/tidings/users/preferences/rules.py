@@ -60,7 +60,7 @@ def _category_faults(
         field = f"$.categories['{category_id}']"
         category = categories.get(category_id)
         if category is None:
-            yield FieldFault(field=field, message=_unknown(category_id, categories))
+            yield FieldFault(field=field, message=_describe_unknown_key(category_id, categories))
             continue
         has_new_every = choice.every not in {None, before and before.every}
         if has_new_every and (category.required or is_sender_key(category_id)):
@@ -93,7 +93,7 @@ def _quiet_hours_faults(new: NewPreferences, held: NewPreferences) -> Iterator[F
         yield FieldFault(field="$.quiet_hours", message=message)
 
 
-def _unknown(key: str, categories: Mapping[str, Category]) -> str:
+def _describe_unknown_key(key: str, categories: Mapping[str, Category]) -> str:
     kind = "sender" if is_sender_key(key) else "category"
     ids = sorted(one for one in categories if is_sender_key(one) == is_sender_key(key))
     more = len(ids) - NAMED_CATEGORIES

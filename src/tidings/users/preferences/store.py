@@ -82,7 +82,7 @@ class PreferencesStore:
         held = await self._refused_at(address)
         async with self._database.transaction() as connection:
             await self._opt_outs.note(connection, _NO_USER, refused, address)
-            if new := [_name(one) for one in refused if one not in held]:
+            if new := [_format_choice(one) for one in refused if one not in held]:
                 detail = {"fields": [], "refused": new}
                 await record(connection, actor, action, subject, detail)
 
@@ -101,7 +101,7 @@ class PreferencesStore:
             row = USER.found(await connection.fetchrow(_READ, user_id), user_id)
             if row["erased_at"] is not None:
                 raise erased_user(user_id)
-            return chosen(_preferences(row), await self._opt_outs.read(connection, row["id"]))
+            return chosen(_to_preferences(row), await self._opt_outs.read(connection, row["id"]))
 
     async def change(
         self,
@@ -124,14 +124,14 @@ class PreferencesStore:
         async with self._database.transaction() as connection:
             row = await lock_user(connection, user_id)
             refused = await self._opt_outs.read(connection, row["id"])
-            held = chosen(_preferences(row), refused)
+            held = chosen(_to_preferences(row), refused)
             require_tag(if_match, tag_of(held))
             named = []
             if isinstance(sent, PreferencesPatch):
                 named = choices_in(sent)
                 sent = patched(held, sent)
-            return await self._store(
-                connection, row, await _checked(connection, sent, held), named, actor=actor
+            return await self._store_preferences(
+                connection, row, await _validate_preferences(connection, sent, held), named, actor=actor
             )
 
     async def choose(
@@ -184,7 +184,7 @@ class PreferencesStore:
     ) -> Preferences:
         """Turn switches like `choose`, in a transaction that has locked the user's row. No list changes."""
         refused = await self._opt_outs.read(connection, row["id"])
-        held = chosen(_preferences(row), refused)
+        held = chosen(_to_preferences(row), refused)
         require_tag(if_match, tag_of(held))
         if address is None:
             choices = choices_for(held)
@@ -193,15 +193,17 @@ class PreferencesStore:
             choices = choices_for(preferences_at(contact, address, held))
             await self._end_unsubscription(connection, contact, address, choices, actor)
         if patch:
-            held = await _checked(connection, patched(held, patch), held)
+            held = await _validate_preferences(connection, patched(held, patch), held)
         # Recipients can only make valid choices. An opt-out is stored even if its category or sender is
         # deleted at the same time.
         new = with_frequencies(chosen(held, choices), frequencies or {})
         choices = [*choices, *(choices_in(patch) if patch else ())]
         await self._opt_outs.note(connection, row["id"], choices, address)
         # Without this field, the entry would look like one of the first release, which did not store it.
-        detail = {"refused": [_name(one) for one in choices if not one.wanted and one not in refused]}
-        return await self._store(connection, row, new, choices, actor=actor, detail=detail)
+        detail = {
+            "refused": [_format_choice(one) for one in choices if not one.wanted and one not in refused]
+        }
+        return await self._store_preferences(connection, row, new, choices, actor=actor, detail=detail)
 
     async def _end_unsubscription(
         self, connection: Connection, contact: Contact, address: str, choices: Sequence[Choice], actor: str
@@ -219,7 +221,7 @@ class PreferencesStore:
                 connection, contact.user_id, [Choice(channel=one) for one in channels], address
             )
 
-    async def _store(
+    async def _store_preferences(
         self,
         connection: Connection,
         row: asyncpg.Record,
@@ -234,10 +236,10 @@ class PreferencesStore:
         refused = await self._opt_outs.read(connection, user_id)
         # Borrowed opt-outs must not become the user's own preferences, which would outlast them.
         borrowed = await self._opt_outs.read_borrowed(connection, user_id) if refused else []
-        own = restore_switches(new, _preferences(row), [one for one in borrowed if one not in named])
+        own = restore_switches(new, _to_preferences(row), [one for one in borrowed if one not in named])
         own = chosen(own, [one for one in refused if one not in borrowed])
         stored = msgspec.to_builtins(own)
-        before = msgspec.to_builtins(_preferences(row))
+        before = msgspec.to_builtins(_to_preferences(row))
         await connection.execute(_REPLACE, user_id, stored)
         changed = [name for name, value in stored.items() if value != before[name]]
         if changed or any((detail or {}).values()):
@@ -248,21 +250,23 @@ class PreferencesStore:
         return chosen(own, borrowed)
 
 
-async def _checked(connection: Connection, new: NewPreferences, held: Preferences) -> Preferences:
-    known = await categories_by_id(connection) | await _senders(connection)
+async def _validate_preferences(
+    connection: Connection, new: NewPreferences, held: Preferences
+) -> Preferences:
+    known = await categories_by_id(connection) | await _fetch_sender_categories(connection)
     refuse(faults_of(new, held=held, categories=known))
     return msgspec.convert(msgspec.to_builtins(new), Preferences)
 
 
-async def _senders(connection: Connection) -> dict[str, Category]:
+async def _fetch_sender_categories(connection: Connection) -> dict[str, Category]:
     """The senders as categories, which users can turn off in the same way."""
     rows = await connection.fetch(_SENDERS, DEFAULT_SENDER)
     return {(key := sender_key(row["id"])): Category(id=key, name=row["id"]) for row in rows}
 
 
-def _preferences(row: asyncpg.Record) -> Preferences:
+def _to_preferences(row: asyncpg.Record) -> Preferences:
     return convert(row["preferences"], Preferences)
 
 
-def _name(choice: Choice) -> str:
+def _format_choice(choice: Choice) -> str:
     return f"{choice.category}/{choice.channel}" if choice.category else choice.channel

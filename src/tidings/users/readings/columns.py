@@ -69,9 +69,9 @@ class ColumnReader:
             return Reading(cell=cell, tags=tags_of(cell))
         if among_texts:
             return Reading(cell=cell) if _LOOKS_OTHERWISE.fullmatch(cell) else None
-        return self._value(cell)
+        return self._read_value(cell)
 
-    def _value(self, cell: str) -> Reading:
+    def _read_value(self, cell: str) -> Reading:
         reading = Reading(cell=cell)
         if self.decimal_mark and (number := number_of(cell, self.decimal_mark)) is not None:
             reading["number"] = number
@@ -152,7 +152,7 @@ class ColumnSurvey:
         if not self._values:
             return reader(kind=ColumnKind.TEXT if self._doubtful else ColumnKind.EMPTY)
         return self._of_values(date_order, decimal_mark) or reader(
-            kind=ColumnKind.TEXT, problem=self._mixture()
+            kind=ColumnKind.TEXT, problem=self._describe_mixed_kinds()
         )
 
     def _of_values(self, order: DateOrder | None, mark: DecimalMark | None) -> ColumnReader | None:
@@ -204,7 +204,7 @@ class ColumnSurvey:
         )
         return ColumnReader(name=self._name, kind=ColumnKind.TEXT, problem=problem)
 
-    def _mixture(self) -> str | None:
+    def _describe_mixed_kinds(self) -> str | None:
         """The problem of a column in which at least half of the cells have one kind, but not all."""
         ways = {_BOOLEAN: "true or false"} if any(len(word) > 1 for word in self._booleans) else {}
         ways |= {

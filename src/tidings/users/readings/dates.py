@@ -44,7 +44,7 @@ def date_of(cell: str, order: DateOrder) -> str | None:
         pair = parts["first"], parts["then"]
         parts["day"], parts["month"] = pair if order is DateOrder.DAY_FIRST else pair[::-1]
     try:
-        return _day(parts) + (_time(parts) if parts["hour"] else "")
+        return _format_date(parts) + (_format_time(parts) if parts["hour"] else "")
     except ValueError:
         return None
 
@@ -60,7 +60,7 @@ def is_date(cell: str) -> bool:
     return any(date_of(cell, order) for order in DateOrder) or date_since_1970(cell) is not None
 
 
-def _day(parts: dict[str, str]) -> str:
+def _format_date(parts: dict[str, str]) -> str:
     year = int(parts["year"])
     if len(parts["year"]) < len("2026"):
         year += 2000 if year <= LAST_SHORT_YEAR else 1900
@@ -68,7 +68,7 @@ def _day(parts: dict[str, str]) -> str:
     return date(year, month, int(parts["day"])).isoformat()
 
 
-def _time(parts: dict[str, str]) -> str:
+def _format_time(parts: dict[str, str]) -> str:
     hour = int(parts["hour"])
     if parts["half"]:
         hour = hour % 12 + (12 if parts["half"].upper() == "PM" else 0)

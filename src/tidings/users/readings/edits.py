@@ -62,7 +62,9 @@ def _read_as(kind: ColumnKind, text: str, old: Reading) -> Reading:
 
 def _read_date(text: str, old: Reading) -> str | None:
     orders = [one for one in DateOrder if date_of(old["cell"], one) == old.get("date")]
-    return _only(date_of(text, one) for one in orders) or _only(date_of(text, one) for one in DateOrder)
+    return _find_unambiguous_date(date_of(text, one) for one in orders) or _find_unambiguous_date(
+        date_of(text, one) for one in DateOrder
+    )
 
 
 def _read_number(text: str, old: Reading) -> int | float | None:
@@ -76,7 +78,7 @@ def _read_number(text: str, old: Reading) -> int | float | None:
     return found[marks[0]] if len(marks) == 1 else None
 
 
-def _only(days: Iterable[str | None]) -> str | None:
+def _find_unambiguous_date(days: Iterable[str | None]) -> str | None:
     """The date on which all orders agree that can read a text."""
     found = set(days) - {None}
     return found.pop() if len(found) == 1 else None

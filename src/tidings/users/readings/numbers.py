@@ -13,7 +13,7 @@ _CURRENCY = re.compile(r"^(-?)[$€£¥₹]\s?|\s?[$€£¥₹]$")
 _GROUPS = " '\u2019\u00a0\u202f"
 
 
-def _pattern(mark: str, group: str) -> re.Pattern[str]:
+def _compile_number_pattern(mark: str, group: str) -> re.Pattern[str]:
     # A zero or a plus in front marks a postcode or a phone number, and `12E45` is a code.
     grouped = rf"[1-9]\d{{0,2}}(?:[{group}{_GROUPS}]\d{{3}})+|[1-9]\d?(?:,\d\d)+{group}\d{{3}}"
     decimals = rf"(?:[{mark}]\d+)?"
@@ -21,8 +21,8 @@ def _pattern(mark: str, group: str) -> re.Pattern[str]:
 
 
 _FORMS = {
-    DecimalMark.POINT: (_pattern(".", ","), str.maketrans("", "", f",{_GROUPS}")),
-    DecimalMark.COMMA: (_pattern(",", r"\."), str.maketrans(",", ".", f".{_GROUPS}")),
+    DecimalMark.POINT: (_compile_number_pattern(".", ","), str.maketrans("", "", f",{_GROUPS}")),
+    DecimalMark.COMMA: (_compile_number_pattern(",", r"\."), str.maketrans(",", ".", f".{_GROUPS}")),
 }
 
 

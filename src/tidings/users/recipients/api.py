@@ -69,7 +69,9 @@ async def find_recipients(
     store = replace(recipient_store, skip_locked=skip_locked)
     while True:
         try:
-            found, unchanged = await _find(read, store, dry_run=data.dry_run, for_token=for_token)
+            found, unchanged = await _resolve_recipients(
+                read, store, dry_run=data.dry_run, for_token=for_token
+            )
             break
         except NotStored as error:  # the others come from other requests, and must not fail
             for one, faults in read:
@@ -90,7 +92,7 @@ async def read_separate_guests(
     return SeparateGuests(guests=await find_separate_guests(database, data.user_ids))
 
 
-async def _find(
+async def _resolve_recipients(
     read: list[tuple[NamedUser, list[FieldFault]]], store: RecipientStore, *, dry_run: bool, for_token: bool
 ) -> tuple[FoundRecipients, set[UUID]]:
     named = [one for one, faults in read if not faults]

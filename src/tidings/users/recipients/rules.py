@@ -86,22 +86,24 @@ class NamedUser:
 def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[NamedUser, list[FieldFault]]:
     """A recipient with normalised fields, and the errors in them."""
     to = wanted.to
-    given = _alone(to) if isinstance(to, str) else to
-    called, address = _parts(given.email or "")
+    given = _to_recipient(to) if isinstance(to, str) else to
+    called, address = _split_name_and_address(given.email or "")
     person = NewUser(**{name: getattr(given, name) for name in FIELDS})
     if given.email is not None:
         person = msgspec.structs.replace(person, email=address)
     fitted, faults = fit_user(person, phones)
     if isinstance(to, str):
-        faults = [FieldFault(field="$", message=_hinted(to, fault.message)) for fault in faults]
+        faults = [
+            FieldFault(field="$", message=_explain_address_fault(to, fault.message)) for fault in faults
+        ]
     elif given.external_id is None and given.destinations:
         message = "Several users can share a destination, so `destinations` need an `external_id`"
         faults.append(FieldFault(field="$.external_id", message=message))
     elif given.external_id is None and given.device is None and not person.addresses:
         message = "Name the recipient with an `external_id`, an `email`, a `phone` or a `device`"
         faults.append(FieldFault(field="$", message=message))
-    device, wrong = _device(given)
-    destinations, invalid = _destinations(given)
+    device, wrong = _check_device(given)
+    destinations, invalid = _check_destinations(given)
     named = NamedUser(
         fitted,
         called or None,
@@ -118,7 +120,7 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
     if wanted.written_at is not None:
         # A time in the future would block all changes until then.
         written_at = min(wanted.written_at, now())
-        times = dict.fromkeys(details_in(_given(fitted)), written_at)
+        times = dict.fromkeys(details_in(_collect_given_fields(fitted)), written_at)
         named = replace(named, written_at=written_at, times=times)
     return named, faults + wrong + invalid
 
@@ -128,7 +130,7 @@ def each_once(named: Iterable[NamedUser]) -> dict[Key, NamedUser]:
     known: dict[Key, NamedUser] = {}
     for one in sorted(named, key=lambda one: max(one.times.values(), default=_LAST)):
         earlier = known.get(one.key)
-        known[one.key] = one if earlier is None else _merged(earlier, one)
+        known[one.key] = one if earlier is None else _merge_recipients(earlier, one)
     return known
 
 
@@ -224,10 +226,10 @@ def key_of(person: NewUser) -> Key | None:
 def updated(earlier: NewUser, later: NewUser) -> NewUser:
     """A user with the fields that `later` sets, and with the attributes of both."""
     attributes = earlier.attributes | later.attributes
-    return msgspec.structs.replace(earlier, **_given(later) | {"attributes": attributes})
+    return msgspec.structs.replace(earlier, **_collect_given_fields(later) | {"attributes": attributes})
 
 
-def _given(person: NewUser) -> dict[str, Any]:
+def _collect_given_fields(person: NewUser) -> dict[str, Any]:
     fields = msgspec.structs.asdict(person)
     return {name: value for name, value in fields.items() if value is not None and value is not msgspec.UNSET}
 
@@ -260,21 +262,21 @@ def _protected_fields(stored: Mapping[str, Any], named: NamedUser) -> set[str]:
     } - named.confirmed_fields
 
 
-def _alone(to: str) -> Recipient:
+def _to_recipient(to: str) -> Recipient:
     """A recipient with nothing but an address. A text that is not one gets the errors of an email address."""
     return msgspec.structs.replace(Recipient(), **{(kind_of(to) or EMAIL_ADDRESS).name: to})
 
 
-def _device(given: Recipient) -> tuple[Device | None, list[FieldFault]]:
+def _check_device(given: Recipient) -> tuple[Device | None, list[FieldFault]]:
     if given.device is None:
         return None, []
     try:
         return checked_device(given.device), []
     except Unprocessable as error:
-        return None, _below("$.device", error)
+        return None, _nest_faults("$.device", error)
 
 
-def _destinations(given: Recipient) -> tuple[tuple[CheckedDestination, ...], list[FieldFault]]:
+def _check_destinations(given: Recipient) -> tuple[tuple[CheckedDestination, ...], list[FieldFault]]:
     checked = []
     faults = []
     for place, one in enumerate(given.destinations):
@@ -282,21 +284,21 @@ def _destinations(given: Recipient) -> tuple[tuple[CheckedDestination, ...], lis
         try:
             checked.append(checked_destination(one))
         except Unprocessable as error:
-            faults += _below(path, error)
+            faults += _nest_faults(path, error)
         if one.provider == "webhook" and one.secret is None:
             message = "Give a `secret`, or let POST /v1/users/{id}/destinations generate and show one"
             faults.append(FieldFault(field=f"{path}.secret", message=message))
     return tuple(checked), faults
 
 
-def _below(path: str, error: Unprocessable) -> list[FieldFault]:
+def _nest_faults(path: str, error: Unprocessable) -> list[FieldFault]:
     return [FieldFault(field=path + one.field.removeprefix("$"), message=one.message) for one in error.errors]
 
 
-def _merged(earlier: NamedUser, later: NamedUser) -> NamedUser:
+def _merge_recipients(earlier: NamedUser, later: NamedUser) -> NamedUser:
     if earlier.statements:
         later = _after_statements(earlier, later)
-    replaced = details_in(_given(later.person))
+    replaced = details_in(_collect_given_fields(later.person))
     return replace(
         later,
         times={**{name: at for name, at in earlier.times.items() if name not in replaced}, **later.times},
@@ -325,7 +327,7 @@ def _after_statements(earlier: NamedUser, later: NamedUser) -> NamedUser:
     )
 
 
-def _parts(written: str) -> tuple[str, str]:
+def _split_name_and_address(written: str) -> tuple[str, str]:
     """The name beside an address, if there is one, and the address."""
     found = _WITH_NAME.fullmatch(written.strip())
     if found is None:
@@ -336,7 +338,7 @@ def _parts(written: str) -> tuple[str, str]:
     return name[:200], found[2]
 
 
-def _hinted(to: str, message: str) -> str:
+def _explain_address_fault(to: str, message: str) -> str:
     if kind_of(to):
         return message
     return (

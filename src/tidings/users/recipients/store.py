@@ -112,12 +112,12 @@ class RecipientStore:
         A new recipient without an address or a device is not stored, and gets None.
         """
         async with self.database.connection(by_key=True) as connection:
-            found, left, before = await _known(connection, named)
+            found, left, before = await _separate_unchanged_recipients(connection, named)
         stored: Found = {}
         unreadable: Unreadable = {}
         if left:
             async with self.database.transaction(by_key=True) as connection:
-                stored = await self._store(connection, left, unreadable)
+                stored = await self._store_recipients(connection, left, unreadable)
         unchanged = {one for key, one in found.items() if one and key not in stored}
         return LookUp(found | stored, before, unchanged, unreadable=unreadable)
 
@@ -131,9 +131,11 @@ class RecipientStore:
     async def find_for_tokens(self, named: Sequence[NamedUser]) -> LookUp:
         """The same for tokens of inboxes, with the users who are placeholders."""
         async with self.database.transaction(by_key=True) as connection:
-            found, left, _ = await _known(connection, named, for_token=True)
+            found, left, _ = await _separate_unchanged_recipients(connection, named, for_token=True)
             if left:
-                found |= await self._store(connection, [replace(one, for_token=True) for one in left], {})
+                found |= await self._store_recipients(
+                    connection, [replace(one, for_token=True) for one in left], {}
+                )
             placeholders = await placeholders_among(connection, [one for one in found.values() if one])
         return LookUp(found, placeholders=placeholders)
 
@@ -141,14 +143,14 @@ class RecipientStore:
         """The result that `find` would have, with the contacts of users that it would store or update."""
         unreadable: Unreadable = {}
         async with self.database.dry_run(by_key=True) as connection:
-            found, left, before = await _known(connection, named)
-            stored = await self._store(connection, left, unreadable) if left else {}
+            found, left, before = await _separate_unchanged_recipients(connection, named)
+            stored = await self._store_recipients(connection, left, unreadable) if left else {}
             found |= stored
             changed, refused = await _add_destinations(connection, self.destinations, named, found)
             contacts = await self.contacts.read(connection, changed.union(filter(None, stored.values())))
         return LookUp(found, before, contacts=contacts, refused=refused, unreadable=unreadable)
 
-    async def _store(
+    async def _store_recipients(
         self, connection: Connection, named: Sequence[NamedUser], unreadable: Unreadable
     ) -> Found:
         """Store recipients, and add to `unreadable`."""
@@ -161,7 +163,7 @@ class RecipientStore:
             left = {key: one for key, one in wanted.items() if key[0] == kind}
             while left:
                 # Users that another transaction has stored meanwhile are found by the next query.
-                found |= await self._settle(connection, left, unreadable)
+                found |= await self._add_or_update_users(connection, left, unreadable)
                 left = {key: one for key, one in left.items() if key not in found}
         # Devices are registered in the transaction that found or stored the users.
         for sign_in in await _due_sign_ins(connection, named, found):
@@ -190,7 +192,7 @@ class RecipientStore:
         lock = f"{LOCK} skip locked" if self.skip_locked else LOCK
         return {row["id"]: dict(row) for row in await connection.fetch(lock, list(ids))} if ids else {}
 
-    async def _settle(
+    async def _add_or_update_users(
         self, connection: Connection, wanted: Mapping[Key, NamedUser], unreadable: Unreadable
     ) -> Found:
         known = await _find_rows(connection, wanted)
@@ -201,7 +203,7 @@ class RecipientStore:
         rows = await self._lock_rows(connection, ids)
         if self.skip_locked and len(rows) < len(ids):
             raise NotStored({key for key, row in known.items() if row["id"] not in rows}, LOCKED)
-        found = _settled(
+        found = _find_unchanged_recipients(
             {key: row | rows[row["id"]] for key, row in known.items() if row["id"] in rows}, wanted
         )
         new = {new_id(): key for key in wanted if key not in known and key not in found}
@@ -209,10 +211,10 @@ class RecipientStore:
         for key, row in known.items():
             if key not in found and row["id"] in rows:
                 changed.setdefault(row["id"], key)
-        added = await self._add(connection, new, wanted)
+        added = await self._add_users(connection, new, wanted)
         claimed = {user_id: claimed_details(rows[user_id], wanted[key]) for user_id, key in changed.items()}
         await unmark_inherited(connection, claimed)
-        unreadable |= await self._change(connection, changed, rows, wanted)
+        unreadable |= await self._update_users(connection, changed, rows, wanted)
         live = [user_id for user_id, key in changed.items() if is_first_live_send(rows[user_id], wanted[key])]
         await mark_live(connection, live)
         times = {user_id: newer_times(rows[user_id], wanted[key]) for user_id, key in changed.items()}
@@ -233,12 +235,13 @@ class RecipientStore:
         }
         await note_set_times(connection, times)
         actions = [
-            (one.actor, _audited("user.changed", user_id, ["external_id"])) for user_id, one in named.items()
+            (one.actor, _build_audit_action("user.changed", user_id, ["external_id"]))
+            for user_id, one in named.items()
         ]
-        await _record(connection, actions)
+        await _record_actions(connection, actions)
         await self.forget(connection, named)
 
-    async def _add(
+    async def _add_users(
         self, connection: Connection, new: Mapping[UUID, Key], wanted: Mapping[Key, NamedUser]
     ) -> dict[Key, UUID]:
         if not new:
@@ -247,20 +250,20 @@ class RecipientStore:
         ordered = sorted(new, key=new.__getitem__)
         people = [as_new(wanted[new[user_id]]) for user_id in ordered]
         origins = [Origin.TEST_SEND if wanted[new[one]].sandbox else Origin.SEND for one in ordered]
-        added = await connection.fetch(ADD, ordered, *_columns(map(field_values, people)), origins)
+        added = await connection.fetch(ADD, ordered, *_to_columns(map(field_values, people)), origins)
         stored = {row["id"] for row in added}
         statements = {user_id: wanted[key].statements for user_id, key in new.items() if user_id in stored}
         await self.confirmer.store_statements(connection, statements)
         await add_placeholders(connection, [one for one in stored if wanted[new[one]].is_placeholder])
         actions = [
-            (wanted[new[user_id]].actor, _audited("user.created", user_id, fields_given(person)))
+            (wanted[new[user_id]].actor, _build_audit_action("user.created", user_id, fields_given(person)))
             for user_id, person in zip(ordered, people, strict=True)
             if user_id in stored
         ]
-        await _record(connection, actions)
+        await _record_actions(connection, actions)
         return {new[user_id]: user_id for user_id in stored}
 
-    async def _change(
+    async def _update_users(
         self,
         connection: Connection,
         changed: Mapping[UUID, Key],
@@ -287,20 +290,22 @@ class RecipientStore:
         }
         async with self.opt_outs.moving(connection, moving):
             if differences:
-                await connection.execute(CHANGE, list(differences), *_columns(fields), list(edits.values()))
+                await connection.execute(
+                    CHANGE, list(differences), *_to_columns(fields), list(edits.values())
+                )
             await drop_mistaken_details(connection, moving)
             for user_id in await self.confirmer.store_statements(connection, statements):
                 differences.setdefault(user_id, {})["confirmed"] = True
         actions = [
-            (wanted[changed[user_id]].actor, _audited("user.changed", user_id, list(one)))
+            (wanted[changed[user_id]].actor, _build_audit_action("user.changed", user_id, list(one)))
             for user_id, one in differences.items()
         ]
-        await _record(connection, actions)
+        await _record_actions(connection, actions)
         await self.forget(connection, differences)
         return {key: dict(find_unreadable(one)) for key, one in edits.items()}
 
 
-async def _known(
+async def _separate_unchanged_recipients(
     connection: Connection, named: Sequence[NamedUser], *, for_token: bool = False
 ) -> tuple[Found, list[NamedUser], dict[Key, Row]]:
     """Separate the recipients that are already stored with the same details from all others.
@@ -312,7 +317,7 @@ async def _known(
     if not for_token and any(row["is_placeholder"] for row in known.values()):
         await settle_placeholders(connection, (one.person for one in wanted.values()))
         known = await _find_rows(connection, wanted)
-    found = _settled(known, wanted)
+    found = _find_unchanged_recipients(known, wanted)
     due = await _due_sign_ins(connection, named, found)
     signing_in = {one.user_id for one in due}
     lacking = {one.key for one in named if one.device and found.get(one.key) in signing_in}
@@ -349,7 +354,7 @@ async def _find_rows(connection: Connection, wanted: Mapping[Key, NamedUser]) ->
     return {keys[place]: row for place, row in (await find_rows(connection, people, devices)).items()}
 
 
-def _settled(known: Mapping[Key, Row], wanted: Mapping[Key, NamedUser]) -> Found:
+def _find_unchanged_recipients(known: Mapping[Key, Row], wanted: Mapping[Key, NamedUser]) -> Found:
     """The recipients for whom nothing has to be stored."""
     unknown = {
         key: None
@@ -359,16 +364,16 @@ def _settled(known: Mapping[Key, Row], wanted: Mapping[Key, NamedUser]) -> Found
     return unknown | {key: row["id"] for key, row in known.items() if is_up_to_date(row, wanted[key])}
 
 
-async def _record(connection: Connection, actions: Sequence[tuple[str, AuditedAction]]) -> None:
+async def _record_actions(connection: Connection, actions: Sequence[tuple[str, AuditedAction]]) -> None:
     for actor in dict.fromkeys(actor for actor, _ in actions):
         await record_all(connection, actor, [action for who, action in actions if who == actor])
 
 
-def _audited(action: str, user_id: UUID, fields: Collection[str]) -> AuditedAction:
+def _build_audit_action(action: str, user_id: UUID, fields: Collection[str]) -> AuditedAction:
     return AuditedAction(action=action, subject=str(user_id), detail={"fields": fields})
 
 
-def _columns(rows: Iterable[tuple[object, ...]]) -> list[list[object]]:
+def _to_columns(rows: Iterable[tuple[object, ...]]) -> list[list[object]]:
     return [list(column) for column in zip(*rows, strict=True)]
 
 

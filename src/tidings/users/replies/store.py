@@ -111,7 +111,7 @@ class ReplyStore:
 
     async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
         """Replies, newest first, from the one that follows `before`."""
-        return _replies(await self._database.fetch(_PAGE, phone, before, limit))
+        return _to_replies(await self._database.fetch(_PAGE, phone, before, limit))
 
     async def delete(self, reply_id: UUID, *, actor: str) -> None:
         """Delete a reply. Deleting it twice is not an error."""
@@ -141,7 +141,7 @@ async def _lock_owners(connection: Connection, phone: str) -> _Owners:
 
 async def replies_of(connection: Connection, user_id: UUID) -> list[Reply]:
     """The replies that an erasure of this user would delete, except those that may be another user's."""
-    return _replies(await connection.fetch(_OF_USER, user_id))
+    return _to_replies(await connection.fetch(_OF_USER, user_id))
 
 
 async def has_shared_replies(connection: Connection, user_id: UUID) -> bool:
@@ -161,5 +161,5 @@ def read_reply(row: asyncpg.Record) -> Reply:
     return msgspec.convert({name: value for name, value in row.items() if value is not None}, Reply)
 
 
-def _replies(rows: Sequence[asyncpg.Record]) -> list[Reply]:
+def _to_replies(rows: Sequence[asyncpg.Record]) -> list[Reply]:
     return [read_reply(row) for row in rows]

@@ -67,13 +67,13 @@ async def list_senders(
     """Lists the senders that your API key can use, by id. The sender `default` is not listed."""
     if cursor is not None and not is_slug(cursor):
         raise bad_cursor()
-    wanted = None if address is None else _comparable(address)
+    wanted = None if address is None else _normalize_address(address)
     found = [
         sender
         for _, sender in sorted((await sender_store.all()).items())
         if _is_usable(sender.id, request.user)
         and (cursor is None or sender.id > cursor)
-        and wanted in {None, _comparable(sender.address)}
+        and wanted in {None, _normalize_address(sender.address)}
     ]
     page, next_cursor = page_of(found, limit)
     return Senders(senders=page, next_cursor=next_cursor)
@@ -171,7 +171,7 @@ def _refuse_limited(caller: Principal) -> None:
         raise Forbidden(message, code="sender_not_allowed")
 
 
-def _comparable(address: str) -> str:
+def _normalize_address(address: str) -> str:
     """The address in lower case and with its domain in ASCII; unchanged if it is not valid."""
     try:
         return ascii_address(address.strip()).casefold()

@@ -58,12 +58,12 @@ class SenderStore(SqlStore):
 
     async def all(self) -> dict[str, Sender]:
         """All senders by id; there are at most 100."""
-        return {row["id"]: _sender(row) for row in await self._database.fetch(_READ_ALL)}
+        return {row["id"]: _to_sender(row) for row in await self._database.fetch(_READ_ALL)}
 
     async def find(self, sender_id: str) -> Sender | None:
         """One sender."""
         row = await self._database.fetchrow(_READ, sender_id)
-        return None if row is None else _sender(row)
+        return None if row is None else _to_sender(row)
 
     async def put(self, sender_id: str, new: NewSender, *, actor: str) -> tuple[Sender, bool]:
         """Add or replace a sender; returns whether it is new.
@@ -86,7 +86,7 @@ class SenderStore(SqlStore):
             (row,) = await connection.fetch(_PUT, sender_id, *msgspec.structs.astuple(whole))
             action = "sender.replaced" if counts["known"] else "sender.created"
             await record(connection, actor, action, sender_id, msgspec.to_builtins(new))
-        return _sender(row), not counts["known"]
+        return _to_sender(row), not counts["known"]
 
     async def remove(self, sender_id: str, *, actor: str) -> None:
         """Delete a sender, if it exists.
@@ -106,5 +106,5 @@ class SenderStore(SqlStore):
                 await record(connection, actor, "sender.deleted", sender_id)
 
 
-def _sender(row: asyncpg.Record) -> Sender:
+def _to_sender(row: asyncpg.Record) -> Sender:
     return msgspec.convert({name: value for name, value in row.items() if value is not None}, Sender)

@@ -84,7 +84,7 @@ class CauseStore:
                 if failed := await connection.fetch(_FAIL_TRY, new.email):
                     await self._suppressions.forget_owners(connection, failed)
                 return
-            (row,) = await _add(connection, {entry_id: new}, cause, is_imported=False)
+            (row,) = await _add_entries(connection, {entry_id: new}, cause, is_imported=False)
             is_new = row["id"] == entry_id
             if is_new or not cause.is_category_pending:  # such a report is repeated every few seconds
                 await self._suppressions.record_addition(connection, row, actor, is_new=is_new)
@@ -99,8 +99,8 @@ class CauseStore:
         """
         complaints = {new_id(): one for one in entries if one.reason is SuppressionReason.COMPLAINT}
         others = {new_id(): one for one in entries if one.reason is not SuppressionReason.COMPLAINT}
-        rows = await _add(connection, complaints, cause, is_imported=True)
-        rows += await _add(connection, others, SuppressionCause(), is_imported=True)
+        rows = await _add_entries(connection, complaints, cause, is_imported=True)
+        rows += await _add_entries(connection, others, SuppressionCause(), is_imported=True)
         if rows:
             await self._suppressions.forget_owners(connection, rows)
 
@@ -122,7 +122,7 @@ class CauseStore:
                 await self._suppressions.forget_owners(connection, released)
 
 
-async def _add(
+async def _add_entries(
     connection: Connection,
     entries: Mapping[UUID, NewSuppression],
     cause: SuppressionCause,

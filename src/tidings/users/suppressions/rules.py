@@ -34,7 +34,7 @@ def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppres
     Raises:
         Unprocessable: names each invalid field.
     """
-    fitted, faults = fit(new, _forms(new, phones) | {"destination": normal_address})
+    fitted, faults = fit(new, _choose_address_forms(new, phones) | {"destination": normal_address})
     if sum(getattr(new, kind.name) is not None for kind in ADDRESS_KINDS) != 1:
         *others, last = (f"`{kind.name}`" for kind in ADDRESS_KINDS)
         faults.append(FieldFault(field="$", message=f"Give one of {', '.join(others)} and {last}"))
@@ -73,10 +73,10 @@ def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:
     Raises:
         Unprocessable: it is not an address.
     """
-    fitted, faults = fit(named, _forms(named, phones))
+    fitted, faults = fit(named, _choose_address_forms(named, phones))
     refuse(faults)
     return fitted
 
 
-def _forms(named: msgspec.Struct, phones: PhoneNumbers) -> dict[str, Callable[[str], str]]:
+def _choose_address_forms(named: msgspec.Struct, phones: PhoneNumbers) -> dict[str, Callable[[str], str]]:
     return address_forms((kind for kind in ADDRESS_KINDS if kind.name in named.__struct_fields__), phones)

@@ -137,7 +137,7 @@ class SuppressionStore:
     ) -> None:
         """Write to the audit log that an entry was added, or added again."""
         action = "suppression.added" if is_new else "suppression.extended"
-        await record_all(connection, actor, [_audited(action, row)])
+        await record_all(connection, actor, [_build_audit_action(action, row)])
 
     async def import_all(self, new: Sequence[NewSuppression], *, import_id: UUID, actor: str) -> int:
         """Add checked entries, all or none; returns how many are new. The audit log gets one entry."""
@@ -163,7 +163,7 @@ class SuppressionStore:
             if rows:
                 columns = [list(column) for column in zip(*rows, strict=True)]
                 if kind is DEVICE:
-                    columns.append([_digest(token) for token in columns[-1]])
+                    columns.append([_hash_token(token) for token in columns[-1]])
                 elif kind is _DESTINATION:
                     addresses = columns.pop()
                     keys = [await destination_key(connection, one) for one in addresses]
@@ -180,7 +180,7 @@ class SuppressionStore:
         asked = {
             "lower(email) = lower({})": wanted.email,
             "phone = {}": wanted.phone,
-            "token_sha256 = {}": None if wanted.token is None else _digest(wanted.token),
+            "token_sha256 = {}": None if wanted.token is None else _hash_token(wanted.token),
             "reason = {}": wanted.reason,
             "id < {}": before,
             "(expires_at is null or expires_at > {})": None if wanted.expired else now(),
@@ -258,7 +258,9 @@ class SuppressionStore:
         self, connection: Connection, gone: Sequence[asyncpg.Record], actor: str, why: str | None
     ) -> None:
         if gone:
-            await record_all(connection, actor, [_audited("suppression.removed", row, why) for row in gone])
+            await record_all(
+                connection, actor, [_build_audit_action("suppression.removed", row, why) for row in gone]
+            )
             await self.forget_owners(connection, gone)
 
     async def forget_owners(self, connection: Connection, entries: Sequence[asyncpg.Record]) -> None:
@@ -267,11 +269,11 @@ class SuppressionStore:
         await self._forget(connection, [row["id"] for row in await connection.fetch(_USERS_OF, *held)])
 
 
-def _digest(token: str) -> bytes:
+def _hash_token(token: str) -> bytes:
     return sha256(token.encode()).digest()
 
 
-def _audited(action: str, row: asyncpg.Record, why: str | None = None) -> AuditedAction:
+def _build_audit_action(action: str, row: asyncpg.Record, why: str | None = None) -> AuditedAction:
     detail = {"reason": row["reason"], "of": next(kind.name for kind in ADDRESS_KINDS if row.get(kind.name))}
     if why is not None:
         detail["why"] = why

@@ -173,8 +173,8 @@ class MuteStore:
             pair = [user_id, *await paired_with(connection, user_id)]
             # A merge can leave more than the limit. These mutes can still be replaced.
             limit = max(MAX_MUTES, await connection.fetchval(_COUNT_MUTES, user_id))
-            added = len(await connection.fetch(_ADD_MUTES, user_id, *_columns(changes.add)))
-            removed = len(set(await connection.fetch(_REMOVE_MUTES, pair, *_columns(changes.remove))))
+            added = len(await connection.fetch(_ADD_MUTES, user_id, *_to_columns(changes.add)))
+            removed = len(set(await connection.fetch(_REMOVE_MUTES, pair, *_to_columns(changes.remove))))
             if added and await connection.fetchval(_COUNT_MUTES, user_id) > limit:
                 message = (
                     f"A user can have up to {MAX_MUTES:,} mutes, so nothing was changed. Remove some, or "
@@ -195,5 +195,5 @@ def key_of(mute: Mute) -> tuple[str, str, str]:
     return mute.topic, mute.category or "", mute.channel or ""
 
 
-def _columns(mutes: Sequence[Mute]) -> list[list[str]]:
+def _to_columns(mutes: Sequence[Mute]) -> list[list[str]]:
     return [[key_of(mute)[position] for mute in mutes] for position in range(3)]

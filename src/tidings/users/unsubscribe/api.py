@@ -35,28 +35,30 @@ Centre = NamedDependency[PreferenceCentre]
 PageRequest = Request[Any, Any, Any]
 
 
-def _broken(request: PageRequest, _: InvalidLink) -> Response[str]:
-    language = _language(request)
+def _render_broken_link(request: PageRequest, _: InvalidLink) -> Response[str]:
+    language = _choose_language(request)
     values = {"heading": language.words.broken, "text": language.words.broken_explained}
     return page("notice.html", language, values, status=404)
 
 
-def _gone(request: PageRequest, _: Exception | None, preferences_url: str | None = None) -> Response[str]:
-    language = _language(request)
+def _render_gone_notice(
+    request: PageRequest, _: Exception | None, preferences_url: str | None = None
+) -> Response[str]:
+    language = _choose_language(request)
     values = {"heading": language.words.gone, "text": language.words.gone_explained, "url": preferences_url}
     # A mail program takes a 200 as the promise that the emails stop.
     return page("notice.html", language, values, status=410 if request.method == "POST" else 200)
 
 
 def _only_test(request: PageRequest, _: LinkOfTest) -> Response[str]:
-    language = _language(request)
+    language = _choose_language(request)
     values = {"heading": language.words.test, "text": language.words.test_explained}
     return page("notice.html", language, values)
 
 
-def _failed(request: PageRequest, error: Exception) -> Response[str]:
+def _render_failure(request: PageRequest, error: Exception) -> Response[str]:
     answer = render_problem(request, error)
-    language = _language(request)
+    language = _choose_language(request)
     values = {"heading": language.words.failed, "text": language.words.failed_explained}
     return page("notice.html", language, values, status=answer.status_code or 500, headers=answer.headers)
 
@@ -65,10 +67,10 @@ routes = Routes(
     opt={UNLOGGED_PATH: True},
     exception_handlers={
         LinkOfTest: _only_test,
-        InvalidLink: _broken,
-        NotFound: _gone,
-        Gone: _gone,
-        Exception: _failed,
+        InvalidLink: _render_broken_link,
+        NotFound: _render_gone_notice,
+        Gone: _render_gone_notice,
+        Exception: _render_failure,
     },
     request_max_body_size=MAX_FORM_BYTES,
     include_in_schema=False,
@@ -93,7 +95,7 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
     form = await request.form()
     visit = await preference_centre.open(UNSUBSCRIBE, token)
     if visit.offered:
-        return await _mute(request, visit, preference_centre)
+        return await _apply_mute_form(request, visit, preference_centre)
     if RESUME in form:
         after = await preference_centre.resume(visit)
         return await _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
@@ -125,7 +127,9 @@ async def save_preferences(
     return _preferences_page(request, after, await preference_centre.mutes(after), saved=True)
 
 
-async def _mute(request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre) -> Response[str]:
+async def _apply_mute_form(
+    request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre
+) -> Response[str]:
     """Mute or unmute what the button names. Without a button, mute the topic of the link."""
     form = await request.form()
     unmuted = form.get("unmute")
@@ -144,8 +148,8 @@ async def _mute_page(
 ) -> Response[str]:
     preferences_url = f"..{centre.preferences_path(visit)}"
     if visit.user.erased_at is not None:  # mutes belong to a user, but the address can still opt out
-        return _gone(request, None, preferences_url)
-    language = _language(request, visit.user.locale)
+        return _render_gone_notice(request, None, preferences_url)
+    language = _choose_language(request, visit.user.locale)
     words = language.words.topics
     held = {mute_id(one) for one in await centre.mutes(visit)}
     heading = words.ask
@@ -190,7 +194,7 @@ async def _unsubscribe_page(
     *,
     resumed: bool = False,
 ) -> Response[str]:
-    language = _language(request, visit.user.locale).about(visit.channel)
+    language = _choose_language(request, visit.user.locale).about(visit.channel)
     heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
     asks = visit.gets_them and not visit.always_gets
     only_in = None
@@ -247,7 +251,7 @@ def _is_one_of_several(sender: PageSender) -> bool:
 def _preferences_page(
     request: PageRequest, visit: RecipientVisit, mutes: Sequence[Mute], *, saved: bool
 ) -> Response[str]:
-    language = _language(request, visit.user.locale)
+    language = _choose_language(request, visit.user.locale)
     legend = language.words.sender_channels if _is_one_of_several(visit.sender) else language.words.channels
     values = {
         "saved": saved,
@@ -259,7 +263,7 @@ def _preferences_page(
             {
                 "category": named(category, language, visit.user.locale),
                 "switches": _list_switches(category, visit, language),
-                "frequencies": _frequencies(category, visit, language),
+                "frequencies": _list_frequencies(category, visit, language),
             }
             for category in visit.categories
         ],
@@ -300,7 +304,9 @@ def _explain_obstacles(visit: RecipientVisit, language: Language) -> list[tuple[
     return list(channels.items())
 
 
-def _frequencies(category: Category, visit: RecipientVisit, language: Language) -> list[dict[str, object]]:
+def _list_frequencies(
+    category: Category, visit: RecipientVisit, language: Language
+) -> list[dict[str, object]]:
     if category.digest is None or visit.user.erased_at is not None:
         return []
     words = language.words.every
@@ -317,5 +323,5 @@ def _frequencies(category: Category, visit: RecipientVisit, language: Language) 
     ]
 
 
-def _language(request: PageRequest, locale: str | None = None) -> Language:
+def _choose_language(request: PageRequest, locale: str | None = None) -> Language:
     return language_for(locale, request.headers.get("accept-language", ""))

@@ -130,7 +130,7 @@ class PreferenceCentre:
             purpose = MUTE
         link = read_link(self.secrets, purpose, token)
         user = await self.people.user(link.user_id)
-        known = await self._known()
+        known = await self._list_categories()
         channels = self.channels
         if user.erased_at is not None or link.address_only:
             if link.address is None or (kind := kind_of(link.address)) is None:
@@ -144,7 +144,9 @@ class PreferenceCentre:
             contact = await self.preferences.read_contact(user.id)
             preferences = preferences_at(contact, link.address, user.preferences)
         category = next((category for category in known if category.id == link.category), None)
-        sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER, known)
+        sender = await self._build_page_sender(
+            link.sender or (category and category.sender) or DEFAULT_SENDER, known
+        )
         return RecipientVisit(
             user=user,
             contact=contact,
@@ -156,7 +158,7 @@ class PreferenceCentre:
             address=link.address,
             category=category,
             topic=link.topic,
-            offered=_offered(link) if purpose == MUTE else (),
+            offered=_list_offered_mutes(link) if purpose == MUTE else (),
             notification_id=link.notification_id,
             address_only=link.address_only,
         )
@@ -175,7 +177,9 @@ class PreferenceCentre:
         contact = await self.preferences.read_contact(user.id)
         wanted = locale or user.locale
         language = language_for(wanted, accept_language)
-        known = [one for one in await self._known() if not senders or one.sender in {None, *senders}]
+        known = [
+            one for one in await self._list_categories() if not senders or one.sender in {None, *senders}
+        ]
         return Choices(
             preferences=user.preferences,
             channels={channel: language.channels[channel] for channel in self.channels},
@@ -194,10 +198,10 @@ class PreferenceCentre:
                         category=category.id, channel=channel, reason=found.reason, message=found.message
                     )
 
-    async def _known(self) -> list[Category]:
+    async def _list_categories(self) -> list[Category]:
         return sorted(await self.categories.translated(), key=lambda one: (one.required, one.id))
 
-    async def _sender(self, sender_id: str, categories: Sequence[Category]) -> PageSender:
+    async def _build_page_sender(self, sender_id: str, categories: Sequence[Category]) -> PageSender:
         """The sender as pages show it. A deleted one has no name and no look, and not those of another."""
         known = await self.senders.all()
         others = frozenset({DEFAULT_SENDER, *known} - {sender_id}) if known else frozenset()
@@ -223,7 +227,7 @@ class PreferenceCentre:
         """
         if visit.always_gets:
             return visit
-        after = await self._choose(visit, wanted=False)
+        after = await self._set_subscription(visit, wanted=False)
         category = visit.category.id if visit.category else None
         log.info(
             "unsubscribed",
@@ -239,12 +243,12 @@ class PreferenceCentre:
         """Turn the messages that the link is about on again, for recipients who stopped them by mistake."""
         if not visit.can_resume:
             return visit
-        after = await self._choose(visit, wanted=True)
+        after = await self._set_subscription(visit, wanted=True)
         category = visit.category.id if visit.category else None
         log.info("subscribed_again", user_id=str(visit.user.id), category=category, sender=visit.sender.id)
         return after
 
-    async def _choose(self, visit: RecipientVisit, *, wanted: bool) -> RecipientVisit:
+    async def _set_subscription(self, visit: RecipientVisit, *, wanted: bool) -> RecipientVisit:
         """Turn the messages that the link is about on or off."""
 
         def choices_for(held: Preferences) -> list[Choice]:
@@ -252,9 +256,9 @@ class PreferenceCentre:
                 return visit.sender.everything(held, visit.channel, wanted=wanted)
             return [Choice(channel=visit.channel, category=visit.category.id, wanted=wanted)]
 
-        return await self._store(visit, choices_for)
+        return await self._store_choices(visit, choices_for)
 
-    async def _store(
+    async def _store_choices(
         self,
         visit: RecipientVisit,
         choices_for: Callable[[Preferences], Sequence[Choice]],
@@ -296,7 +300,7 @@ class PreferenceCentre:
                 for one in switches.read_choices(sent, channel, visit.categories, known)
             ]
 
-        after = await self._store(visit, choices_for, frequencies(visit.categories, sent))
+        after = await self._store_choices(visit, choices_for, frequencies(visit.categories, sent))
         log.info("preferences_saved", user_id=str(visit.user.id))
         return after
 
@@ -335,7 +339,7 @@ class PreferenceCentre:
         )
 
 
-def _offered(link: RecipientLink) -> list[Mute]:
+def _list_offered_mutes(link: RecipientLink) -> list[Mute]:
     topic = link.topic or ""
     if link.category:
         return [Mute(topic=topic, category=link.category, channel=link.channel)]

@@ -107,7 +107,7 @@ def convert(
     unknown = list[str]()
     for export in read_exports(paths, partials=partials):
         try:
-            converted = _convert(
+            converted = _convert_export(
                 export,
                 output,
                 dialect=dialect or export.dialect,
@@ -129,14 +129,14 @@ def convert(
             written.append(export.id)
         if converted.has_unknown_purpose:
             unknown.append(export.id)
-    faults += [fault for template_id in written for fault in _faults(output, template_id)]
+    faults += [fault for template_id in written for fault in _find_faults(output, template_id)]
     printer.faults(faults)
     advice = f". Check the category of {', '.join(unknown)}" if unknown else ""
     printer.remark(f"{counted(len(written), 'template')} written, {counted(len(faults), 'error')}{advice}")
     exit_unless(not faults)
 
 
-def _convert(
+def _convert_export(
     export: Export,
     folder: Folder,
     *,
@@ -152,17 +152,17 @@ def _convert(
     """
     dialect = dialect or dialect_of("\n".join(source.text for source in export.forms.values()))
     if export.is_partial:
-        forms = _translated(export.forms, dialect, attributes=False)
+        forms = _translate_fields(export.forms, dialect, attributes=False)
         converted = _Converted(
-            {f"{PARTIALS}/{_layout(export.id, form)}.html": text for form, text in forms.items()}
+            {f"{PARTIALS}/{_name_layout(export.id, form)}.html": text for form, text in forms.items()}
         )
     else:
-        sources = {**export.forms, "subject": _subject(export, subject)}
+        sources = {**export.forms, "subject": _choose_subject(export, subject)}
         partials = {Path(name).stem: text for name, text in folder.texts(PARTIALS).items()}
-        content = _content(export, _translated(sources, dialect, attributes=False), locale)
+        content = _build_content(export, _translate_fields(sources, dialect, attributes=False), locale)
         purpose = purpose_of(export, content, partials, chosen)
         if purpose.is_for_contacts:  # only the translated text shows this
-            content = _content(export, _translated(sources, dialect, attributes=True), locale)
+            content = _build_content(export, _translate_fields(sources, dialect, attributes=True), locale)
             purpose = purpose_of(export, content, partials, chosen)
         converted = _with_purpose(export, content, folder, purpose)
     if existing := [path for path in converted.files if (folder.root / path).exists()]:
@@ -170,7 +170,9 @@ def _convert(
     return converted
 
 
-def _translated(sources: Mapping[str, ExportedText], dialect: Dialect, *, attributes: bool) -> dict[str, str]:
+def _translate_fields(
+    sources: Mapping[str, ExportedText], dialect: Dialect, *, attributes: bool
+) -> dict[str, str]:
     """The translated fields of an email.
 
     Raises:
@@ -188,11 +190,11 @@ def _translated(sources: Mapping[str, ExportedText], dialect: Dialect, *, attrib
     return fields
 
 
-def _content(export: Export, fields: Mapping[str, str], locale: str) -> TemplateContent:
+def _build_content(export: Export, fields: Mapping[str, str], locale: str) -> TemplateContent:
     forms = {form: fields[form] for form in export.forms}
     if export.layout:
         for form, text in forms.items():
-            layout = _layout(export.layout, form)
+            layout = _name_layout(export.layout, form)
             forms[form] = f'{{% extends "{layout}" %}}{{% block content %}}{text}{{% endblock %}}'
     email = EmailContent(subject=fields["subject"].strip(), **forms)
     return TemplateContent(
@@ -211,10 +213,10 @@ def _with_purpose(export: Export, content: TemplateContent, folder: Folder, purp
         settings = [*purpose.describe_settings(str(folder.root / export.id))]
     choices = [*settings, *purpose.describe_fields()]
     is_unknown = purpose.is_unknown and not is_translation
-    return _Converted(files, choices, [*_warnings(export, purpose)], has_unknown_purpose=is_unknown)
+    return _Converted(files, choices, [*_find_warnings(export, purpose)], has_unknown_purpose=is_unknown)
 
 
-def _warnings(export: Export, purpose: Purpose) -> Iterator[FileFault]:
+def _find_warnings(export: Export, purpose: Purpose) -> Iterator[FileFault]:
     yield from legacy_warnings(export)
     if (resources.files("tidings.templates") / "ready_made" / export.id / ABOUT).is_file():
         message = (
@@ -231,7 +233,7 @@ def _warnings(export: Export, purpose: Purpose) -> Iterator[FileFault]:
         yield FileFault(str(export.path), message)
 
 
-def _subject(export: Export, given: str | None) -> ExportedText:
+def _choose_subject(export: Export, given: str | None) -> ExportedText:
     """The subject from the option or the export, otherwise the title of the page."""
     if given is not None:
         return ExportedText(text=given, path=Path("--subject"))
@@ -243,11 +245,11 @@ def _subject(export: Export, given: str | None) -> ExportedText:
     return ExportedText(text=unescape(next(filter(None, titles))), path=export.path)
 
 
-def _layout(name: str, field: str) -> str:
+def _name_layout(name: str, field: str) -> str:
     return f"{name}-text" if field == "text" else name
 
 
-def _faults(folder: Folder, template_id: str) -> Sequence[FileFault]:
+def _find_faults(folder: Folder, template_id: str) -> Sequence[FileFault]:
     contents = folder.read([template_id])
     if contents.faults:
         return contents.faults

@@ -59,7 +59,7 @@ def read_exports(paths: Sequence[Path], *, partials: bool = False) -> list[Expor
     found = list[Export]()
     for path in paths:
         if path.is_dir():
-            found += _pulled(path)
+            found += _read_postmark_folder(path)
         elif path.suffix.lower() == ".json":
             found += _read_api_response(path)
         else:
@@ -67,12 +67,12 @@ def read_exports(paths: Sequence[Path], *, partials: bool = False) -> list[Expor
             if field is None:
                 raise CannotContinue(f"{path} has an unknown type. Use {', '.join(_ENDINGS)} or .json.")
             stem = path.name.split(".")[0]
-            loose.setdefault((path.parent, stem), {})[field] = ExportedText(text=_read(path), path=path)
+            loose.setdefault((path.parent, stem), {})[field] = ExportedText(text=_read_text(path), path=path)
     found += [Export(id=id_of(stem), forms=forms, is_partial=partials) for (_, stem), forms in loose.items()]
     return sorted(found, key=lambda export: not export.is_partial)
 
 
-def _pulled(folder: Path) -> Iterator[Export]:
+def _read_postmark_folder(folder: Path) -> Iterator[Export]:
     """Read the files of `postmark templates pull`: https://github.com/ActiveCampaign/postmark-cli."""
     described = sorted(folder.rglob("meta.json"))
     if not described:
@@ -81,15 +81,15 @@ def _pulled(folder: Path) -> Iterator[Export]:
         )
     for path in described:
         files = {"html": path.with_name("content.html"), "text": path.with_name("content.txt")}
-        forms = {form: ExportedText(_read(file), file) for form, file in files.items() if file.exists()}
-        yield _of_postmark(path, _json(path), forms)
+        forms = {form: ExportedText(_read_text(file), file) for form, file in files.items() if file.exists()}
+        yield _of_postmark(path, _read_json(path), forms)
 
 
 def _read_api_response(path: Path) -> Iterator[Export]:
     """Read a response of `GET /v3/templates/{id}` (SendGrid) or `GET /templates/{id}` (Postmark)."""
-    response = _json(path)
+    response = _read_json(path)
     if "HtmlBody" in response or "TextBody" in response:
-        forms = _forms(path, html=response.get("HtmlBody"), text=response.get("TextBody"))
+        forms = _build_forms(path, html=response.get("HtmlBody"), text=response.get("TextBody"))
         yield _of_postmark(path, response, forms)
         return
     versions = response.get("versions", [response])
@@ -98,15 +98,15 @@ def _read_api_response(path: Path) -> Iterator[Export]:
         raise CannotContinue(f"{path} contains no template: it has neither html_content nor HtmlBody.")
     yield Export(
         id=id_of(response.get("name") or path.stem),
-        forms=_forms(path, html=active.get("html_content"), text=active.get("plain_content")),
+        forms=_build_forms(path, html=active.get("html_content"), text=active.get("plain_content")),
         subject=ExportedText(text=active["subject"], path=path) if active.get("subject") else None,
         dialect="sendgrid",
-        sample=_sample(active.get("test_data")),
+        sample=_parse_sample(active.get("test_data")),
         is_legacy=response.get("generation") == "legacy",
     )
 
 
-def _forms(path: Path, **texts: str | None) -> dict[str, ExportedText]:
+def _build_forms(path: Path, **texts: str | None) -> dict[str, ExportedText]:
     return {form: ExportedText(text=text, path=path) for form, text in texts.items() if text}
 
 
@@ -117,13 +117,13 @@ def _of_postmark(path: Path, about: dict[str, Any], forms: dict[str, ExportedTex
         forms=forms,
         subject=ExportedText(text=about["Subject"], path=path) if about.get("Subject") else None,
         dialect="postmark",
-        sample=_sample(about.get("TestRenderModel")),
+        sample=_parse_sample(about.get("TestRenderModel")),
         layout=id_of(layout) if layout else None,
         is_partial=about.get("TemplateType") == "Layout",
     )
 
 
-def _sample(given: object) -> dict[str, Any]:
+def _parse_sample(given: object) -> dict[str, Any]:
     try:
         values = msgspec.json.decode(given) if isinstance(given, str) else given
     except msgspec.DecodeError:
@@ -131,14 +131,14 @@ def _sample(given: object) -> dict[str, Any]:
     return values if isinstance(values, dict) else {}
 
 
-def _json(path: Path) -> dict[str, Any]:
+def _read_json(path: Path) -> dict[str, Any]:
     try:
-        return msgspec.json.decode(_read(path), type=dict[str, Any])
+        return msgspec.json.decode(_read_text(path), type=dict[str, Any])
     except msgspec.DecodeError as error:
         raise CannotContinue(f"{path} is not a JSON object: {error}.") from error
 
 
-def _read(path: Path) -> str:
+def _read_text(path: Path) -> str:
     try:
         return decode_text(path.read_bytes())
     except UnicodeDecodeError as error:

@@ -117,7 +117,7 @@ def purpose_of(
     Raises:
         InvalidFiles: the email does not have a chosen secret.
     """
-    reader = _reader(content, partials)
+    reader = _build_reader(content, partials)
     email = content.content[content.default_locale].email
     subject = email.subject.lower() if email else ""
     title = subject if is_for_signing_in(subject) else export.id
@@ -173,7 +173,7 @@ def _named_paths(export: Export, names: tuple[str, ...], paths: set[Path]) -> li
     return [known[name] for name in names]
 
 
-def _reader(content: TemplateContent, partials: Mapping[str, str]) -> TemplateReader:
+def _build_reader(content: TemplateContent, partials: Mapping[str, str]) -> TemplateReader:
     try:
         compiled = compile_checked(content, partials)
     except Unprocessable:  # the command reports this once the files are written

@@ -38,7 +38,7 @@ def files_of(content: TemplateContent) -> dict[str, str]:
     Raises:
         Faulty: an email has several sources of its HTML, or no body, which files cannot express.
     """
-    files = {ABOUT: dump(_about(content))}
+    files = {ABOUT: dump(_build_about_fields(content))}
     for locale, local in sorted(content.content.items()):
         if local.email:
             files |= _email_files(locale, local.email)
@@ -60,11 +60,15 @@ def content_of(files: Mapping[str, str]) -> TemplateContent:
     for name, text in sorted(files.items()):
         try:
             if name == ABOUT:
-                about = msgspec.to_builtins(_yaml(name, text, _About))
+                about = msgspec.to_builtins(_parse_yaml(name, text, _About))
             elif channel := short_channel(name):
-                content.setdefault(_locale(name), {})[channel] = _yaml(name, text, SOURCE[channel])
-            elif name == _head_file(files, _locale(name)):
-                content.setdefault(_locale(name), {})["email"] = _email(files, _locale(name))
+                content.setdefault(_parse_locale(name), {})[channel] = _parse_yaml(
+                    name, text, SOURCE[channel]
+                )
+            elif name == _head_file(files, _parse_locale(name)):
+                content.setdefault(_parse_locale(name), {})["email"] = _parse_email(
+                    files, _parse_locale(name)
+                )
         except InvalidFiles as found:
             faults += found.faults
     if not content and not faults:
@@ -84,7 +88,7 @@ def same_meaning(name: str, one: str, other: str, *, alone: bool) -> bool:
     if one == other:
         return True
     try:
-        return bool(_meaning(name, one, alone=alone) == _meaning(name, other, alone=alone))
+        return bool(_parse_file(name, one, alone=alone) == _parse_file(name, other, alone=alone))
     except InvalidFiles:
         return False
 
@@ -94,7 +98,7 @@ def normal_lines(text: str) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _about(content: TemplateContent) -> dict[str, Any]:
+def _build_about_fields(content: TemplateContent) -> dict[str, Any]:
     """The fields of template.yaml."""
     about: dict[str, Any] = {"default_locale": content.default_locale, "category": content.category}
     if content.when_ambiguous is not WhenAmbiguous.RETRY:
@@ -106,13 +110,13 @@ def _about(content: TemplateContent) -> dict[str, Any]:
     if content.expires_after:
         about["expires_after"] = content.expires_after.amounts
     if content.schema is not None:
-        about["schema"] = _sorted(content.schema)
+        about["schema"] = _sort_keys(content.schema)
     if content.sample:
-        about["sample"] = _sorted(content.sample)
+        about["sample"] = _sort_keys(content.sample)
     return about
 
 
-def _locale(name: str) -> str:
+def _parse_locale(name: str) -> str:
     try:
         return msgspec.convert(locale_of(name), Locale)
     except msgspec.ValidationError as error:
@@ -145,7 +149,7 @@ def _email_files(locale: str, email: EmailContent) -> dict[str, str]:
     return {**texts, first: front_matter.join(head, texts[first])}
 
 
-def _email(files: Mapping[str, str], locale: str) -> EmailContent:
+def _parse_email(files: Mapping[str, str], locale: str) -> EmailContent:
     forms = forms_of(files, locale)
     if "mjml" in forms and "html" in forms:
         raise InvalidFiles(FileFault(forms["html"], f"exists beside {forms['mjml']}. Keep only one of them"))
@@ -160,15 +164,15 @@ def _email(files: Mapping[str, str], locale: str) -> EmailContent:
     )
 
 
-def _meaning(name: str, text: str, *, alone: bool) -> object:
+def _parse_file(name: str, text: str, *, alone: bool) -> object:
     if name == ABOUT:
-        return _yaml(name, text, _About)
+        return _parse_yaml(name, text, _About)
     if channel := short_channel(name):
-        return _yaml(name, text, SOURCE[channel])
+        return _parse_yaml(name, text, SOURCE[channel])
     return front_matter.split(name, text) if alone or not name.endswith(".txt") else text
 
 
-def _yaml(name: str, text: str, kind: type[T]) -> T:
+def _parse_yaml(name: str, text: str, kind: type[T]) -> T:
     data = parse(name, text)
     return convert(name, {} if data is None else data, kind, partial(line_of, text))
 
@@ -178,17 +182,17 @@ def _without_defaults(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
     if isinstance(value, list):
         return [_without_defaults(item) for item in value]
     if not isinstance(value, msgspec.Struct):
-        return _sorted(value)
+        return _sort_keys(value)
     given = {field.name: (getattr(value, field.name), field) for field in msgspec.structs.fields(value)}
     return {
         name: _without_defaults(item) for name, (item, field) in given.items() if item != default_of(field)
     }
 
 
-def _sorted(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
+def _sort_keys(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
     """The value with sorted keys, because servers return keys in another order."""
     if isinstance(value, list):
-        return [_sorted(item) for item in value]
+        return [_sort_keys(item) for item in value]
     if isinstance(value, dict):
-        return {key: _sorted(value[key]) for key in sorted(value)}
+        return {key: _sort_keys(value[key]) for key in sorted(value)}
     return value

@@ -55,7 +55,7 @@ class Folder:
             raise CannotContinue(f"There is no folder {self.root}. Choose another with --folder.")
         contents = Contents()
         self._read_partials(contents)
-        folders = {path.name: path for path in _visible(self.root) if path.is_dir()}
+        folders = {path.name: path for path in _list_visible_paths(self.root) if path.is_dir()}
         folders.pop(PARTIALS, None)
         if unknown := sorted(set(only) - folders.keys()):
             raise CannotContinue(f"There is no template {', '.join(unknown)} in {self.root}.")
@@ -69,8 +69,8 @@ class Folder:
         unreadable = list[FileFault]()
         if not path.is_dir():
             return {}
-        named = [file for file in _visible(path) if is_part(file.name) or folder == PARTIALS]
-        texts = {file.name: _text(file, file.name, unreadable) for file in named}
+        named = [file for file in _list_visible_paths(path) if is_part(file.name) or folder == PARTIALS]
+        texts = {file.name: _read_text(file, file.name, unreadable) for file in named}
         return {name: text for name, text in texts.items() if text is not None}
 
     def write(self, path: str, text: str) -> None:
@@ -88,7 +88,7 @@ class Folder:
 
     def _read_partials(self, contents: Contents) -> None:
         folder = self.root / PARTIALS
-        for path in _visible(folder) if folder.is_dir() else ():
+        for path in _list_visible_paths(folder) if folder.is_dir() else ():
             shown = f"{PARTIALS}/{path.name}"
             if path.suffix not in {".html", ".mjml"} or not is_slug(path.stem):
                 message = "is not a name for a partial. Use <name>.html or <name>.mjml, in lower case"
@@ -96,7 +96,7 @@ class Folder:
             elif path.stem in contents.partials:
                 message = f"exists beside {contents.partial_files[path.stem]}. Keep only one of them"
                 contents.faults.append(FileFault(shown, message))
-            elif (text := _text(path, shown, contents.faults)) is not None:
+            elif (text := _read_text(path, shown, contents.faults)) is not None:
                 contents.partials[path.stem] = text
                 contents.partial_files[path.stem] = shown
 
@@ -107,12 +107,12 @@ class Folder:
             message = "is not a template id. Use lower-case letters, digits, `_`, `.` and `-`"
             faults.append(FileFault(name, message))
         files: dict[str, str] = {}
-        for path in _visible(folder):
+        for path in _list_visible_paths(folder):
             shown = f"{name}/{path.name}"
             if not is_part(path.name):
                 message = "is not template.yaml, email.<locale>.mjml|html|md|txt or push.<locale>.yaml"
                 faults.append(FileFault(shown, message))
-            elif (text := _text(path, shown, faults)) is not None:
+            elif (text := _read_text(path, shown, faults)) is not None:
                 files[path.name] = text
         contents.files[name] = files
         try:
@@ -125,7 +125,7 @@ class Folder:
         contents.faults.extend(faults)
 
 
-def _visible(folder: Path) -> Iterable[Path]:
+def _list_visible_paths(folder: Path) -> Iterable[Path]:
     names = {path.name for path in folder.iterdir()}
     return sorted(
         folder / name
@@ -134,7 +134,7 @@ def _visible(folder: Path) -> Iterable[Path]:
     )
 
 
-def _text(path: Path, shown: str, faults: list[FileFault]) -> str | None:
+def _read_text(path: Path, shown: str, faults: list[FileFault]) -> str | None:
     try:
         return decode_text(path.read_bytes())
     except UnicodeDecodeError as error:

@@ -35,12 +35,12 @@ def load(text: str) -> Any:  # noqa: ANN401 - YAML holds anything
         node = yaml.compose(text, Loader=_Loader)
         if node is None:
             return None
-        for scalar in _scalars(node):
+        for scalar in _collect_scalars(node):
             _refuse_lost_words(text, scalar)
         return yaml.load(text, Loader=_Loader)  # noqa: S506 - it is a safe loader
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
-        raise MalformedYaml(_explain(error, text), mark.line + 1 if mark else 1) from error
+        raise MalformedYaml(_explain_error(error, text), mark.line + 1 if mark else 1) from error
     except (yaml.YAMLError, ValueError) as error:
         raise MalformedYaml(str(error), 1) from error
     except RecursionError as error:
@@ -115,13 +115,13 @@ for _tag, (_pattern, _first) in _SCALARS.items():
         _kind.add_implicit_resolver(f"tag:yaml.org,2002:{_tag}", re.compile(rf"(?:{_pattern})\Z"), _first)
 
 
-def _scalars(node: yaml.Node) -> list[yaml.ScalarNode]:
+def _collect_scalars(node: yaml.Node) -> list[yaml.ScalarNode]:
     if isinstance(node, yaml.ScalarNode):
         return [node]
     children = (
         node.value if isinstance(node, yaml.SequenceNode) else [part for pair in node.value for part in pair]
     )
-    return [scalar for child in children for scalar in _scalars(child)]
+    return [scalar for child in children for scalar in _collect_scalars(child)]
 
 
 def _refuse_lost_words(text: str, scalar: yaml.ScalarNode) -> None:
@@ -133,7 +133,7 @@ def _refuse_lost_words(text: str, scalar: yaml.ScalarNode) -> None:
         )
 
 
-def _explain(error: yaml.MarkedYAMLError, text: str) -> str:
+def _explain_error(error: yaml.MarkedYAMLError, text: str) -> str:
     message = error.problem or str(error)
     mark = error.problem_mark or error.context_mark
     lines = text.split("\n")

@@ -63,8 +63,8 @@ class Change:
     def removed_lines(self) -> Iterator[str]:
         """The server's lines that the change removes, each after the name of its file."""
         for file in self.files:
-            before = _lines(file.before)
-            steps = difflib.SequenceMatcher(None, before, _lines(file.after)).get_opcodes()
+            before = _split_lines(file.before)
+            steps = difflib.SequenceMatcher(None, before, _split_lines(file.after)).get_opcodes()
             for step, begin, end, *_ in steps:
                 if step != "equal":
                     yield from (f"{file.path}: {line.strip()}" for line in before[begin:end] if line.strip())
@@ -109,7 +109,7 @@ def template_change(
     files = [
         FileChange(f"{template_id}/{name}", before.get(name), after.get(name))
         for name in sorted(before.keys() | after.keys())
-        if not _same(name, before, after)
+        if not _is_unchanged(name, before, after)
     ]
     if stored is None:
         return Change(template_id, Kind.NEW, files)
@@ -145,7 +145,7 @@ def _files_on_server(content: TemplateContent) -> dict[str, str]:
         return {}
 
 
-def _same(name: str, before: dict[str, str], after: dict[str, str]) -> bool:
+def _is_unchanged(name: str, before: dict[str, str], after: dict[str, str]) -> bool:
     if name not in before or name not in after:
         return False
     return same_meaning(name, before[name], after[name], alone=stands_alone(name, after))
@@ -156,11 +156,13 @@ def show_change(printer: Printer, change: Change) -> None:
     printer.print(f"{change.path} {change.kind}", "bold")
     for file in change.files:
         names = (f"{file.path} (server)", f"{file.path} (folder)")
-        for line in difflib.unified_diff(_lines(file.before), _lines(file.after), *names, lineterm=""):
+        for line in difflib.unified_diff(
+            _split_lines(file.before), _split_lines(file.after), *names, lineterm=""
+        ):
             printer.print(line, "bold" if line.startswith(("--- ", "+++ ")) else _STYLES.get(line[:1], ""))
 
 
-def _lines(text: str | None) -> list[str]:
+def _split_lines(text: str | None) -> list[str]:
     if not text:
         return []
     *lines, last = text.split("\n")

@@ -33,7 +33,7 @@ async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
     """
     printer = Printer(folder)
     async with target.open(AuthoringClient.open) as authoring:
-        server = await _read(authoring, printer, only or None)
+        server = await _read_with_progress(authoring, printer, only or None)
     if absent := sorted(set(only) - server.templates.keys()):
         raise CannotContinue(f"{target.url} has published no template {', '.join(absent)}.")
     run = TemplatePull(Folder(folder), SyncState(folder, target.url))
@@ -68,7 +68,7 @@ async def push(
     has pulled or pushed before rejects the template. But a fresh checkout, as in CI, overwrites the edit even
     without --force. It then warns, shows the lost lines, and exits with code 0.
     """
-    async with _compared(target, folder, only, force=force, note=note) as (contents, run, printer):
+    async with _prepare_push(target, folder, only, force=force, note=note) as (contents, run, printer):
         plan = run.plan()
         if dry_run:
             for change in plan:
@@ -101,7 +101,7 @@ async def diff(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
 
     It also shows newer edits on the server, which `push` keeps. Exits with code 1 if there are differences.
     """
-    async with _compared(target, folder, only, force=False) as (contents, run, printer):
+    async with _prepare_push(target, folder, only, force=False) as (contents, run, printer):
         plan = run.plan()
     for change in plan:
         show_change(printer, change)
@@ -110,7 +110,7 @@ async def diff(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
 
 
 @asynccontextmanager
-async def _compared(
+async def _prepare_push(
     target: Target, root: Path, only: Sequence[str], *, force: bool, note: str | None = None
 ) -> AsyncIterator[tuple[Contents, TemplatePush, Printer]]:
     printer = Printer(root)
@@ -119,7 +119,7 @@ async def _compared(
         run = TemplatePush(
             authoring=authoring,
             contents=contents,
-            server=await _read(authoring, printer, contents.files),
+            server=await _read_with_progress(authoring, printer, contents.files),
             synced=SyncState(root, target.url),
             printer=printer,
             force=force,
@@ -128,7 +128,7 @@ async def _compared(
         yield contents, run, printer
 
 
-async def _read(
+async def _read_with_progress(
     authoring: AuthoringClient, printer: Printer, only: Sequence[str] | dict[str, dict[str, str]] | None
 ) -> ServerTemplates:
     with printer.progress("reading", len(only) if only is not None else None) as advance:

@@ -93,7 +93,7 @@ class TemplatePush:
                 self.announce(change)
                 if change.kind is Kind.EDITED:
                     continue
-                faults = await self._try(change, pushed)
+                faults = await self._try_change(change, pushed)
                 pushed.faults += faults
                 pushed.done += not faults
                 if not faults and self.replaced_edit(change):
@@ -176,17 +176,17 @@ class TemplatePush:
         except (RemoteProblem, RemoteUnavailable) as error:
             self.printer.remark(f"The server cannot remember this push, so push again later: {error}")
 
-    async def _try(self, change: Change, pushed: Pushed) -> list[FileFault]:
+    async def _try_change(self, change: Change, pushed: Pushed) -> list[FileFault]:
         if change.kind is Kind.ARCHIVED:
             return [FileFault(change.path, _ARCHIVED.format(change.path))]
         if overwritten := self.overwrites(change):
             return [overwritten]
         try:
-            etag, result = await self._make(change, pushed)
+            etag, result = await self._apply_change(change, pushed)
         except RemoteProblem as refused:
             if refused.problem.code == _CHANGED_MEANWHILE:
                 return [FileFault(change.path, _PULL_FIRST)]
-            return self._faults(change, refused.problem)
+            return self._locate_faults(change, refused.problem)
         # A template that only got new partials may still have an edit that the folder lacks.
         if change.kind is not Kind.OUTDATED or self._is_in_folder(change.path):
             self.synced.record(change.path, etag)
@@ -199,7 +199,7 @@ class TemplatePush:
             template_id, self.contents.templates[template_id], self.server.templates[template_id], None
         )
 
-    async def _make(self, change: Change, pushed: Pushed) -> tuple[str | None, str]:
+    async def _apply_change(self, change: Change, pushed: Pushed) -> tuple[str | None, str]:
         condition = None if self.force else change.etag
         if change.partial is not None:
             source = self.contents.partials[change.partial]
@@ -229,7 +229,7 @@ class TemplatePush:
             content = msgspec.structs.replace(content, expires_after=None)
         return content
 
-    def _faults(self, change: Change, problem: Problem) -> list[FileFault]:
+    def _locate_faults(self, change: Change, problem: Problem) -> list[FileFault]:
         path = change.path
         partial = change.partial
         if partial is not None:

@@ -71,7 +71,7 @@ async def read_server(
     `advance` is called after each template.
     """
     hashes = await read_hashes(authoring)
-    lines = await _lines(authoring, only, advance)
+    lines = await _list_templates(authoring, only, advance)
 
     async def published(template_id: str) -> Published | None:
         found = await authoring.template(template_id)
@@ -79,12 +79,18 @@ async def read_server(
         advance()
         if found is None or compiled is None:
             return None
-        return _published(found.value, found.etag, compiled.partials)
+        return _build_published(found.value, found.etag, compiled.partials)
 
     sources = {line.id: line.source for line in lines if line.source}
-    templates = {name: _published(one.template, one.etag, one.partials) for name, one in sources.items()}
-    templates |= await _each(published, (line.id for line in lines if line.version and not line.source))
-    partials = await _each(authoring.partial, [partial.name for partial in await authoring.partials()])
+    templates = {
+        name: _build_published(one.template, one.etag, one.partials) for name, one in sources.items()
+    }
+    templates |= await _read_concurrently(
+        published, (line.id for line in lines if line.version and not line.source)
+    )
+    partials = await _read_concurrently(
+        authoring.partial, [partial.name for partial in await authoring.partials()]
+    )
     drafts = frozenset(line.id for line in lines if line.draft)
     absent = set(only or ()) - templates.keys() - drafts
     archive = await authoring.templates(archived=True) if absent else []
@@ -92,7 +98,7 @@ async def read_server(
     return ServerTemplates(templates, partials, drafts, hashes, archived)
 
 
-async def _lines(
+async def _list_templates(
     authoring: AuthoringClient, only: Collection[str] | None, advance: Callable[[], None]
 ) -> list[TemplateSummary]:
     """The list of the requested templates. If there are many, it includes their sources, page by page."""
@@ -106,11 +112,13 @@ async def _lines(
     return lines
 
 
-def _published(template: Template, etag: str | None, partials: dict[str, str]) -> Published:
+def _build_published(template: Template, etag: str | None, partials: dict[str, str]) -> Published:
     return Published(_as_written(template), etag, partials, template.published_by, requirements_of(template))
 
 
-async def _each(read: Callable[[str], Awaitable[T | None]], names: Iterable[str]) -> dict[str, T]:
+async def _read_concurrently(
+    read: Callable[[str], Awaitable[T | None]], names: Iterable[str]
+) -> dict[str, T]:
     turns = asyncio.Semaphore(AT_ONCE)
 
     async def read_with_limit(name: str) -> tuple[str, T | None]:

@@ -55,12 +55,12 @@ class MailgunProvider(HttpEmailProvider):
         self._messages = self._url.joinpath("v3", domain, "messages.mime", encoded=True)
         self._headers = {"Accept": "application/json", "Authorization": f"Basic {login}"}
 
-    def _request(self, outbound: OutboundEmail) -> ApiRequest:
+    def _write_request(self, outbound: OutboundEmail) -> ApiRequest:
         boundary = f"=_form_{outbound.message.notification_id.hex}"
         whom = recipients(outbound)
         parts = (
-            _field(boundary, "to", ", ".join(whom.addresses)),
-            _field(boundary, "v:notification_id", reference_of(outbound, whom, self._paths)),
+            _encode_form_field(boundary, "to", ", ".join(whom.addresses)),
+            _encode_form_field(boundary, "v:notification_id", reference_of(outbound, whom, self._paths)),
             f"--{boundary}\r\n"
             'Content-Disposition: form-data; name="message"; filename="message.mime"\r\n'
             "Content-Type: message/rfc822\r\n\r\n".encode(),
@@ -104,5 +104,5 @@ def _seconds_until_reset(text: str) -> float | None:
     return requested_delay({"Retry-After": reset[1]}, ErrorOwner.THROTTLE) if reset else QUOTA_SECONDS
 
 
-def _field(boundary: str, name: str, value: str) -> bytes:
+def _encode_form_field(boundary: str, name: str, value: str) -> bytes:
     return f'--{boundary}\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'.encode()

@@ -83,8 +83,10 @@ class PostmarkProvider(BatchEmailProvider):
         self._stream = config.message_stream
         self._headers = {**JSON, "X-Postmark-Server-Token": config.server_token}
 
-    def _request(self, outbound: OutboundEmail) -> ApiRequest:
-        return ApiRequest(self._send_url, self._headers, msgspec.json.encode(self._message(outbound)))
+    def _write_request(self, outbound: OutboundEmail) -> ApiRequest:
+        return ApiRequest(
+            self._send_url, self._headers, msgspec.json.encode(self._build_email_fields(outbound))
+        )
 
     def _batch_request(self, body: bytes) -> ApiRequest:
         return ApiRequest(self._url / "email/batch", self._headers, body)
@@ -117,7 +119,7 @@ class PostmarkProvider(BatchEmailProvider):
     def _ping_request(self) -> ApiRequest:
         return ApiRequest(self._url / "server", self._headers, method="GET")
 
-    def _message(self, outbound: OutboundEmail) -> dict[str, Any]:
+    def _build_email_fields(self, outbound: OutboundEmail) -> dict[str, Any]:
         email = EmailFields(outbound)
         headers = {**email.headers, **email.message_id, "X-PM-KeepID": "true"}
         optional = {
@@ -126,7 +128,7 @@ class PostmarkProvider(BatchEmailProvider):
             "ReplyTo": ", ".join(map(ascii_address, email.replies)),
             "TextBody": email.text,
             "HtmlBody": email.html,
-            "Attachments": [_attachment(file) for file in outbound.content.files],
+            "Attachments": [_build_attachment(file) for file in outbound.content.files],
         }
         return {
             "From": str(email.sender),
@@ -139,7 +141,7 @@ class PostmarkProvider(BatchEmailProvider):
         }
 
 
-def _attachment(file: AttachedFile) -> dict[str, Any]:
+def _build_attachment(file: AttachedFile) -> dict[str, Any]:
     shown = {"Name": file.filename, "Content": file.content, "ContentType": file.base64_type}
     return shown if file.content_id is None else {**shown, "ContentID": f"cid:{file.content_id}"}
 

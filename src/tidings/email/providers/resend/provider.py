@@ -82,10 +82,12 @@ class ResendProvider(BatchEmailProvider):
         self._paths = resources.return_path
         self._headers = {**JSON, "Authorization": f"Bearer {config.api_key}"}
 
-    def _request(self, outbound: OutboundEmail) -> ApiRequest:
+    def _write_request(self, outbound: OutboundEmail) -> ApiRequest:
         copy = f"/{outbound.only_copy}" if outbound.only_copy else ""
         headers = {**self._headers, "Idempotency-Key": f"{outbound.message.notification_id}{copy}"}
-        return ApiRequest(self._url / "emails", headers, msgspec.json.encode(self._message(outbound)))
+        return ApiRequest(
+            self._url / "emails", headers, msgspec.json.encode(self._build_email_fields(outbound))
+        )
 
     def _batch_request(self, body: bytes) -> ApiRequest:
         # Without `permissive`, one invalid email would make Resend reject all.
@@ -127,7 +129,7 @@ class ResendProvider(BatchEmailProvider):
         is_wrong_key = _WRONG_KEY.search(reply.field("message"))
         return ErrorOwner.CREDENTIAL if is_wrong_key else super()._ping_error_owner(reply)
 
-    def _message(self, outbound: OutboundEmail) -> dict[str, Any]:
+    def _build_email_fields(self, outbound: OutboundEmail) -> dict[str, Any]:
         email = EmailFields(outbound)
         optional = {
             "cc": email.whom.cc,
@@ -136,7 +138,7 @@ class ResendProvider(BatchEmailProvider):
             "text": email.text,
             "html": email.html,
             "headers": email.headers,
-            "attachments": [_attachment(file) for file in outbound.content.files],
+            "attachments": [_build_attachment(file) for file in outbound.content.files],
         }
         return {
             "from": str(email.sender),
@@ -162,7 +164,7 @@ def _interpret_error(status: int, name: str, text: str) -> RejectedMessage | Non
     return RejectedMessage(owner_of_status(status), text) if name else None
 
 
-def _attachment(file: AttachedFile) -> dict[str, Any]:
+def _build_attachment(file: AttachedFile) -> dict[str, Any]:
     """A file whose name and type match. Otherwise Resend responds with 200, but never sends the email.
 
     If the name's extension may belong to another type, the type is left out, and Resend derives it from the

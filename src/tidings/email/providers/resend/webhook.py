@@ -121,7 +121,7 @@ def open_resend_webhook(name: str, config: ResendConfig, resources: EmailResourc
     return None if secret is None else ResendWebhook(name, secret, resources.return_path)
 
 
-def _tag(tags: dict[str, object] | list[_Tag] | None) -> object:
+def _find_notification_tag(tags: dict[str, object] | list[_Tag] | None) -> object:
     if isinstance(tags, list):
         tags = {tag.name: tag.value for tag in tags}
     return (tags or {}).get("notification_id")
@@ -134,7 +134,7 @@ def _extract_event(event_id: str, event: _Event) -> EmailEvent:
         event_id=event_id,
         event_class=_classify_event(event),
         at=event.created_at,
-        reference=_tag(data.tags),
+        reference=_find_notification_tag(data.tags),
         message_id=data.message_id,
         provider_ref=data.email_id,
         recipient=data.to[0] if len(data.to) == 1 else None,

@@ -61,8 +61,8 @@ class SendGridProvider(HttpEmailProvider):
         self._paths = resources.return_path
         self._headers = {**JSON, "Authorization": f"Bearer {config.api_key}"}
 
-    def _request(self, outbound: OutboundEmail) -> ApiRequest:
-        body = msgspec.json.encode(self._message(outbound))
+    def _write_request(self, outbound: OutboundEmail) -> ApiRequest:
+        body = msgspec.json.encode(self._build_email_fields(outbound))
         return ApiRequest(self._url / "v3/mail/send", self._headers, body)
 
     def _interpret_reply(
@@ -71,7 +71,7 @@ class SendGridProvider(HttpEmailProvider):
         if reply.status == HTTPStatus.ACCEPTED:
             return AcceptedMessage(reply.headers.get("X-Message-Id"))
         errors = reply.objects("errors")
-        text = "; ".join(map(_words, errors))
+        text = "; ".join(map(_describe_field_error, errors))
         is_key_forbidden = reply.status == HTTPStatus.FORBIDDEN and "access forbidden" in text
         if is_key_forbidden or reply.status == HTTPStatus.UNAVAILABLE_FOR_LEGAL_REASONS:
             # With 451, the key of one region was used at the API of another:
@@ -90,9 +90,9 @@ class SendGridProvider(HttpEmailProvider):
         # Every key may read its own permissions.
         return ApiRequest(self._url / "v3/scopes", self._headers, method="GET")
 
-    def _message(self, outbound: OutboundEmail) -> dict[str, Any]:
+    def _build_email_fields(self, outbound: OutboundEmail) -> dict[str, Any]:
         email = EmailFields(outbound)
-        envelope: dict[str, Any] = {"to": [_address(email.whom.to)]}
+        envelope: dict[str, Any] = {"to": [_build_address(email.whom.to)]}
         if email.whom.cc:
             envelope["cc"] = [{"email": address} for address in email.whom.cc]
         if email.whom.bcc:
@@ -101,7 +101,7 @@ class SendGridProvider(HttpEmailProvider):
         contents = (("text/plain", email.text), ("text/html", email.html))
         body: dict[str, Any] = {
             "personalizations": [envelope],
-            "from": _address(email.sender),
+            "from": _build_address(email.sender),
             "subject": email.subject,
             "content": [{"type": kind, "value": value} for kind, value in contents if value],
             "headers": {**email.headers, **email.message_id},
@@ -110,17 +110,17 @@ class SendGridProvider(HttpEmailProvider):
         if email.replies:
             body["reply_to_list"] = [{"email": ascii_address(address)} for address in email.replies]
         if outbound.content.files:
-            body["attachments"] = [_attachment(file) for file in outbound.content.files]
+            body["attachments"] = [_build_attachment(file) for file in outbound.content.files]
         if overridden := overridden_suppressions(outbound):
             body["mail_settings"] = {_BYPASS_FILTERS[reason]: {"enable": True} for reason in overridden}
         return body
 
 
-def _address(written: NamedAddress) -> dict[str, str]:
+def _build_address(written: NamedAddress) -> dict[str, str]:
     return {"email": written.address, "name": written.name} if written.name else {"email": written.address}
 
 
-def _attachment(file: AttachedFile) -> dict[str, Any]:
+def _build_attachment(file: AttachedFile) -> dict[str, Any]:
     kind = _bare_type(file.base64_type)
     shown: dict[str, Any] = {"content": file.content, "type": kind, "filename": file.filename}
     if file.content_id is None:
@@ -138,6 +138,6 @@ def _bare_type(content_type: str) -> str:
     return f"text/calendar; method={invitation[1]}" if invitation else content_type.partition(";")[0].strip()
 
 
-def _words(error: dict[str, Any]) -> str:
+def _describe_field_error(error: dict[str, Any]) -> str:
     field = text_of(error, "field")
     return f"{text_of(error, 'message')} ({field})" if field else text_of(error, "message")

@@ -97,7 +97,7 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
         self._send_url = self._url / "v2/email/outbound-emails"
         self._configuration_set = config.configuration_set
 
-    def _request(self, outbound: OutboundEmail) -> ApiRequest:
+    def _write_request(self, outbound: OutboundEmail) -> ApiRequest:
         whom = recipients(outbound)
         destination = {"ToAddresses": [whom.to.address], "CcAddresses": whom.cc, "BccAddresses": whom.bcc}
         tags = {"notification_id": reference_of(outbound, whom, self._paths)}

@@ -61,7 +61,7 @@ class FreshToken:
         """
         async with self._lock:  # connections that open at the same time share one request
             if not self._token or monotonic() >= self._renew_at:
-                grant = await self._exchange()
+                grant = await self._obtain_grant()
                 kept = max(
                     grant.expires_in - RENEW_AHEAD_SECONDS, min(grant.expires_in, _SHORTEST_LIFE_SECONDS)
                 )
@@ -73,13 +73,13 @@ class FreshToken:
         """Request a new token next time."""
         self._token = ""
 
-    async def _exchange(self) -> _Grant:
+    async def _obtain_grant(self) -> _Grant:
         if self.refresh_token is None:
-            return await self._ask(self.form)
+            return await self._request_token(self.form)
         refused: dict[str, OperatorNeeded] = {}
         while (refresh_token := await self.refresh_token.next(refused)) is not None:
             try:
-                grant = await self._ask({**self.form, "refresh_token": refresh_token})
+                grant = await self._request_token({**self.form, "refresh_token": refresh_token})
             except OperatorNeeded as error:
                 refused[refresh_token] = error
                 continue
@@ -88,7 +88,7 @@ class FreshToken:
             return grant
         raise next(iter(refused.values()))
 
-    async def _ask(self, form: dict[str, str]) -> _Grant:
+    async def _request_token(self, form: dict[str, str]) -> _Grant:
         try:
             async with self.session.post(self.url, data=form, timeout=self._timeout) as answer:
                 body = await answer.read()
@@ -138,13 +138,13 @@ class Login:
             OperatorNeeded, ConversationLost: there is no access token.
         """
         if mechanism == "plain":
-            return "PLAIN " + _base64(f"\0{self.username}\0{self.password}"), ()
+            return "PLAIN " + _encode_base64(f"\0{self.username}\0{self.password}"), ()
         if mechanism == "login":
-            return "LOGIN", (_base64(self.username), _base64(self.password))
+            return "LOGIN", (_encode_base64(self.username), _encode_base64(self.password))
         token = await self.token.get() if self.token else ""
         # If the server rejects the token, it first sends a challenge with the error as JSON. The response
         # must be empty. https://developers.google.com/workspace/gmail/imap/xoauth2-protocol
-        return "XOAUTH2 " + _base64(f"user={self.username}\1auth=Bearer {token}\1\1"), ("",)
+        return "XOAUTH2 " + _encode_base64(f"user={self.username}\1auth=Bearer {token}\1\1"), ("",)
 
     def refused(self) -> None:
         """Handle a rejected login: the access token may have been revoked early."""
@@ -211,5 +211,5 @@ def _missing_oauth_fields(config: SmtpConfig) -> list[str]:
     return [name for name, value in needed.items() if not value]
 
 
-def _base64(text: str) -> str:
+def _encode_base64(text: str) -> str:
     return b64encode(text.encode()).decode("ascii")

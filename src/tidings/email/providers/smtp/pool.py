@@ -85,7 +85,7 @@ class SmtpPool:
             finally:
                 if not is_ready:
                     self.drop(session)
-        return await self._connect()
+        return await self._open_session()
 
     def release(self, session: SmtpSession) -> None:
         """Keep a connection for the next email, if it can be used again."""
@@ -137,7 +137,7 @@ class SmtpPool:
         self._open -= len(idle)
         await asyncio.gather(*(session.quit() for session in idle))
 
-    async def _connect(self) -> SmtpSession:
+    async def _open_session(self) -> SmtpSession:
         self._opening += 1
         self._close_surplus()
         try:

@@ -113,7 +113,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
             await _wait_until_ended(queued)
         finally:
             for email in queued:
-                self._withdraw(email)
+                self._withdraw_email(email)
             await _wait_until_ended(queued)  # a response that has come is still recorded
 
     async def _build_emails(
@@ -166,7 +166,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         self._send_loops.add(send_loop)  # the event loop does not keep a task alive
         send_loop.task.add_done_callback(lambda _: self._send_loops.discard(send_loop))
 
-    def _withdraw(self, email: QueuedEmail) -> None:
+    def _withdraw_email(self, email: QueuedEmail) -> None:
         """End an email without a response, unless it has one."""
         if not (email.has_response or email.has_ended):
             email.end()

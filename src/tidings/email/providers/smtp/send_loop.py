@@ -190,7 +190,7 @@ class SendLoop:
         else:
             self._release_session()
             await self._record_and_claim()  # connecting may take long
-            if email.has_ended or (await self._will_be_denied(email) and not await self._claim(email)):
+            if email.has_ended or (await self._will_be_denied(email) and not await self._claim_email(email)):
                 return None
             self._start_timer()
             session = await self._pool.take(fresh=fresh)
@@ -199,7 +199,7 @@ class SendLoop:
                 return Refused(self._pool.name, ErrorOwner.CONTENT, obstacle, elsewhere=True)
             since = monotonic()
         replies = await session.send_envelope(mail, ahead=self._pool.sends_ahead)
-        if not await self._claim(email):
+        if not await self._claim_email(email):
             return None
         since = since or monotonic()
         self._start_timer()
@@ -212,7 +212,7 @@ class SendLoop:
     async def _will_be_denied(self, email: QueuedEmail) -> bool:
         return email.send.is_stopped or (self._pool.expects_cancels and await email.send.is_cancelled())
 
-    async def _claim(self, email: QueuedEmail) -> bool:
+    async def _claim_email(self, email: QueuedEmail) -> bool:
         """Claim an email, and return whether it may be sent."""
         is_allowed = await self._record_and_claim(email)
         if not is_allowed:

@@ -59,7 +59,7 @@ def server_of(name: str, config: SmtpConfig) -> SmtpServer:
             f"or, for port {IMPLICIT_TLS_PORT}, to `implicit`"
         )
     port = config.port or (IMPLICIT_TLS_PORT if tls == "implicit" else SUBMISSION_PORT)
-    return SmtpServer(host, port, tls, None if tls == "none" else _context(name, config.ca_file))
+    return SmtpServer(host, port, tls, None if tls == "none" else _create_tls_context(name, config.ca_file))
 
 
 def is_loopback(host: str) -> bool:
@@ -83,7 +83,7 @@ def _usual_tls(host: str, config: SmtpConfig) -> Tls:
     return "none" if is_loopback(host) else "starttls"
 
 
-def _context(name: str, ca_file: str | None) -> ssl.SSLContext:
+def _create_tls_context(name: str, ca_file: str | None) -> ssl.SSLContext:
     try:
         return ssl.create_default_context(cafile=ca_file)
     except OSError as error:

@@ -57,7 +57,7 @@ class SmtpSession:
         Raises:
             SmtpError: a step failed. The connection is closed.
         """
-        wire = await _connect(server, seconds)
+        wire = await _open_wire(server, seconds)
         session = cls(wire, seconds)
         try:
             await session._read_greeting()
@@ -169,7 +169,7 @@ class SmtpSession:
             if not sent:
                 commands = self._envelope_commands(mail, ahead=ahead and len(recipients) == 1)
                 sent = len(commands)
-                self._write(Stage.MAIL, b"".join(commands), answers=sent)
+                self._write_to_wire(Stage.MAIL, b"".join(commands), answers=sent)
             sender = await self._read_reply(Stage.MAIL)
             replies = []
             for _ in recipients:
@@ -200,7 +200,7 @@ class SmtpSession:
             raise ReplyRefused(Stage.DATA, data_reply)
         commands = self._envelope_commands(following, ahead=True) if following else []
         # If this write fails, nothing was sent.
-        self._write(Stage.DATA, *_dot_stuff(mail.content), *commands, answers=1 + len(commands))
+        self._write_to_wire(Stage.DATA, *_dot_stuff(mail.content), *commands, answers=1 + len(commands))
         self._announced = len(commands)
         self.is_reused = True
         reply = await self._read_positive_reply(Stage.BODY, seconds)
@@ -211,7 +211,7 @@ class SmtpSession:
         """Send QUIT and close the connection, whatever the server replies."""
         if self.usable:
             with suppress(ReplyRefused, ConversationLost):
-                self._write(Stage.MAIL, b"QUIT\r\n")
+                self._write_to_wire(Stage.MAIL, b"QUIT\r\n")
                 await self._read_reply(Stage.MAIL, min(self._seconds, _QUIT_SECONDS))
                 self._wire.close()
                 return
@@ -273,11 +273,11 @@ class SmtpSession:
             raise ReplyRefused(Stage.LOGIN, reply)
 
     async def _send_command(self, stage: Stage, command: bytes) -> SmtpReply:
-        self._write(stage, command)
+        self._write_to_wire(stage, command)
         return await self._read_reply(stage)
 
     async def _send_checked_command(self, stage: Stage, command: bytes) -> SmtpReply:
-        self._write(stage, command)
+        self._write_to_wire(stage, command)
         return await self._read_positive_reply(stage)
 
     async def _read_positive_reply(self, stage: Stage, seconds: float | None = None) -> SmtpReply:
@@ -286,7 +286,7 @@ class SmtpSession:
             raise ReplyRefused(stage, reply)
         return reply
 
-    def _write(self, stage: Stage, *parts: bytes, answers: int = 1) -> None:
+    def _write_to_wire(self, stage: Stage, *parts: bytes, answers: int = 1) -> None:
         try:
             self._wire.send(*parts, answers=answers)
         except ConnectionError as error:
@@ -305,7 +305,7 @@ class SmtpSession:
         return reply
 
 
-async def _connect(server: SmtpServer, seconds: float) -> Wire:
+async def _open_wire(server: SmtpServer, seconds: float) -> Wire:
     tls = server.context if server.tls == "implicit" else None
     try:
         async with asyncio.timeout(seconds):

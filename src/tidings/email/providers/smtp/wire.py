@@ -134,13 +134,13 @@ class Wire(asyncio.Protocol):
 
     def close(self) -> None:
         """Close the connection after all data was written."""
-        self._finish("The connection is closed")
+        self._mark_ended("The connection is closed")
         if self._transport is not None:
             self._transport.close()
 
     def abort(self) -> None:
         """Close the connection immediately."""
-        self._break("The connection is closed")
+        self._abort_connection("The connection is closed")
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """For asyncio: the connection is open."""
@@ -150,7 +150,7 @@ class Wire(asyncio.Protocol):
         """For asyncio: the connection is closed."""
         # The alarm keeps this object until a garbage collection, and the buffers of TLS are large.
         self._transport = None
-        self._finish(f"The connection was lost: {error}" if error else "The server closed the connection")
+        self._mark_ended(f"The connection was lost: {error}" if error else "The server closed the connection")
 
     def pause_writing(self) -> None:
         """For asyncio: the buffer of the connection is full."""
@@ -167,10 +167,10 @@ class Wire(asyncio.Protocol):
         for line in lines:
             if self._end is not None:
                 break
-            reply, is_last = _read(line)
+            reply, is_last = _parse_reply_line(line)
             if reply is None:
                 said = line.removesuffix(b"\r")[:100]
-                self._break(f"The server does not speak SMTP, it said {said!r}")
+                self._abort_connection(f"The server does not speak SMTP, it said {said!r}")
                 break
             if self._lines or not is_last:
                 self._lines += reply.lines
@@ -182,31 +182,31 @@ class Wire(asyncio.Protocol):
                 self._expected -= 1
                 self._replies.append(reply)
             else:  # without a command, a server only sends 421: it is closing (RFC 5321, section 3.8)
-                self._break(f"The server said {reply}")
+                self._abort_connection(f"The server said {reply}")
         if self._replies:
-            self._wake()
+            self._wake_waiter()
         is_unfinished = self._buffer or self._lines
         if is_unfinished and len(self._buffer) + sum(map(len, self._lines)) > _MAX_REPLY_BYTES:
-            self._break(f"The server's reply is longer than {_MAX_REPLY_BYTES} bytes")
+            self._abort_connection(f"The server's reply is longer than {_MAX_REPLY_BYTES} bytes")
 
     def _write_slices(self) -> None:
         transport = self._transport
         while self._unwritten and not self._is_paused and transport and not transport.is_closing():
             transport.write(self._unwritten.popleft())
 
-    def _break(self, why: str) -> None:
-        self._finish(why)
+    def _abort_connection(self, why: str) -> None:
+        self._mark_ended(why)
         if self._transport is not None:
             self._transport.abort()
 
-    def _finish(self, why: str) -> None:
+    def _mark_ended(self, why: str) -> None:
         if self._end is None:
             self._end = why
         self._unwritten.clear()
         self._alarm.close()
-        self._wake()
+        self._wake_waiter()
 
-    def _wake(self) -> None:
+    def _wake_waiter(self) -> None:
         if self._waiter is not None and not self._waiter.done():
             self._waiter.set_result(None)
 
@@ -216,7 +216,7 @@ class Wire(asyncio.Protocol):
 
 
 @lru_cache(maxsize=100)  # a server says the same few sentences about nearly every email
-def _read(line: bytes) -> tuple[SmtpReply | None, bool]:
+def _parse_reply_line(line: bytes) -> tuple[SmtpReply | None, bool]:
     """The reply in a line, and whether it ends there. None if this is not SMTP."""
     found = _LINE.fullmatch(line.removesuffix(b"\r"))
     if found is None:

@@ -113,7 +113,7 @@ class NotificationSearch:
             statement = self._all_scans_sql(index)
         else:
             settings = self._choose_settings()
-            where = " and ".join([self._id_range_sql, *self._conditions()])
+            where = " and ".join([self._id_range_sql, *self._build_conditions()])
             statement = f"select id from notifications where {where} order by id desc limit {self._limit:d}"  # noqa: S608 - names of ours
         async with planned(connection, settings):
             rows = await connection.fetch(statement, *self._values)
@@ -145,7 +145,7 @@ class NotificationSearch:
     def _id_range_sql(self) -> str:
         return f"id >= {self._first} and id < {self._end}"
 
-    def _conditions(self, *, without: Sequence[str] = ()) -> list[str]:
+    def _build_conditions(self, *, without: Sequence[str] = ()) -> list[str]:
         """SQL conditions for the filter, except for the columns in `without`."""
         given = {name: getattr(self._wanted, name) for name in _CONDITIONS if name not in without}
         forms = self._user_ids if given.get("user_id") else []
@@ -208,7 +208,7 @@ class NotificationSearch:
         keys += [f"{name} = its_{name}.{name}" for name in others]
         order = f"{first}, id desc" if index is _FRESH_BY_STATUS else f"{first} desc, id desc"
         where = " and ".join(
-            [*keys, self._id_range_sql, index.only, *self._conditions(without=index.columns)]
+            [*keys, self._id_range_sql, index.only, *self._build_conditions(without=index.columns)]
         )
         return f"""
             select found.id from {choosing} cross join lateral (

@@ -82,7 +82,7 @@ def _split_search_words(text: str) -> set[str]:
 
 def _word_pattern(word: str) -> str:
     """A regular expression that ignores case and accents. PostgreSQL's own rules depend on its locale."""
-    spellings = _spellings()
+    spellings = _map_letter_variants()
     return "".join(
         f"[{spellings[_base_letter(one)]}]" if _base_letter(one) in spellings else re.escape(one)
         for one in unicodedata.normalize("NFC", word)
@@ -94,7 +94,7 @@ def _base_letter(letter: str) -> str:
 
 
 @cache
-def _spellings() -> dict[str, str]:
+def _map_letter_variants() -> dict[str, str]:
     """Map each base letter to its variants in case and accent, such as `e` to `E`, `e` and `é`."""
     found = defaultdict[str, str](str)
     for letter in filter(str.isalpha, (chr(code) for codes in _ALPHABETS for code in codes)):

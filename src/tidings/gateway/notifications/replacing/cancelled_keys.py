@@ -24,7 +24,7 @@ async def record_cancel(
     connection: Connection, key: str, *, owner: str, user: str | None, at: datetime
 ) -> None:
     """Store the time of a cancel. Without a `user`, it applies to all users. Lock the key first."""
-    await connection.execute(_RECORD, _digest(key, user or _ALL), owner, at)
+    await connection.execute(_RECORD, _hash_key_and_user(key, user or _ALL), owner, at)
 
 
 async def read_cancels(
@@ -43,7 +43,7 @@ async def read_cancels(
             # A cancel only has the caller's own id of a user whom this request has created.
             own_id = wanted.own_ids.get(one.index or 0, _ALL)
             for user in {_ALL, own_id, one.user_id, *other_ids.get(one.user_id, ())}:
-                slots[_digest(wanted.key, user)].add(slot_of(request, one, persons))
+                slots[_hash_key_and_user(wanted.key, user)].add(slot_of(request, one, persons))
     rows = await connection.fetch(_READ, list(slots)) if slots else []
     return {
         slot: row["cancelled_at"]
@@ -53,7 +53,7 @@ async def read_cancels(
     }
 
 
-def _digest(key: str, user: str) -> bytes:
+def _hash_key_and_user(key: str, user: str) -> bytes:
     return sha256(f"{key}\0{normalize_id(user)}".encode()).digest()
 
 

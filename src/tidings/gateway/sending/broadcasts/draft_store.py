@@ -74,7 +74,7 @@ class DraftStore(SqlStore):
             Conflict: `draft_changed`.
         """
         async with self._database.transaction() as connection:
-            before = await _lock(connection, draft_id, caller)
+            before = await _lock_draft(connection, draft_id, caller)
             if await connection.fetchval(_IS_STORED, draft_id, change.name, change.values):
                 return before
             require_revision(before, change.revision)
@@ -97,7 +97,7 @@ class DraftStore(SqlStore):
             Conflict: `draft_sent`.
         """
         async with self._database.transaction() as connection:
-            draft = await _lock(connection, draft_id, caller)
+            draft = await _lock_draft(connection, draft_id, caller)
             if draft.broadcast_id is not None:
                 raise _sent_error(draft, "It is deleted together with that broadcast")
             await discard(connection, draft_id, actor=caller.owner)
@@ -141,7 +141,7 @@ def require_revision(draft: BroadcastDraftSummary, revision: int) -> None:
         raise Conflict(message, code="draft_changed")
 
 
-async def _lock(connection: Connection, draft_id: UUID, caller: Principal) -> BroadcastDraftSummary:
+async def _lock_draft(connection: Connection, draft_id: UUID, caller: Principal) -> BroadcastDraftSummary:
     row = await connection.fetchrow(_LOCK, draft_id, owner_filter_for(caller))
     return _summary_of(DRAFT.found(row, draft_id), caller)
 

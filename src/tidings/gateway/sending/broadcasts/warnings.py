@@ -75,12 +75,12 @@ def shows_sender_address(request: NewNotification, template: CompiledTemplate) -
     """Whether a broadcast shows the postal address of its sender. Reading a long template takes a while."""
     if request.channels[0] is not Channel.EMAIL or brand_in(request):
         return False
-    sources = (source for source in _sources(template, Channel.EMAIL) if "postal_address" in source)
+    sources = (source for source in _collect_sources(template, Channel.EMAIL) if "postal_address" in source)
     uses = (use for source in sources for use in _uses_beside(request.variables, source))
     return any(use.path == ("sender", "postal_address") for use in uses)
 
 
-def _sources(template: CompiledTemplate, channel: Channel) -> list[str]:
+def _collect_sources(template: CompiledTemplate, channel: Channel) -> list[str]:
     """The fields of a template for one channel in all languages, and the partials if they load any."""
     forms = [form for local in template.forms.values() if (form := local.on(channel))]
     sources = [source for form in forms for source in form.fields().values()]
@@ -271,7 +271,7 @@ def find_person_fields(
     """
     needs: dict[str, bool] = {}
     hides_details = False
-    for source in _sources(template, channel):
+    for source in _collect_sources(template, channel):
         uses = [
             use
             for use in _uses_beside(given, source)

@@ -36,7 +36,7 @@ class DigestRescheduler:
         async with self._database.connection(timeout=BACKGROUND_TIMEOUT) as connection:
             keys = await store.keys_of(connection, [str(one) for one in user_ids])
         for key in keys:
-            await self._reschedule(key)
+            await self._reschedule_held_notifications(key)
 
     async def reschedule_for_categories(self) -> None:
         """Reschedule the digests of categories that have another period, or none."""
@@ -54,10 +54,10 @@ class DigestRescheduler:
                 or row["period"] != period
                 or row["followed_at"] < row["noted_at"] + PROPAGATION_TIME
             ):
-                await self._reschedule(key_prefix(name))
+                await self._reschedule_held_notifications(key_prefix(name))
                 await self._database.execute(_NOTE, name, period, begun, timeout=BACKGROUND_TIMEOUT)
 
-    async def _reschedule(self, prefix: bytes) -> None:
+    async def _reschedule_held_notifications(self, prefix: bytes) -> None:
         last = None
         while True:
             async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:

@@ -33,7 +33,7 @@ def warn_of_work(work: KeyWork, *, was_stopped: bool) -> list[RequestWarning]:
         RequestWarning(
             code="work_continues",
             field="$",
-            message=f"{noun} of this key continue: {_describe(ongoing)}. "
+            message=f"{noun} of this key continue: {_describe_ongoing_work(ongoing)}. "
             + _choose_remedy(kind, was_stopped=was_stopped),
         )
         for kind, noun in _NOUNS.items()
@@ -47,7 +47,7 @@ def _choose_remedy(kind: str, *, was_stopped: bool) -> str:
     return _NOT_CANCELLED if kind == "notifications" else _REPEAT
 
 
-def _describe(ongoing: OngoingWork) -> str:
+def _describe_ongoing_work(ongoing: OngoingWork) -> str:
     at_least = "at least " if ongoing.count == MAX_COUNTED_WORK else ""
     others = ", and others" if ongoing.count > len(ongoing.ids) else ""
     return f"{at_least}{ongoing.count:,} ({', '.join(map(str, ongoing.ids))}{others})"

@@ -59,7 +59,7 @@ class SchedulePlanner:
         try:
             request = as_request(notification)
             encode_storable(request)
-            resolved = await self._resolve(request, caller)
+            resolved = await self._resolve_request(request, caller)
         except Unprocessable as error:
             error.errors = [replace(one, field=nested_field_path(one.field)) for one in error.errors]
             raise
@@ -94,7 +94,7 @@ class SchedulePlanner:
         """
         if caller.senders:
             owner = replace(caller, senders=tuple(stored.senders))
-            resolved = await self._resolve(as_request(stored.schedule.notification), owner)
+            resolved = await self._resolve_request(as_request(stored.schedule.notification), owner)
             await revalidate_message(self._resolver, resolved.first, version=None, key_senders=caller.senders)
 
     async def build_response(self, stored: StoredSchedule) -> Schedule:
@@ -112,7 +112,7 @@ class SchedulePlanner:
             notification = replace(notification, variables=hidden_variables(variables, paths))
         return replace(schedule, notification=notification)
 
-    async def _resolve(self, request: NewNotification, caller: Principal) -> ResolvedRequest:
+    async def _resolve_request(self, request: NewNotification, caller: Principal) -> ResolvedRequest:
         """Validate and resolve a schedule's request, as each occurrence will. It must have one recipient."""
         if request.is_for_several:
             message = "A schedule has one recipient, and cannot send to followers. Give `to` or `user_id`"

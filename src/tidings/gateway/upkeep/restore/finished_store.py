@@ -35,7 +35,7 @@ async def finish_notifications(old: DatabaseReader, database: Database) -> int:
         async with states.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             if rows:
                 await lock(connection, [row["id"] for row in rows])
-                await states.finish(connection, [_ending(row) for row in rows])
+                await states.finish(connection, [_build_final_event(row) for row in rows])
         count += len(rows)
     return count
 
@@ -81,7 +81,7 @@ async def count_lost(old: DatabaseReader, database: Database) -> tuple[int, int]
     return lost, unfinished
 
 
-def _ending(row: asyncpg.Record) -> StatusEvent:
+def _build_final_event(row: asyncpg.Record) -> StatusEvent:
     return StatusEvent(
         notification_id=row["id"],
         status=Status(row["status"]),

@@ -10,10 +10,10 @@ class PostgresMarks:
         self._connection = connection
 
     async def exists(self, owner: str) -> bool:
-        return await self._read(owner) is not None
+        return await self._read_installation_id(owner) is not None
 
     async def claim(self, owner: str, installation_id: str) -> bool:
-        while (held := await self._read(owner)) is None:
+        while (held := await self._read_installation_id(owner)) is None:
             await self._connection.execute(
                 "INSERT INTO broker.installation VALUES ($1, $2) ON CONFLICT DO NOTHING",
                 owner,
@@ -24,7 +24,7 @@ class PostgresMarks:
     async def remove(self) -> None:
         await self._connection.execute("DELETE FROM broker.installation")
 
-    async def _read(self, owner: str) -> str | None:
+    async def _read_installation_id(self, owner: str) -> str | None:
         held: str | None = await self._connection.fetchval(
             "SELECT id FROM broker.installation WHERE owner = $1", owner
         )

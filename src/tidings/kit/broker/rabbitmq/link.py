@@ -191,7 +191,7 @@ async def open_link(url: str, layout: Layout, *, purpose: str) -> Link:
             virtual host belongs to another installation.
     """
     async with errors_as_unavailable(f"connecting to {purpose}", CONNECT_SECONDS):
-        connection = await _connect(url, f"{layout.direct}: {purpose}")
+        connection = await _open_connection(url, f"{layout.direct}: {purpose}")
     try:
         async with errors_as_unavailable(f"declaring queues to {purpose}", DECLARE_SECONDS):
             await _require_own_virtual_host(RabbitMarks(connection))
@@ -214,7 +214,7 @@ async def open_rabbitmq_marks(url: str) -> AsyncIterator[Marks]:
     """The marks of the virtual host at an `amqp://` URL, on a connection of their own."""
     async with (
         errors_as_unavailable("asking for the installation", DECLARE_SECONDS),
-        await _connect(url, "tidings: marks") as connection,
+        await _open_connection(url, "tidings: marks") as connection,
     ):
         yield RabbitMarks(connection)
 
@@ -255,7 +255,7 @@ async def _closing_reason(channel: Channel) -> BaseException | None:
     return closing.exception() if closing.done() and not closing.cancelled() else None
 
 
-async def _connect(url: str, name: str) -> AbstractConnection:
+async def _open_connection(url: str, name: str) -> AbstractConnection:
     try:
         return await aio_pika.connect(
             url,

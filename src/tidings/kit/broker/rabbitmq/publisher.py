@@ -58,7 +58,7 @@ class Publisher:
         try:
             async with errors_as_unavailable(operation, self._timeout):
                 channel = await link.underlay()
-                confirms = [_publish(channel, route, message) for message in messages]
+                confirms = [_publish_message(channel, route, message) for message in messages]
                 outcomes = await asyncio.gather(*confirms, return_exceptions=True)
         except BrokerUnavailable:
             self._discard_link(link)
@@ -80,12 +80,12 @@ class Publisher:
         if self._link is not None and not self._link.lost.is_set():
             return self._link
         if self._opening is None:
-            self._opening = asyncio.create_task(self._connect())
+            self._opening = asyncio.create_task(self._replace_link())
             self._opening.add_done_callback(self._on_connect_done)
         async with errors_as_unavailable(operation, self._timeout):
             return await asyncio.shield(self._opening)
 
-    async def _connect(self) -> Link:
+    async def _replace_link(self) -> Link:
         if self._link is not None:
             self._discard_link(self._link)
         self._link = await open_link(self._url, self._layout, purpose="publish")
@@ -106,7 +106,7 @@ class Publisher:
         task.add_done_callback(self._closing.discard)
 
 
-async def _publish(channel: Channel, route: Destination, message: WireMessage) -> None:
+async def _publish_message(channel: Channel, route: Destination, message: WireMessage) -> None:
     """Publish one message, and wait for the broker's confirmation.
 
     It does not wait separately for the write to the socket, because the confirmation implies that write.

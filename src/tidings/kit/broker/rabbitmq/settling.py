@@ -71,7 +71,7 @@ class MessageSettler:
         try:
             settlements = [one.settlement for one in settled]
             if any(isinstance(one, Requeue) for one in settlements) and UNTOUCHED not in settlements:
-                return await _acknowledge(original, requeue=True)
+                return await _acknowledge_or_requeue(original, requeue=True)
             return await self._publish_copies_and_acknowledge(
                 original, filter(None, map(self._replacement_for, settled))
             )
@@ -131,7 +131,7 @@ class MessageSettler:
             published = await asyncio.gather(*publishing)
         else:  # this needs no task
             published = [await one for one in publishing]
-        return all(published) and await _acknowledge(original)
+        return all(published) and await _acknowledge_or_requeue(original)
 
     async def _publish_until_confirmed(
         self, original: ReceivedMessage, route: Destination, copy: WireMessage
@@ -151,7 +151,7 @@ class MessageSettler:
         return False
 
 
-async def _acknowledge(original: ReceivedMessage, *, requeue: bool = False) -> bool:
+async def _acknowledge_or_requeue(original: ReceivedMessage, *, requeue: bool = False) -> bool:
     """Acknowledge a received RabbitMQ message, or return it to its queue."""
     link = original.link
     incoming = original.incoming

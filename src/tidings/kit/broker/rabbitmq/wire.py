@@ -57,13 +57,13 @@ def mark_redelivered(copy: WireMessage) -> None:
 
 def seconds_until_due(incoming: DeliveredMessage) -> float:
     """Seconds until the message may be handled; zero or less if it may be handled now."""
-    not_before = _headers(incoming).get(_NOT_BEFORE)
+    not_before = _read_headers(incoming).get(_NOT_BEFORE)
     return not_before / 1000 - time.time() if isinstance(not_before, int) else 0.0
 
 
 def returns_of(incoming: DeliveredMessage) -> int:
     """How often the message has returned to its queue without being settled."""
-    headers = _headers(incoming)
+    headers = _read_headers(incoming)
     count = headers.get("x-delivery-count")
     earlier = headers.get(_RETURNS, 1) if _REDELIVERED in headers else 0
     own = count if isinstance(count, int) else 0
@@ -72,7 +72,7 @@ def returns_of(incoming: DeliveredMessage) -> int:
 
 def delivery_of(incoming: DeliveredMessage, queue: str) -> Delivery:
     """The message for a handler. If another program published it without an id, it gets a random one."""
-    headers = _headers(incoming)
+    headers = _read_headers(incoming)
     attempt = headers.get(_ATTEMPT)
     message_id = incoming.header.properties.message_id or uuid4().hex
     delivery = Delivery(
@@ -90,7 +90,7 @@ def delivery_of(incoming: DeliveredMessage, queue: str) -> Delivery:
     return replace(delivery, message=replace(delivery.message, headers=dead), attempt=1, returns=0)
 
 
-def _headers(incoming: DeliveredMessage) -> Mapping[str, object]:
+def _read_headers(incoming: DeliveredMessage) -> Mapping[str, object]:
     return incoming.header.properties.headers or {}
 
 

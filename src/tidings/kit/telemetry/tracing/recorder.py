@@ -73,12 +73,12 @@ class _Recorder:
         else:
             links = [trace.Link(one) for one in parents]
         return _RecordedSpan(
-            self._tracer().start_span(
+            self._find_or_create_tracer().start_span(
                 name, context, kind=trace.SpanKind[kind.name], attributes=attributes, links=links
             )
         )
 
-    def _tracer(self) -> trace.Tracer:
+    def _find_or_create_tracer(self) -> trace.Tracer:
         service = current_service.get() or self._service
         if service not in self._tracers:
             names = {"service.name": f"tidings-{service}", "service.version": tidings.__version__}

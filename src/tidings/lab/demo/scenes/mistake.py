@@ -66,7 +66,7 @@ async def mistake(stage: StoryStage) -> None:
             "command replays all dead letters:"
         )
         narrator.type(f"tidings dead-letters replay --template {ORDER} --not-replayed")
-        job = await _replay(stage)
+        job = await _replay_dead_letters(stage)
         items = [item async for item in stage.tidings.dead_letters.items(job.id)]
         ids = [item.notification_id for item in items]
         arrived = await until(lambda: _all_arrived(stage, begun, ids), "the replayed emails")
@@ -87,7 +87,7 @@ async def _all_dead(stage: StoryStage, since: datetime) -> list[DeadLetterGroup]
     return found.groups if sum(group.count for group in found.groups) == ORDERS + 1 else None
 
 
-async def _replay(stage: StoryStage) -> ReplayJob:
+async def _replay_dead_letters(stage: StoryStage) -> ReplayJob:
     """Replay dead letters, with the same request as the command."""
     letters = stage.tidings.dead_letters
     begun = await letters.start(NewReplayJob(filter=DeadLetterFilter(template_id=ORDER, replayed=False)))

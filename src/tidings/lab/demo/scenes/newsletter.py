@@ -52,7 +52,7 @@ async def newsletter(stage: StoryStage) -> None:
     each = [{"user_id": str(one.id), "variables": {"name": str(one.name).split()[0]}} for one in readers]
     handed_in = await stage.hand_in(each, letter())
     answered = seconds()
-    code = await _code(stage)
+    code = await _send_code(stage)
     email = await stage.arrived(code.id, mia)
     await stage.all_settled(NEWSLETTER, begun, len(readers), before=before, words="newsletters")
     arrivals = await stage.outside.arrivals(begun)
@@ -81,7 +81,7 @@ async def newsletter(stage: StoryStage) -> None:
     await narrator.pause("an outage")
 
 
-async def _code(stage: StoryStage) -> Accepted:
+async def _send_code(stage: StoryStage) -> Accepted:
     """Send a code that expires after ten minutes."""
     wanted = NewNotification(
         channel=Channel.EMAIL,

@@ -38,7 +38,7 @@ async def outage(stage: StoryStage) -> None:
         ids = await stage.hand_in(
             orders(stage, ORDERS), BatchDefaults(channel=Channel.EMAIL, template_id=ORDER)
         )
-        resting = await until(lambda: _resting(stage), "the breaker to open")
+        resting = await until(lambda: _find_paused_provider(stage), "the breaker to open")
         waiting = len(await stage.waiting(ORDER, begun))
         narrator.saw("The API accepted all {orders} confirmations.", orders=len(ids))
         narrator.saw(
@@ -57,7 +57,7 @@ async def outage(stage: StoryStage) -> None:
         "and then more."
     )
     await stage.all_settled(ORDER, begun, len(ids), before=before, words="confirmations")
-    await until(lambda: _closed(stage), "the breaker to close")
+    await until(lambda: _are_breakers_closed(stage), "the breaker to close")
     arrivals = await stage.outside.arrivals(begun)
     found = await asyncio.gather(*map(stage.tidings.notifications.read, ids))
     attempts = [sum(step.status is Status.RETRYING for step in one.timeline) for one in found]
@@ -98,14 +98,14 @@ def orders(stage: StoryStage, count: int, total: str = "total") -> list[dict[str
     return [order(number, person) for number, person in enumerate(people, 1)]
 
 
-async def _providers(stage: StoryStage) -> list[ProviderState]:
+async def _fetch_email_providers(stage: StoryStage) -> list[ProviderState]:
     channels = (await stage.tidings.providers.read()).channels
     return [one for channel in channels if channel.channel is Channel.EMAIL for one in channel.providers]
 
 
-async def _resting(stage: StoryStage) -> ProviderState | None:
-    return next((one for one in await _providers(stage) if one.state is BreakerState.OPEN), None)
+async def _find_paused_provider(stage: StoryStage) -> ProviderState | None:
+    return next((one for one in await _fetch_email_providers(stage) if one.state is BreakerState.OPEN), None)
 
 
-async def _closed(stage: StoryStage) -> bool:
-    return all(one.state is BreakerState.CLOSED for one in await _providers(stage))
+async def _are_breakers_closed(stage: StoryStage) -> bool:
+    return all(one.state is BreakerState.CLOSED for one in await _fetch_email_providers(stage))

@@ -16,7 +16,7 @@ async def question(stage: StoryStage) -> None:
         'Mia has clicked "Unsubscribe" in the newsletter and forgotten it. When the next newsletter does not '
         "arrive, she asks the shop. The support team searches for her address in the console.",
     )
-    await _unsubscribe(stage)
+    await _unsubscribe_from_newsletter(stage)
     (missing,) = await stage.hand_in([{"user_id": str(mia.id), "variables": {"name": "Mia"}}], letter(1))
     await stage.tidings.notifications.wait(missing, seconds=TIMEOUT)
     explained = await stage.tidings.notifications.explain(missing)
@@ -28,7 +28,7 @@ async def question(stage: StoryStage) -> None:
     await narrator.pause("the end")
 
 
-async def _unsubscribe(stage: StoryStage) -> None:
+async def _unsubscribe_from_newsletter(stage: StoryStage) -> None:
     """Unsubscribe as email programs do, with the link in the header of her last newsletter (RFC 8058)."""
     found = stage.tidings.notifications.find(user_id=str(stage.mia.id), template_id=NEWSLETTER)
     last = (await found.page(limit=1)).notifications[0]

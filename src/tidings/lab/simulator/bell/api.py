@@ -43,7 +43,7 @@ routes = Routes("/bell", include_in_schema=False)
 async def show_page(settings: Settings) -> Response[bytes]:
     gateway = settings.public_url.rstrip("/")
     page = _PAGE.replace(b"https://tidings.example.com", gateway.encode())
-    headers = {**_HEADERS, "Content-Security-Policy": _policy(gateway)}
+    headers = {**_HEADERS, "Content-Security-Policy": _build_security_policy(gateway)}
     return Response(page, media_type=MediaType.HTML, headers=headers)
 
 
@@ -56,7 +56,7 @@ async def show_script() -> Response[bytes]:
 async def create_token(settings: Settings) -> Response[bytes]:
     """Exchange the API key, which browsers must not see, for a token of the signed-in user."""
     wanted = {"recipient": PERSON["external_id"], "preferences": True}
-    return await _post(settings, "/v1/tokens/inbox", wanted)
+    return await _post_to_gateway(settings, "/v1/tokens/inbox", wanted)
 
 
 @routes.post("/ring")
@@ -68,10 +68,10 @@ async def ring(data: JSONBody[Ring], settings: Settings) -> Response[bytes]:
     if data.email:
         content["email"] = {"subject": data.title, "text": text}
         request["fallback"] = {"channel": "email", "after_seconds": SECONDS}
-    return await _post(settings, "/v1/notifications", {**request, "content": content})
+    return await _post_to_gateway(settings, "/v1/notifications", {**request, "content": content})
 
 
-async def _post(settings: SimulatorSettings, path: str, body: dict[str, Any]) -> Response[bytes]:
+async def _post_to_gateway(settings: SimulatorSettings, path: str, body: dict[str, Any]) -> Response[bytes]:
     """Call the API as an application does, and return the gateway's response unchanged."""
     if settings.demo_api_key is None:
         message = "This page needs an API key: set TIDINGS_SIMULATOR_DEMO_API_KEY"
@@ -87,7 +87,7 @@ async def _post(settings: SimulatorSettings, path: str, body: dict[str, Any]) ->
         raise Unavailable(message, code="gateway_unavailable") from error
 
 
-def _policy(gateway: str) -> str:
+def _build_security_policy(gateway: str) -> str:
     """Only the page's own files, and the component and the API of the gateway."""
     parts = urlsplit(gateway)
     origin = f"{parts.scheme}://{parts.netloc}"

@@ -36,12 +36,12 @@ class PushService:
 
 def demo_routes() -> list[HTTPRouteHandler]:
     """The routes below `/demo`."""
-    page = _serve("/demo", "demo.html", MediaType.HTML, _PAGE_HEADERS)
-    own = [_serve(f"/demo/{name}", name, kind, _HEADERS) for name, kind in OWN.items()]
-    return [page, *own, *(_fetch(name) for name in FETCHED)]
+    page = _build_file_route("/demo", "demo.html", MediaType.HTML, _PAGE_HEADERS)
+    own = [_build_file_route(f"/demo/{name}", name, kind, _HEADERS) for name, kind in OWN.items()]
+    return [page, *own, *(_build_proxy_route(name) for name in FETCHED)]
 
 
-def _serve(path: str, name: str, media_type: str, headers: Mapping[str, str]) -> HTTPRouteHandler:
+def _build_file_route(path: str, name: str, media_type: str, headers: Mapping[str, str]) -> HTTPRouteHandler:
     content = files(__package__).joinpath(name).read_bytes()
 
     @get(path, include_in_schema=False)
@@ -51,7 +51,7 @@ def _serve(path: str, name: str, media_type: str, headers: Mapping[str, str]) ->
     return show
 
 
-def _fetch(name: str) -> HTTPRouteHandler:
+def _build_proxy_route(name: str) -> HTTPRouteHandler:
     @get(f"/demo/{name}", include_in_schema=False)
     async def hand_on(push_service: NamedDependency[PushService]) -> Response[bytes]:
         if push_service.url is None:

@@ -141,14 +141,14 @@ def _push_row(push_id: int, stored: ArrivedPush) -> dict[str, object]:
     return {
         **msgspec.structs.asdict(stored),
         "id": push_id,
-        "title": _words(message, "title") or "(no title)",
-        "body": _words(message, "body"),
+        "title": _find_push_text(message, "title") or "(no title)",
+        "body": _find_push_text(message, "body"),
         "target": target,
         "json": json.dumps(message, indent=2, ensure_ascii=False),
     }
 
 
-def _words(message: dict[str, Any], field: str) -> str:
+def _find_push_text(message: dict[str, Any], field: str) -> str:
     # Each provider has its own fields for title and body.
     android = (message.get("android") or {}).get("notification")
     alert = ((message.get("payload") or {}).get("aps") or {}).get("alert")

@@ -65,12 +65,12 @@ async def phone_page(
     if list_only:
         return pages.render("phone_list.html", frame)
     if number:
-        frame |= _thread(messages, replies, number)
+        frame |= _build_thread(messages, replies, number)
     page = "thread.html" if thread_only else "phones.html"
     return pages.render(page, frame, found=bool(chosen or not sms_id))
 
 
-def _thread(messages: SmsJournal, replies: ReplyJournal, number: str) -> dict[str, object]:
+def _build_thread(messages: SmsJournal, replies: ReplyJournal, number: str) -> dict[str, object]:
     received = messages.page(limit=MAX_SHOWN, only=lambda sms: digits(sms.to) == number).entries
     sent = replies.page(limit=MAX_SHOWN, only=lambda reply: digits(reply.phone) == number).entries
     bubbles = [
@@ -78,7 +78,7 @@ def _thread(messages: SmsJournal, replies: ReplyJournal, number: str) -> dict[st
             id=f"message-{key}",
             at=sms.received_at,
             sender=sms.sender,
-            pieces=list(_pieces(sms.text)),
+            pieces=list(_split_at_links(sms.text)),
             arrived=parts_of(sms.text, key),
         )
         for key, sms in received
@@ -94,7 +94,7 @@ def _thread(messages: SmsJournal, replies: ReplyJournal, number: str) -> dict[st
     }
 
 
-def _pieces(text: str) -> Iterator[tuple[str, bool]]:
+def _split_at_links(text: str) -> Iterator[tuple[str, bool]]:
     """The text in pieces, and whether each is a link."""
     end = 0
     for link in _LINK.finditer(text):

@@ -68,28 +68,28 @@ def parts_of(text: str, reference: int = 0) -> SmsParts:
     """Encode a text and split it. All parts have the same `reference`, by which a phone joins them."""
     encoding: Encoding = "GSM-7" if all(character in _CODES for character in text) else "UCS-2"
     bits = 7 if encoding == "GSM-7" else 16
-    whole = [(character, _units(character, encoding)) for character in text]
+    whole = [(character, _encode_character(character, encoding)) for character in text]
     if sum(len(units) for _, units in whole) * bits <= _BITS:
-        return SmsParts(encoding, [_part(whole, [], encoding)])
-    pieces = list(_split(whole, (_BITS - _HEADER_BITS) // bits))
+        return SmsParts(encoding, [_build_part(whole, [], encoding)])
+    pieces = list(_split_into_parts(whole, (_BITS - _HEADER_BITS) // bits))
     parts = []
     for number, piece in enumerate(pieces, start=1):
         header = bytes([5, 0, 3, reference % 256, len(pieces) % 256, number % 256])
-        parts.append(_part(piece, _misread(header, encoding), encoding))
+        parts.append(_build_part(piece, _read_header_as_codes(header, encoding), encoding))
     return SmsParts(encoding, parts)
 
 
 _Encoded = tuple[str, Sequence[int]]
 
 
-def _units(character: str, encoding: Encoding) -> Sequence[int]:
+def _encode_character(character: str, encoding: Encoding) -> Sequence[int]:
     if encoding == "GSM-7":
         return _CODES[character]
     code = character.encode("utf-16-be", "surrogatepass")
     return [int.from_bytes(code[at : at + 2]) for at in range(0, len(code), 2)]
 
 
-def _split(whole: Sequence[_Encoded], room: int) -> Iterator[list[_Encoded]]:
+def _split_into_parts(whole: Sequence[_Encoded], room: int) -> Iterator[list[_Encoded]]:
     """Fill one part after the other. Escape sequences and surrogate pairs stay together."""
     piece: list[_Encoded] = []
     used = 0
@@ -103,7 +103,7 @@ def _split(whole: Sequence[_Encoded], room: int) -> Iterator[list[_Encoded]]:
     yield piece
 
 
-def _misread(header: bytes, encoding: Encoding) -> list[int]:
+def _read_header_as_codes(header: bytes, encoding: Encoding) -> list[int]:
     """The header as the codes of characters.
 
     In the 7-bit alphabet, a fill bit follows it, so that an old phone can still show the text.
@@ -114,7 +114,7 @@ def _misread(header: bytes, encoding: Encoding) -> list[int]:
     return [packed >> 7 * at & 0x7F for at in range(-(-_HEADER_BITS // 7))]
 
 
-def _part(piece: Sequence[_Encoded], header: Sequence[int], encoding: Encoding) -> SmsPart:
+def _build_part(piece: Sequence[_Encoded], header: Sequence[int], encoding: Encoding) -> SmsPart:
     codes = [*header, *(unit for _, units in piece for unit in units)]
     if encoding == "GSM-7":
         alone = "".join(" " if code == _ESCAPE else _ALPHABET[code] for code in codes)

@@ -55,11 +55,11 @@ def _push_error(inside: str, token: str) -> dict[str, Any] | None:
     """The error that the text in the brackets asks for; None if there is none."""
     for word, (error, message) in PUSH_ERRORS.items():
         if inside.startswith(word):
-            return _refused(error, message.format(token=token))
+            return _build_error_result(error, message.format(token=token))
     return None
 
 
-def _refused(error: str, message: str) -> dict[str, Any]:
+def _build_error_result(error: str, message: str) -> dict[str, Any]:
     """A ticket or a receipt with an error."""
     return {"status": "error", "message": message, "details": {"error": error}}
 
@@ -91,18 +91,18 @@ def _fault_error(fault: ExpoFault | ExpoReceiptsFault, status: int) -> ApiError:
     return _expo_error(status, codes.get(status, "INTERNAL_SERVER_ERROR"), phrase(status), headers)
 
 
-def _invalid(status: int, message: str) -> ApiError:
+def _build_validation_error(status: int, message: str) -> ApiError:
     return _expo_error(status, "VALIDATION_ERROR", message)
 
 
-def _read(body: bytes, shape: type[T]) -> T:
+def _decode_body(body: bytes, shape: type[T]) -> T:
     """The body as a value of `shape`. Raises `ApiError` if it has another format."""
     try:
         return read_json(body, shape)
     except UnreadableBody as error:
-        raise _invalid(400, "The request body is not valid JSON") from error
+        raise _build_validation_error(400, "The request body is not valid JSON") from error
     except MisshapenBody as error:
-        raise _invalid(400, f'"{error.path}" {error.words}') from error
+        raise _build_validation_error(400, f'"{error.path}" {error.words}') from error
 
 
 MAX_IDS = 1000
@@ -140,9 +140,9 @@ class ExpoTickets:
 
     def receipts(self, tickets: list[str]) -> dict[str, dict[str, Any]]:
         """A receipt for each known ticket, depending on its token."""
-        return {ticket: one for ticket in tickets if (one := self._receipt(ticket)) is not None}
+        return {ticket: one for ticket in tickets if (one := self._issue_receipt(ticket)) is not None}
 
-    def _receipt(self, ticket: str) -> dict[str, Any] | None:
+    def _issue_receipt(self, ticket: str) -> dict[str, Any] | None:
         token = self._tokens.get(ticket)
         if token is None:
             return None
@@ -166,7 +166,7 @@ async def get_receipts(
 ) -> Response[bytes]:
     """Receipts by ticket. Unknown tickets are left out."""
     _check_key(request)
-    asked = _read(await request.body(), _ReceiptsRequest)
+    asked = _decode_body(await request.body(), _ReceiptsRequest)
     if len(asked.ids) > MAX_IDS:
         message = f"The maximum number of push receipts per request is {MAX_IDS}"
         raise _expo_error(400, "PUSH_TOO_MANY_RECEIPTS", message)
@@ -215,7 +215,7 @@ async def send(
     """Send push notifications. Each accepted one gets a ticket."""
     _check_key(request)
     body = await request.body()
-    asked = _read(body, _MESSAGES)
+    asked = _decode_body(body, _MESSAGES)
     sent = msgspec.json.decode(body)
     alone = isinstance(asked, _Message)
     messages = [asked] if isinstance(asked, _Message) else asked
@@ -225,28 +225,29 @@ async def send(
     def take() -> Reply:
         raw = [sent] if alone else sent
         tickets = [
-            _ticket(message, pushes, expo_tickets, each) for message, each in zip(messages, raw, strict=True)
+            _issue_ticket(message, pushes, expo_tickets, each)
+            for message, each in zip(messages, raw, strict=True)
         ]
         return json_reply(200, {"data": tickets[0] if alone else tickets})
 
     return await responder.serve(request, ExpoFault, tokens, refuse=_fault_error, take=take)
 
 
-def _ticket(
+def _issue_ticket(
     message: _Message, pushes: Journal[ArrivedPush], tickets: ExpoTickets, raw: dict[str, Any]
 ) -> dict[str, Any]:
     inside = _TOKEN.fullmatch(message.to)
     if inside is None:
-        return _refused("DeviceNotRegistered", f'"{message.to}" is not a valid Expo push token')
+        return _build_error_result("DeviceNotRegistered", f'"{message.to}" is not a valid Expo push token')
     error = _push_error(inside[1].removeprefix(OTHER_PROJECT_PREFIX), message.to)
     if error is not None:
         return error
     if message.payload_bytes() > MAX_PAYLOAD_BYTES:
-        return _refused("MessageTooBig", "The total notification payload is more than 4096 bytes")
+        return _build_error_result("MessageTooBig", "The total notification payload is more than 4096 bytes")
     ticket_id = str(uuid4())
     pushes.add(ArrivedPush(provider="expo", project="expo", token=message.to, name=ticket_id, message=raw))
     tickets.keep(ticket_id, message.to)
     return {"status": "ok", "id": ticket_id}
 
 
-expo_routes = provider_api("/expo/--/api/v2", [send, get_receipts], _invalid)
+expo_routes = provider_api("/expo/--/api/v2", [send, get_receipts], _build_validation_error)

@@ -54,21 +54,21 @@ def compose(mail: Mail, message_id: str) -> bytes:
     people = (mail.sender, *mail.to, *mail.cc, *mail.reply_to)
     ascii_only = all(person.address.isascii() for person in people)
     message = EmailMessage((SMTP if ascii_only else SMTPUTF8).clone(max_line_length=_LINE))
-    _head(message, mail, message_id)
+    _set_headers(message, mail, message_id)
     inline = [file for file in mail.files if file.content_id is not None and mail.html is not None]
-    _body(message, mail, inline)
+    _set_body(message, mail, inline)
     for file in mail.files:
         if file not in inline:
-            message.add_attachment(file.content, **_described(file))
+            message.add_attachment(file.content, **_describe_file(file))
     return message.as_bytes()
 
 
-def _head(message: EmailMessage, mail: Mail, message_id: str) -> None:
+def _set_headers(message: EmailMessage, mail: Mail, message_id: str) -> None:
     given = {name.lower() for name, _ in mail.headers}
-    message["From"] = _address(mail.sender)
+    message["From"] = _build_address(mail.sender)
     for name, mailboxes in (("To", mail.to), ("Cc", mail.cc), ("Reply-To", mail.reply_to)):
         if mailboxes:
-            message[name] = [_address(mailbox) for mailbox in mailboxes]
+            message[name] = [_build_address(mailbox) for mailbox in mailboxes]
     message["Subject"] = mail.subject
     if "message-id" not in given:
         message["Message-ID"] = message_id
@@ -78,7 +78,7 @@ def _head(message: EmailMessage, mail: Mail, message_id: str) -> None:
         message[name] = value
 
 
-def _body(message: EmailMessage, mail: Mail, inline: Sequence[MailFile]) -> None:
+def _set_body(message: EmailMessage, mail: Mail, inline: Sequence[MailFile]) -> None:
     if mail.text is not None or mail.html is None:
         message.set_content(mail.text or "")
         if mail.html is not None:
@@ -88,16 +88,16 @@ def _body(message: EmailMessage, mail: Mail, inline: Sequence[MailFile]) -> None
     html = message.get_body(("html",))
     for file in inline:
         if html is not None:
-            html.add_related(file.content, **_described(file), disposition="inline")
+            html.add_related(file.content, **_describe_file(file), disposition="inline")
 
 
-def _address(mailbox: Mailbox) -> Address:
+def _build_address(mailbox: Mailbox) -> Address:
     # `addr_spec` would reject a local part that is not ASCII.
     local, _, domain = mailbox.address.rpartition("@")
     return Address(mailbox.name, local.strip('"'), domain)
 
 
-def _described(file: MailFile) -> dict[str, Any]:
+def _describe_file(file: MailFile) -> dict[str, Any]:
     header = EmailMessage()
     header["Content-Type"] = file.content_type or "application/octet-stream"
     params = {name: value for name, value in header["Content-Type"].params.items() if name != "name"}

@@ -71,13 +71,13 @@ async def create(
     """Create message."""
     _check_key(request.headers.get("authorization", ""))
     body = await request.body()
-    asked = _read(body)
+    asked = _parse_request(body)
 
     def take() -> Reply:
         key = (asked.app_id, asked.idempotency_key)
         if known := sent_before.get(key):
             return Reply(known.status, known.body, {"Idempotent-Replayed": "true"})
-        reply = _send(asked, msgspec.json.decode(body), pushes)
+        reply = _send_pushes(asked, msgspec.json.decode(body), pushes)
         if asked.idempotency_key:
             sent_before[key] = reply
         return reply
@@ -97,14 +97,14 @@ async def view(
     """View messages. The list is always empty; use the simulator's pages instead."""
     _check_key(request.headers.get("authorization", ""))
     if app_id not in {APP_ID, OTHER_APP_ID}:
-        raise _error(400, "app_id not found")
+        raise _build_error(400, "app_id not found")
     answer = {"total_count": 0, "offset": 0, "limit": limit, "notifications": []}
     return await responder.serve(
         request, OneSignalFault, [], refuse=_fault_error, take=lambda: json_reply(200, answer)
     )
 
 
-def _send(asked: _Request, message: dict[str, Any], pushes: PushJournal) -> Reply:
+def _send_pushes(asked: _Request, message: dict[str, Any], pushes: PushJournal) -> Reply:
     tokens = [each for each in asked.include_subscription_ids if _find_app(each) == asked.app_id]
     invalid = [each for each in tokens if each.startswith(INVALID_PREFIXES)]
     reached = [each for each in tokens if not each.startswith(INVALID_PREFIXES)]
@@ -132,38 +132,40 @@ def _check_key(authorization: str) -> None:
             "Access denied.  Please include an 'Authorization: ...' header with a valid API key "
             "(https://documentation.onesignal.com/docs/accounts-and-keys)."
         )
-        raise _error(403, message)
+        raise _build_error(403, message)
 
 
-def _read(body: bytes) -> _Request:
+def _parse_request(body: bytes) -> _Request:
     try:
         asked = read_json(body, _Request)
     except UnreadableBody as error:
-        raise _error(400, "There was a problem in the JSON you submitted") from error
+        raise _build_error(400, "There was a problem in the JSON you submitted") from error
     except MisshapenBody as error:
-        raise _error(400, f"{error.path}: {error.words}") from error
+        raise _build_error(400, f"{error.path}: {error.words}") from error
     if asked.app_id not in {APP_ID, OTHER_APP_ID}:
-        raise _error(400, "app_id not found. You may be missing a Content-Type: application/json header.")
+        raise _build_error(
+            400, "app_id not found. You may be missing a Content-Type: application/json header."
+        )
     if not asked.include_subscription_ids:
-        raise _error(400, "You must include which players, segments, or tags you wish to send this to.")
+        raise _build_error(400, "You must include which players, segments, or tags you wish to send this to.")
     for token in asked.include_subscription_ids:
         if uuid_of(token) is None:
             message = "Incorrect subscription_id format in include_subscription_ids (not a valid UUID)"
-            raise _error(400, f"{message}: {token}")
+            raise _build_error(400, f"{message}: {token}")
     if not asked.contents.get("en") and not asked.content_available:
-        raise _error(400, "Message Notifications must have English language content")
+        raise _build_error(400, "Message Notifications must have English language content")
     if asked.idempotency_key is not None and uuid_of(asked.idempotency_key) is None:
-        raise _error(400, "idempotency_key must be a valid UUID")
+        raise _build_error(400, "idempotency_key must be a valid UUID")
     return asked
 
 
-def _error(status: int, message: str, headers: dict[str, str] | None = None) -> ApiError:
+def _build_error(status: int, message: str, headers: dict[str, str] | None = None) -> ApiError:
     return ApiError(json_reply(status, {"errors": [message]}, headers))
 
 
 def _fault_error(fault: OneSignalFault, status: int) -> ApiError:
     message = "API rate limit exceeded" if status == 429 else phrase(status)  # noqa: PLR2004 - as in its documents
-    return _error(status, message, wait_header(fault.retry_after))
+    return _build_error(status, message, wait_header(fault.retry_after))
 
 
-onesignal_routes = provider_api("/onesignal", [create, view], _error)
+onesignal_routes = provider_api("/onesignal", [create, view], _build_error)

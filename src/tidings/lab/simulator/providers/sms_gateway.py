@@ -78,9 +78,9 @@ async def send(
     `?format=text`, the response is a line of text.
     """
     if request.headers.get("authorization") not in {None, f"Bearer {API_KEY}"}:
-        raise _error(request, "Invalid key", status=401)
+        raise _build_error(request, "Invalid key", status=401)
     as_form = request.content_type[0] != "application/json"
-    asked = await _read(request, as_form=as_form)
+    asked = await _parse_request(request, as_form=as_form)
     sms = ArrivedSms(
         provider="sms-gateway",
         sender=asked.sender or OWN_NUMBER,
@@ -97,7 +97,7 @@ async def send(
     def report(target: EventTarget | None) -> tuple[str, EventPosting] | None:
         url = sms.report_url or (target.url if target else None)
         fields = {"id": asked.id, "message_id": sms.reference, "to": asked.to, **result}
-        return (url, _posting(fields, as_form=as_form)) if url else None
+        return (url, _build_posting(fields, as_form=as_form)) if url else None
 
     event = SmsEvent(
         provider="sms-gateway", kind=outcome, phone=sms.to, reference=sms.reference, prepare=report
@@ -106,32 +106,32 @@ async def send(
         request,
         SmsGatewayFault,
         sms,
-        refuse=lambda fault, status: _error(
+        refuse=lambda fault, status: _build_error(
             request, fault.error or phrase(status), status=status, retry_after=fault.retry_after
         ),
-        take=lambda: _accepted(request, sms),
+        take=lambda: _build_accepted_response(request, sms),
         events=lambda: [event],
     )
 
 
-async def _read(request: Request[Any, Any, Any], *, as_form: bool) -> _Request:
+async def _parse_request(request: Request[Any, Any, Any], *, as_form: bool) -> _Request:
     try:
         if as_form:
             asked = msgspec.convert(dict(await request.form()), _Request)
         else:
             asked = read_json(await request.body(), _Request)
     except (UnreadableBody, MisshapenBody, msgspec.ValidationError) as error:
-        raise _error(request, "Invalid request") from error
+        raise _build_error(request, "Invalid request") from error
     if not _NUMBER.fullmatch(asked.to):
-        raise _error(request, "Invalid number")
+        raise _build_error(request, "Invalid number")
     if not asked.text or len(asked.text) > LONGEST:
-        raise _error(request, "Empty text" if not asked.text else "Text too long")
+        raise _build_error(request, "Empty text" if not asked.text else "Text too long")
     if asked.report_url and not _URL.fullmatch(asked.report_url):
-        raise _error(request, "Invalid report_url")
+        raise _build_error(request, "Invalid report_url")
     return asked
 
 
-def _accepted(request: Request[Any, Any, Any], sms: ArrivedSms) -> Reply:
+def _build_accepted_response(request: Request[Any, Any, Any], sms: ArrivedSms) -> Reply:
     if _wants_text(request):
         return Reply(200, f"OK {sms.reference}\n".encode(), media_type="text/plain")
     parts = len(parts_of(sms.text).parts)
@@ -142,7 +142,7 @@ def _wants_text(request: Request[Any, Any, Any]) -> bool:
     return request.query_params.get("format") == "text"
 
 
-def _error(
+def _build_error(
     request: Request[Any, Any, Any], message: str, *, status: int = 200, retry_after: int | None = None
 ) -> ApiError:
     headers = wait_header(retry_after)
@@ -151,18 +151,18 @@ def _error(
     return ApiError(json_reply(status, {"status": "error", "error": message}, headers))
 
 
-def _refusal(status: int, text: str) -> ApiError:
+def _build_status_error(status: int, text: str) -> ApiError:
     return ApiError(json_reply(status, {"status": "error", "error": text}))
 
 
-sms_gateway_routes = provider_api("/sms", [send], _refusal)
+sms_gateway_routes = provider_api("/sms", [send], _build_status_error)
 
 
 class SmsGatewayTarget(EventTarget, frozen=True, kw_only=True, tag="sms-gateway"):
     """The gateway's delivery reports, unless a request names another address, and replies from phones."""
 
 
-def _posting(fields: Mapping[str, str], *, as_form: bool) -> EventPosting:
+def _build_posting(fields: Mapping[str, str], *, as_form: bool) -> EventPosting:
     if not as_form:
         return json_posting(fields, agent=_AGENT)
     headers = {"Content-Type": "application/x-www-form-urlencoded", "User-Agent": _AGENT}
@@ -180,7 +180,7 @@ def gateway_reply(reply: SmsReply) -> SmsEvent:
 
     def prepare(target: EventTarget | None) -> tuple[str, EventPosting] | None:
         url = target.url if target else reply.answers.report_url
-        return (url, _posting(fields, as_form=False)) if url else None
+        return (url, _build_posting(fields, as_form=False)) if url else None
 
     return SmsEvent(
         provider="sms-gateway", kind="received", phone=phone, reference=reference, prepare=prepare

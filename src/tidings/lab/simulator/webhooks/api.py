@@ -121,13 +121,15 @@ async def list_deliveries(
     """One page of the deliveries. Each attempt counts as one."""
     only = (lambda sent: sent.provider == provider) if provider else None
     page = sender.deliveries.page(limit=limit, before=cursor, only=only)
-    return DeliveryPage(deliveries=[_report(key, sent) for key, sent in page.entries], **page.counts)
+    return DeliveryPage(
+        deliveries=[_build_delivery_report(key, sent) for key, sent in page.entries], **page.counts
+    )
 
 
 @routes.get("/deliveries/{delivery_id:int}", summary="One delivery with its headers and body")
 async def show_delivery(sender: NamedDependency[WebhookSender], delivery_id: FromPath[int]) -> DeliveryReport:
     """One delivery, with headers and body."""
-    return _report(delivery_id, _find(sender, delivery_id), whole=True)
+    return _build_delivery_report(delivery_id, _require_delivery(sender, delivery_id), whole=True)
 
 
 @routes.delete("/deliveries", summary="Delete the list of requests")
@@ -140,12 +142,12 @@ async def clear_deliveries(sender: NamedDependency[WebhookSender]) -> None:
 @routes.post("/replay/{delivery_id:int}", status_code=200, summary="Repeat a request unchanged")
 async def replay(sender: NamedDependency[WebhookSender], delivery_id: FromPath[int]) -> DeliveryReport:
     """Repeat a delivery once, with its old signature and timestamp, and return the result."""
-    sent = _find(sender, delivery_id)
+    sent = _require_delivery(sender, delivery_id)
     again = await sender.post(
         sent.provider, sent.url, EventPosting(sent.body, sent.headers), sent.events, attempt=1
     )
     newest = sender.deliveries.page(limit=1).entries[0][0]
-    return _report(newest, again)
+    return _build_delivery_report(newest, again)
 
 
 @routes.post("/storm", status_code=202, summary="Send events many times, in the wrong order")
@@ -162,14 +164,14 @@ async def show_storm(storms: NamedDependency[Storms]) -> StormReport:
     return storms.report
 
 
-def _find(sender: WebhookSender, delivery_id: int) -> EventDelivery:
+def _require_delivery(sender: WebhookSender, delivery_id: int) -> EventDelivery:
     sent = sender.deliveries.get(delivery_id)
     if sent is None:
         raise NotFound(f"There is no delivery {delivery_id}, or no longer", code="unknown_delivery")
     return sent
 
 
-def _report(delivery_id: int, sent: EventDelivery, *, whole: bool = False) -> DeliveryReport:
+def _build_delivery_report(delivery_id: int, sent: EventDelivery, *, whole: bool = False) -> DeliveryReport:
     fields = msgspec.structs.asdict(sent)
     headers = fields.pop("headers")
     body = fields.pop("body")

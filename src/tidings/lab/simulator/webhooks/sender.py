@@ -185,7 +185,7 @@ class WebhookSender:
         """Send the events of announced emails while the context is open."""
         timeout = aiohttp.ClientTimeout(total=TIMEOUT)
         async with aiohttp.ClientSession(timeout=timeout) as self._session:
-            workers = [asyncio.create_task(self._work()) for _ in range(WORKERS)]
+            workers = [asyncio.create_task(self._run_jobs()) for _ in range(WORKERS)]
             try:
                 yield
             finally:
@@ -201,7 +201,7 @@ class WebhookSender:
 
         async def post(attempt: int) -> EventDelivery | None:
             target = self.targets.get(provider)
-            posting = self._posting(target, events) if target else None
+            posting = self._build_posting(target, events) if target else None
             if target is None or posting is None:
                 return None
             sent = tuple(
@@ -235,7 +235,7 @@ class WebhookSender:
         """Send one request, and store it with its response."""
         sent_at = now()
         started = perf_counter()
-        status, error, answer = await self._exchange(url, posting)
+        status, error, answer = await self._send_posting(url, posting)
         delivery = EventDelivery(
             sent_at=sent_at,
             provider=provider,
@@ -252,7 +252,7 @@ class WebhookSender:
         self.deliveries.add(delivery)
         return delivery
 
-    async def _exchange(self, url: str, posting: EventPosting) -> tuple[int | None, str | None, str]:
+    async def _send_posting(self, url: str, posting: EventPosting) -> tuple[int | None, str | None, str]:
         if self._session is None:
             raise RuntimeError("The courier is not running")
         try:
@@ -264,12 +264,12 @@ class WebhookSender:
         except (aiohttp.ClientError, TimeoutError, ValueError) as error:
             return None, f"{type(error).__name__}: {error}", ""
 
-    async def _work(self) -> None:
+    async def _run_jobs(self) -> None:
         while True:
             job = await self._waiting.get()
             await job()
 
-    def _posting(self, target: Target, events: Sequence[Event]) -> EventPosting | None:  # noqa: PLR0911 - one for each provider
+    def _build_posting(self, target: Target, events: Sequence[Event]) -> EventPosting | None:  # noqa: PLR0911 - one for each provider
         match target:
             case SendGridTarget():
                 return sendgrid_posting(events, self._sendgrid_key)

@@ -60,7 +60,7 @@ class Storms:
         if target is None or not self._sender.is_ready(target):
             message = f"{order.provider} has no receiver, or one that has not confirmed: PUT /api/webhooks"
             raise Conflict(message, code="no_receiver")
-        events = self._chosen(order)
+        events = self._choose_events(order)
         if not events:
             raise Conflict(
                 f"No event of {order.provider} is known: send an email through it first", code="no_events"
@@ -73,7 +73,7 @@ class Storms:
             refused=0,
             running=True,
         )
-        self._task = asyncio.create_task(self._blow(events, self.report))
+        self._task = asyncio.create_task(self._deliver_events(events, self.report))
         return msgspec.structs.replace(self.report)
 
     async def end(self) -> None:
@@ -82,7 +82,7 @@ class Storms:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)
 
-    def _chosen(self, order: StormOrder) -> list[Event]:
+    def _choose_events(self, order: StormOrder) -> list[Event]:
         wanted = -(-order.events // (1 + order.duplicates))
         page = self._sender.events.page(
             limit=wanted, only=lambda event: event.email.provider == order.provider
@@ -93,7 +93,7 @@ class Storms:
             random.shuffle(events)
         return events
 
-    async def _blow(self, events: Sequence[Event], report: StormReport) -> None:
+    async def _deliver_events(self, events: Sequence[Event], report: StormReport) -> None:
         size = BATCH if report.provider == "sendgrid" else 1
         batches = iter([events[start : start + size] for start in range(0, len(events), size)])
 

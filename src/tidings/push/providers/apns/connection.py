@@ -83,7 +83,7 @@ class Http2Connection(asyncio.Protocol):
         except TimeoutError as error:
             self.retire()
             raise Unprocessed(f"the server took no further request within {seconds:g} s") from error
-        stream = self._send(path, headers, body)
+        stream = self._send_request(path, headers, body)
         exchange = self._exchanges[stream] = _Exchange(asyncio.get_running_loop().create_future())
         try:
             async with asyncio.timeout_at(deadline):
@@ -94,8 +94,8 @@ class Http2Connection(asyncio.Protocol):
             raise Lost(f"it did not come within {seconds:g} s") from error
         finally:
             if self._exchanges.pop(stream, None) is not None:
-                self._cancel(stream)
-            self._proceed()
+                self._cancel_stream(stream)
+            self._wake_waiters_or_close()
 
     async def lives(self, *, seconds: float) -> bool:
         """Check whether the server responds. If a firewall drops a quiet connection, neither side is told."""
@@ -112,7 +112,7 @@ class Http2Connection(asyncio.Protocol):
     def retire(self) -> None:
         """Accept no more requests, and close the connection after the current ones."""
         self.takes_more = False
-        self._proceed()
+        self._wake_waiters_or_close()
 
     async def close(self) -> None:
         """Close the connection immediately."""
@@ -120,7 +120,7 @@ class Http2Connection(asyncio.Protocol):
         if not self._transport.is_closing():
             self._h2.close_connection()
             self._flush()
-            self._shut()
+            self._close_transport()
         await self.closed
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override] # TCP and TLS have whole ones
@@ -136,13 +136,13 @@ class Http2Connection(asyncio.Protocol):
         self.heard_at = asyncio.get_running_loop().time()
         self._received += data
         try:
-            for frame in self._frames():
+            for frame in self._read_frames():
                 if frame[3] == _GOAWAY:
                     self._going_away(*struct.unpack_from("!II", frame, _FRAME_HEADER_BYTES))
                 else:
                     self._take_in(self._h2.receive_data(frame))
         except (h2.exceptions.ProtocolError, struct.error) as error:
-            self._fail(Lost(f"the server does not keep to HTTP/2: {error!r}"))
+            self._fail_all_exchanges(Lost(f"the server does not keep to HTTP/2: {error!r}"))
             self._transport.abort()
             return
         self._flush()
@@ -152,9 +152,9 @@ class Http2Connection(asyncio.Protocol):
         self.takes_more = False
         if not self.ready.done():
             self.ready.set_exception(error or ConnectionResetError("closed before it was ready"))
-        self._fail(Lost(f"the connection was closed: {error!r}"))
-        self._proceed()
-        self._ponged()
+        self._fail_all_exchanges(Lost(f"the connection was closed: {error!r}"))
+        self._wake_waiters_or_close()
+        self._end_pong_wait()
         self.closed.set_result(None)
 
     async def _wait_for_capacity(self, size: int) -> None:
@@ -169,18 +169,18 @@ class Http2Connection(asyncio.Protocol):
         if not self.takes_more:
             raise Unprocessed("the connection is closing")
 
-    def _send(self, path: str, headers: Mapping[str, str], body: bytes) -> int:
+    def _send_request(self, path: str, headers: Mapping[str, str], body: bytes) -> int:
         try:
             stream = self._h2.get_next_available_stream_id()
         except h2.exceptions.NoAvailableStreamIDError as error:
             self.retire()
             raise Unprocessed("the connection has numbered all the requests it can") from error
-        self._h2.send_headers(stream, list(self._fields(path, headers)))
+        self._h2.send_headers(stream, list(self._build_headers(path, headers)))
         self._h2.send_data(stream, body, end_stream=True)
         self._flush()
         return stream
 
-    def _proceed(self) -> None:
+    def _wake_waiters_or_close(self) -> None:
         """Wake the requests that wait for a slot. Close the connection if it is no longer needed."""
         waiters = self._waiting
         self._waiting = deque()
@@ -188,21 +188,21 @@ class Http2Connection(asyncio.Protocol):
             if not waiter.done():
                 waiter.set_result(None)
         if not self.takes_more and not self._exchanges and not self._transport.is_closing():
-            self._shut()
+            self._close_transport()
 
-    def _shut(self) -> None:
+    def _close_transport(self) -> None:
         self._transport.close()
         # If the network is down, nothing can read the rest of the data.
         asyncio.get_running_loop().call_later(FAREWELL_SECONDS, self._transport.abort)
 
-    def _fields(self, path: str, headers: Mapping[str, str]) -> Iterator[HeaderTuple]:
+    def _build_headers(self, path: str, headers: Mapping[str, str]) -> Iterator[HeaderTuple]:
         for name, value in (*self._address, (":path", path), *headers.items()):
             # Do not index headers that always change: they would push the constant ones out of the server's
             # table.
             kind = NeverIndexedHeaderTuple if name in _NEW_EACH_TIME else HeaderTuple
             yield kind(name, value)
 
-    def _frames(self) -> Iterator[bytes]:
+    def _read_frames(self) -> Iterator[bytes]:
         while len(self._received) >= _FRAME_HEADER_BYTES:
             size = int.from_bytes(self._received[:3], "big")
             if size > self._h2.max_inbound_frame_size:
@@ -220,21 +220,21 @@ class Http2Connection(asyncio.Protocol):
                 case h2.events.RemoteSettingsChanged():
                     if not self.ready.done():
                         self.ready.set_result(None)
-                    self._proceed()
+                    self._wake_waiters_or_close()
                 case h2.events.WindowUpdated():
-                    self._proceed()
+                    self._wake_waiters_or_close()
                 case h2.events.PingAckReceived():
-                    self._ponged()
+                    self._end_pong_wait()
                 case h2.events.StreamEnded(stream_id=int(stream)):
-                    self._end(stream)
+                    self._end_exchange(stream)
                 case h2.events.StreamReset(stream_id=int(stream)):
                     refused = event.error_code == h2.errors.ErrorCodes.REFUSED_STREAM
                     kind = Unprocessed if refused else Lost
-                    self._end(stream, kind(f"the server reset the request: {event.error_code!r}"))
+                    self._end_exchange(stream, kind(f"the server reset the request: {event.error_code!r}"))
                 case h2.events.ResponseReceived() | h2.events.DataReceived():
-                    self._collect(event)
+                    self._collect_response(event)
 
-    def _collect(self, event: h2.events.ResponseReceived | h2.events.DataReceived) -> None:
+    def _collect_response(self, event: h2.events.ResponseReceived | h2.events.DataReceived) -> None:
         exchange = self._exchanges.get(event.stream_id or 0)
         if isinstance(event, h2.events.DataReceived):
             self._h2.acknowledge_received_data(event.flow_controlled_length or 0, event.stream_id or 0)
@@ -247,10 +247,12 @@ class Http2Connection(asyncio.Protocol):
     def _going_away(self, last_stream: int, code: int) -> None:
         """The server accepts no more requests, and says which was the last one that it accepted."""
         for stream in [each for each in self._exchanges if each > (last_stream & 0x7FFFFFFF)]:
-            self._end(stream, Unprocessed(f"the server said GOAWAY ({code}) before it took the request"))
+            self._end_exchange(
+                stream, Unprocessed(f"the server said GOAWAY ({code}) before it took the request")
+            )
         self.retire()
 
-    def _end(self, stream: int, failure: Exception | None = None) -> None:
+    def _end_exchange(self, stream: int, failure: Exception | None = None) -> None:
         exchange = self._exchanges.pop(stream, None)
         if exchange is None or exchange.answer.done():
             return
@@ -259,15 +261,15 @@ class Http2Connection(asyncio.Protocol):
         else:
             exchange.answer.set_result(ApiReply(exchange.status, exchange.headers, bytes(exchange.body)))
 
-    def _ponged(self) -> None:
+    def _end_pong_wait(self) -> None:
         if not self._pong.done():
             self._pong.set_result(None)
 
-    def _fail(self, failure: Exception) -> None:
+    def _fail_all_exchanges(self, failure: Exception) -> None:
         for stream in list(self._exchanges):
-            self._end(stream, failure)
+            self._end_exchange(stream, failure)
 
-    def _cancel(self, stream: int) -> None:
+    def _cancel_stream(self, stream: int) -> None:
         """Tell the server that the response is no longer needed."""
         try:
             self._h2.reset_stream(stream, h2.errors.ErrorCodes.CANCEL)

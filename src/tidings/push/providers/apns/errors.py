@@ -95,15 +95,15 @@ class Environment:
     @property
     def proven(self) -> bool:
         """Whether Apple knew a token in the last five minutes."""
-        return any(self._recent())
+        return any(self._list_recent_responses())
 
     @property
     def suspect(self) -> bool:
         """Whether Apple knew none of 20 or more tokens in the last five minutes."""
-        recent = self._recent()
+        recent = self._list_recent_responses()
         return len(recent) >= MANY and not any(recent)
 
-    def _recent(self) -> list[bool]:
+    def _list_recent_responses(self) -> list[bool]:
         since = monotonic() - WINDOW_SECONDS
         while self._answers and self._answers[0][0] < since:
             self._answers.popleft()

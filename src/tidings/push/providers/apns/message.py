@@ -24,7 +24,7 @@ _WHEN_CONVENIENT = "5"
 def payload(outbound: OutboundPush) -> bytes:
     """The JSON. Apple reserves `aps`, so a field with this name in the template's data is left out."""
     image = {"image": outbound.content.image} if outbound.content.image else {}
-    return msgspec.json.encode({**app_data(outbound), **image, "aps": _aps(outbound)})
+    return msgspec.json.encode({**app_data(outbound), **image, "aps": _build_aps_fields(outbound)})
 
 
 def headers(outbound: OutboundPush, topic: str) -> Mapping[str, str]:
@@ -46,7 +46,7 @@ def headers(outbound: OutboundPush, topic: str) -> Mapping[str, str]:
     return present(fields)
 
 
-def _aps(outbound: OutboundPush) -> dict[str, Any]:
+def _build_aps_fields(outbound: OutboundPush) -> dict[str, Any]:
     content = outbound.content
     manner = outbound.content.manner
     if manner.silent:

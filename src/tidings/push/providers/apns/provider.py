@@ -81,13 +81,13 @@ class ApnsProvider(PushProvider):
             return Refused(self.name, ErrorOwner.CREDENTIAL, str(error))
         sent = headers(outbound, self._topic)
         await before_body()
-        reply = await self._post(device, body, sent, token)
+        reply = await self._post_to_device(device, body, sent, token)
         if isinstance(reply, ApiReply) and errors.read(reply).reason == errors.EXPIRED_TOKEN:
             # keep this response; the next push reports the problem with the key
             with suppress(SigningProblem):
                 if another := self._tokens.another(token):
-                    reply = await self._post(device, body, sent, another)
-        return reply if isinstance(reply, Refused) else self._answer(outbound.target, reply)
+                    reply = await self._post_to_device(device, body, sent, another)
+        return reply if isinstance(reply, Refused) else self._interpret_reply(outbound.target, reply)
 
     async def ping(self) -> None:
         """Raise unless there is a signing key: Apple has no request that sends nothing."""
@@ -104,7 +104,7 @@ class ApnsProvider(PushProvider):
         except SigningProblem as error:
             return Refused(self.name, ErrorOwner.CREDENTIAL, str(error))
         sent = {"apns-topic": self._topic, "apns-push-type": "background", "apns-priority": "5"}
-        reply = await self._post(_NO_DEVICE, _NOTHING, sent, token)
+        reply = await self._post_to_device(_NO_DEVICE, _NOTHING, sent, token)
         if isinstance(reply, Refused):
             return reply
         error_body = errors.read(reply)
@@ -115,13 +115,13 @@ class ApnsProvider(PushProvider):
     async def close(self) -> None:
         await self._transport.close()
 
-    async def _post(
+    async def _post_to_device(
         self, device: str, body: bytes, sent: Mapping[str, str], token: str
     ) -> ApiReply | Refused:
         signed = {**sent, "authorization": f"bearer {token}"}
         return await self._transport.post(f"/3/device/{device}", body=body, headers=signed)
 
-    def _answer(self, target: PushToken, reply: ApiReply) -> ProviderResponse:
+    def _interpret_reply(self, target: PushToken, reply: ApiReply) -> ProviderResponse:
         if reply.status == HTTPStatus.OK:
             self._environment.saw(known=True)
             ref = reply.headers.get("apns-id")
@@ -131,7 +131,7 @@ class ApnsProvider(PushProvider):
             return self._reject_unknown_token(reply, error_body.reason)
         if error_body.reason in errors.UNUSED_TOKEN or reply.status == HTTPStatus.GONE:
             self._environment.saw(known=True)
-            return self._unused(target, reply, error_body)
+            return self._reject_unused_token(target, reply, error_body)
         owner = errors.owner(reply, error_body.reason)
         return Refused(
             self.name,
@@ -154,7 +154,9 @@ class ApnsProvider(PushProvider):
         dead = reason != errors.OTHER_APP and self._environment.proven
         return Refused(self.name, ErrorOwner.RECIPIENT, reply.summary, dead=dead, elsewhere=True)
 
-    def _unused(self, target: PushToken, reply: ApiReply, error_body: errors.ApnsErrorBody) -> Refused:
+    def _reject_unused_token(
+        self, target: PushToken, reply: ApiReply, error_body: errors.ApnsErrorBody
+    ) -> Refused:
         # The app may have been installed again since then, with the same token.
         seen = target.last_seen or target.created_at
         # Apple's times are in milliseconds, and ours are more precise.

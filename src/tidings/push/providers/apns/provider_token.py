@@ -51,7 +51,7 @@ class ProviderTokens:
         """
         date = date_at(now())
         if date > self._dated:
-            self._token = self._signed(date)
+            self._token = self._sign_token(date)
             self._dated = date
         return self._token
 
@@ -69,12 +69,12 @@ class ProviderTokens:
         moment = now().replace(microsecond=0)
         if moment - self._disputed_at < MIN_AGE:
             return None
-        self._token = self._signed(moment)
+        self._token = self._sign_token(moment)
         self._dated = moment
         self._disputed_at = moment
         return self._token
 
-    def _signed(self, date: datetime) -> str:
+    def _sign_token(self, date: datetime) -> str:
         claims = msgspec.json.encode({"iss": self._team_id, "iat": int(date.timestamp())})
         try:
             key = self._file.read_bytes()

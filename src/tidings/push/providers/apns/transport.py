@@ -33,7 +33,7 @@ class Transport:
         self._authority = parts.netloc
         self._host = parts.hostname or ""
         self._port = parts.port or (443 if parts.scheme == "https" else 80)
-        self._tls = _tls() if parts.scheme == "https" else None
+        self._tls = _create_tls_context() if parts.scheme == "https" else None
         self._connection: Http2Connection | None = None
         self._connecting = asyncio.Lock()
 
@@ -45,7 +45,7 @@ class Transport:
         unprocessed: Exception | None = None
         for _ in range(TRIES):
             try:
-                connection = await self._ready()
+                connection = await self._ensure_connection()
             except (OSError, TimeoutError) as error:
                 return Refused(self._provider, ErrorOwner.OUTAGE, f"APNs cannot be reached: {error!r}")
             try:
@@ -60,10 +60,10 @@ class Transport:
         if self._connection is not None:
             await self._connection.close()
 
-    async def _ready(self) -> Http2Connection:
+    async def _ensure_connection(self) -> Http2Connection:
         async with self._connecting:
             if self._connection is None or not await self._is_usable(self._connection):
-                self._connection = await self._connect()
+                self._connection = await self._open_connection()
             return self._connection
 
     async def _is_usable(self, connection: Http2Connection) -> bool:
@@ -75,7 +75,7 @@ class Transport:
         connection.retire()
         return False
 
-    async def _connect(self) -> Http2Connection:
+    async def _open_connection(self) -> Http2Connection:
         loop = asyncio.get_running_loop()
         async with asyncio.timeout(min(MAX_CONNECT_TIMEOUT, self._seconds)):
             transport, connection = await loop.create_connection(
@@ -89,7 +89,7 @@ class Transport:
         return connection
 
 
-def _tls() -> ssl.SSLContext:
+def _create_tls_context() -> ssl.SSLContext:
     context = ssl.create_default_context()
     context.set_alpn_protocols(["h2"])
     return context

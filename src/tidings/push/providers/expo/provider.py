@@ -80,13 +80,13 @@ class ExpoProvider(HttpPushProvider):
         receipts = reply.decoded(_Receipts)
         if receipts is None:
             return self._build_refusal(ErrorOwner.OUTAGE, f"The response cannot be read: {reply.summary}")
-        found = {ticket: self._receipt(ticket, fields) for ticket, fields in receipts.data.items()}
+        found = {ticket: self._interpret_receipt(ticket, fields) for ticket, fields in receipts.data.items()}
         return {ticket: response for ticket, response in found.items() if response is not None}
 
-    def _request(self, outbound: OutboundPush) -> ApiRequest:
+    def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if not _TOKEN.fullmatch(outbound.target.token):
             raise MalformedToken("This cannot be an Expo push token, which is as ExponentPushToken[...]")
-        return ApiRequest(self._send_url, self._headers, fitted(outbound, _body, MAX_PAYLOAD_BYTES))
+        return ApiRequest(self._send_url, self._headers, fitted(outbound, _encode_body, MAX_PAYLOAD_BYTES))
 
     def _interpret_reply(
         self, reply: ApiReply, _outbound: OutboundPush
@@ -94,7 +94,7 @@ class ExpoProvider(HttpPushProvider):
         if rejected := rejected_request(reply):
             return rejected
         ticket = reply.decoded(_Ticket)
-        return None if ticket is None else self._meaning(ticket.data)
+        return None if ticket is None else self._interpret_verdict(ticket.data)
 
     def _ping_request(self) -> ApiRequest:
         """Request the receipt of a push that does not exist: Expo checks the access token first.
@@ -113,10 +113,10 @@ class ExpoProvider(HttpPushProvider):
         url = self._url / "--/api/v2/push/getReceipts"
         return ApiRequest(url, self._headers, msgspec.json.encode({"ids": tickets}))
 
-    def _receipt(self, ticket: str, fields: object) -> ProviderResponse | None:
+    def _interpret_receipt(self, ticket: str, fields: object) -> ProviderResponse | None:
         """The outcome in a receipt; None if it is invalid, so that the others can still be used."""
         try:
-            meaning = self._meaning(msgspec.convert(fields, ExpoVerdict))
+            meaning = self._interpret_verdict(msgspec.convert(fields, ExpoVerdict))
         except msgspec.ValidationError:
             return None
         if isinstance(meaning, RejectedMessage):
@@ -125,7 +125,7 @@ class ExpoProvider(HttpPushProvider):
         accepted = ProviderAccepted(provider=self.name, provider_ref=ticket, detail=TAKEN, at=now())
         return None if meaning is None else accepted
 
-    def _meaning(self, verdict: ExpoVerdict) -> AcceptedMessage | RejectedMessage | None:
+    def _interpret_verdict(self, verdict: ExpoVerdict) -> AcceptedMessage | RejectedMessage | None:
         """The meaning of a ticket or a receipt; None if its status is unknown."""
         if verdict.status != "error":
             return AcceptedMessage(verdict.id) if verdict.status == "ok" else None
@@ -144,7 +144,7 @@ class _Receipts(msgspec.Struct):
     data: dict[str, Any]
 
 
-def _body(outbound: OutboundPush) -> bytes:
+def _encode_body(outbound: OutboundPush) -> bytes:
     content = outbound.content
     manner = outbound.content.manner
     fields: dict[str, Any] = {

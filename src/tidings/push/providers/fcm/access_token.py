@@ -103,8 +103,8 @@ class GoogleAccessTokens:
         """
         if now() >= self._renew_at:
             if self._renewal is None:
-                self._renewal = asyncio.create_task(self._renew())
-                self._renewal.add_done_callback(self._renewed)
+                self._renewal = asyncio.create_task(self._renew_token())
+                self._renewal.add_done_callback(self._clear_renewal)
             # All callers wait for the same request, and get its error at the same time. So if the endpoint
             # hangs, it does not delay them one after the other. A caller that is cancelled does not cancel
             # the request.
@@ -117,12 +117,12 @@ class GoogleAccessTokens:
             self._token = ""
             self._renew_at = _LONG_AGO
 
-    def _renewed(self, _task: asyncio.Task[None]) -> None:
+    def _clear_renewal(self, _task: asyncio.Task[None]) -> None:
         self._renewal = None
 
-    async def _renew(self) -> None:
+    async def _renew_token(self) -> None:
         try:
-            answer = await self._exchange()
+            answer = await self._obtain_token()
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             if not self._token or now() >= self._ends_at:
                 raise
@@ -133,11 +133,11 @@ class GoogleAccessTokens:
         self._ends_at = now() + timedelta(seconds=answer.expires_in)
         self._renew_at = self._ends_at - RENEW_AHEAD
 
-    async def _exchange(self) -> _TokenResponse:
+    async def _obtain_token(self) -> _TokenResponse:
         account = self.account()
-        reply = await self._ask(account)
+        reply = await self._request_token(account)
         if reply.status in _REFUSED and self._learns_the_time(reply):
-            reply = await self._ask(account)
+            reply = await self._request_token(account)
         if reply.status in _REFUSED:
             raise CredentialProblem(f"Google refuses the service account: {reply.summary}")
         if reply.status != HTTPStatus.OK:
@@ -149,12 +149,12 @@ class GoogleAccessTokens:
                 f"The token endpoint's answer cannot be read: {error}"
             ) from error
 
-    async def _ask(self, account: ServiceAccountKey) -> ApiReply:
-        form = {"grant_type": GRANT, "assertion": self._assertion(account)}
+    async def _request_token(self, account: ServiceAccountKey) -> ApiReply:
+        form = {"grant_type": GRANT, "assertion": self._sign_assertion(account)}
         async with self._session.post(account.token_uri, data=form, timeout=_TIMEOUT) as response:
             return ApiReply(response.status, response.headers, await response.read())
 
-    def _assertion(self, account: ServiceAccountKey) -> str:
+    def _sign_assertion(self, account: ServiceAccountKey) -> str:
         moment = now() + self._ahead
         claims = {
             "iss": account.client_email,

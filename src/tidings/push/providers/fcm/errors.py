@@ -57,7 +57,7 @@ def rejection(reply: ApiReply) -> RejectedMessage:
     body = reply.decoded(_Body)
     error = body.error if body else _Error()
     code = next((detail.error_code for detail in error.details if detail.type == FCM_ERROR), "")
-    owner = _owner(reply.status, code, error.message)
+    owner = _find_error_owner(reply.status, code, error.message)
     text = f"{code or error.status}: {error.message}" if body else reply.text
     return RejectedMessage(
         owner,
@@ -79,7 +79,7 @@ def _find_evidence(code: str, status: str) -> Evidence | None:
     return Evidence.PROVIDER if not code and status in {"PERMISSION_DENIED", "NOT_FOUND"} else None
 
 
-def _owner(status: int, code: str, text: str) -> ErrorOwner:
+def _find_error_owner(status: int, code: str, text: str) -> ErrorOwner:
     if code in _BY_CODE:
         return _BY_CODE[code]
     if status == HTTPStatus.BAD_REQUEST and any(phrase in text for phrase in DEAD_TOKEN_PHRASES):

@@ -35,11 +35,11 @@ def send_request(outbound: OutboundPush, *, android_data: bool = False) -> bytes
         del data[name]
     message = {
         "token": outbound.target.token,
-        "notification": _shown(outbound),
+        "notification": _build_notification_fields(outbound),
         "data": data,
-        "android": _android(outbound),
-        "apns": _apns(outbound),
-        "webpush": _webpush(outbound),
+        "android": _build_android_config(outbound),
+        "apns": _build_apns_config(outbound),
+        "webpush": _build_webpush_config(outbound),
     }
     if android_data and message["notification"]:
         _let_the_app_show(outbound, message)
@@ -55,7 +55,7 @@ def payload_bytes(request: bytes) -> int:
     return sum(len(f"{key}{value}".encode()) for key, value in fields)
 
 
-def _shown(outbound: OutboundPush) -> dict[str, Any]:
+def _build_notification_fields(outbound: OutboundPush) -> dict[str, Any]:
     content = outbound.content
     if content.manner.silent:
         return {}
@@ -78,7 +78,7 @@ def _let_the_app_show(outbound: OutboundPush, message: dict[str, Any]) -> None:
     message["android"] = {"priority": "HIGH", **android, "data": message["data"] | drawn}
 
 
-def _android(outbound: OutboundPush) -> dict[str, Any]:
+def _build_android_config(outbound: OutboundPush) -> dict[str, Any]:
     content = outbound.content
     manner = outbound.content.manner
     left = None if outbound.message.expires_at is None else time_to_live(outbound)
@@ -98,7 +98,7 @@ def _android(outbound: OutboundPush) -> dict[str, Any]:
     )
 
 
-def _apns(outbound: OutboundPush) -> dict[str, Any]:
+def _build_apns_config(outbound: OutboundPush) -> dict[str, Any]:
     content = outbound.content
     manner = outbound.content.manner
     expires_at = outbound.message.expires_at
@@ -119,7 +119,7 @@ def _apns(outbound: OutboundPush) -> dict[str, Any]:
     return present({"headers": present(headers), "payload": payload, "fcm_options": options})
 
 
-def _webpush(outbound: OutboundPush) -> dict[str, Any]:
+def _build_webpush_config(outbound: OutboundPush) -> dict[str, Any]:
     content = outbound.content
     manner = outbound.content.manner
     left = None if outbound.message.expires_at is None else time_to_live(outbound)

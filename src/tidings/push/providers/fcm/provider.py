@@ -80,7 +80,9 @@ class FcmProvider(HttpPushProvider):
         Source: https://firebase.google.com/docs/reference/fcm/rest/v1/projects.messages/send
         """
         # Do not use the cached token, which stays valid after the key was deleted.
-        request = await self._authorise(self._ping_request(), GoogleAccessTokens(self._file, self._session))
+        request = await self._authorise_request(
+            self._ping_request(), GoogleAccessTokens(self._file, self._session)
+        )
         reply = request if isinstance(request, Refused) else await self._try_request(request)
         if isinstance(reply, Refused):
             return reply
@@ -88,7 +90,7 @@ class FcmProvider(HttpPushProvider):
             return self._refusal_from_reply(reply, rejection(reply))
         return ProbeResult("The key is valid for the project", clock_in(reply.headers))
 
-    def _request(self, outbound: OutboundPush) -> ApiRequest:
+    def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if not TOKEN.fullmatch(outbound.target.token):
             raise MalformedToken(
                 "This cannot be a registration token: it is empty, too long, or has spaces in it"
@@ -98,7 +100,7 @@ class FcmProvider(HttpPushProvider):
     def _ping_request(self) -> ApiRequest:
         return ApiRequest(self._url, JSON, _TRIAL)
 
-    async def _authorise(
+    async def _authorise_request(
         self, request: ApiRequest, tokens: GoogleAccessTokens | None = None
     ) -> ApiRequest | Refused:
         """The request with an access token, for the project that the key names."""
@@ -113,16 +115,16 @@ class FcmProvider(HttpPushProvider):
         url = self._url / f"v1/projects/{project}/messages:send"
         return ApiRequest(url, {**JSON, "Authorization": f"Bearer {token}"}, request.body)
 
-    async def _post(self, request: ApiRequest, outbound: OutboundPush) -> ProviderResponse:
-        response = await super()._post(request, outbound)
+    async def _post_message(self, request: ApiRequest, outbound: OutboundPush) -> ProviderResponse:
+        response = await super()._post_message(request, outbound)
         if (
             isinstance(response, Refused)
             and response.owner is ErrorOwner.CREDENTIAL
             and response.evidence is not Evidence.RECIPIENT
         ):
             self._tokens.forget(request.headers["Authorization"].removeprefix("Bearer "))
-            renewed = await self._authorise(request)
-            return renewed if isinstance(renewed, Refused) else await super()._post(renewed, outbound)
+            renewed = await self._authorise_request(request)
+            return renewed if isinstance(renewed, Refused) else await super()._post_message(renewed, outbound)
         return response
 
     def _interpret_reply(

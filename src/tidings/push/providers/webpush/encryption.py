@@ -76,19 +76,21 @@ def encrypt_with(
         raise ValueError(f"{len(plaintext)} bytes do not fit into one record of {RECORD_SIZE}")
     ours = public_point(ephemeral.public_key())
     shared = ephemeral.exchange(ec.ECDH(), receiver.public_key)
-    agreed = _expanded(_extracted(receiver.secret, shared), b"WebPush: info\0" + receiver.point + ours)
-    key = _extracted(salt, agreed)
-    content_key = _expanded(key, b"Content-Encoding: aes128gcm\0")[:16]
-    nonce = _expanded(key, b"Content-Encoding: nonce\0")[:12]
+    agreed = _expand_hkdf_key(
+        _extract_hkdf_key(receiver.secret, shared), b"WebPush: info\0" + receiver.point + ours
+    )
+    key = _extract_hkdf_key(salt, agreed)
+    content_key = _expand_hkdf_key(key, b"Content-Encoding: aes128gcm\0")[:16]
+    nonce = _expand_hkdf_key(key, b"Content-Encoding: nonce\0")[:12]
     record = AESGCM(content_key).encrypt(nonce, plaintext + _LAST_RECORD, None)
     return b"".join((salt, _SIZES, ours, record))
 
 
-def _extracted(salt: bytes, secret: bytes) -> bytes:
+def _extract_hkdf_key(salt: bytes, secret: bytes) -> bytes:
     """The first half of HKDF-SHA-256 (RFC 5869, 2.2)."""
     return hmac.digest(salt, secret, "sha256")
 
 
-def _expanded(key: bytes, info: bytes) -> bytes:
+def _expand_hkdf_key(key: bytes, info: bytes) -> bytes:
     """The second half of HKDF (RFC 5869, 2.3). Its first round returns 32 bytes, which is enough here."""
     return hmac.digest(key, info + b"\x01", "sha256")

@@ -25,7 +25,7 @@ _ABOUT_OUR_KEY = (
 
 def refusal(provider: str, reply: Fetched) -> Refused:
     """The classified error. It is about one push service, never about Web Push as a whole."""
-    owner = _owner(reply)
+    owner = _find_error_owner(reply)
     return Refused(
         provider,
         owner,
@@ -37,7 +37,7 @@ def refusal(provider: str, reply: Fetched) -> Refused:
     )
 
 
-def _owner(reply: Fetched) -> ErrorOwner:
+def _find_error_owner(reply: Fetched) -> ErrorOwner:
     if reply.status in _GONE:
         return ErrorOwner.RECIPIENT
     if reply.status == HTTPStatus.NOT_ACCEPTABLE:  # Microsoft's 429, with Retry-After

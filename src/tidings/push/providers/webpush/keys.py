@@ -99,9 +99,9 @@ class Vapid:
         base_url = f"{parts.scheme}://{parts.netloc}"
         known = self._headers.get(base_url)
         if known is None:
-            known = self._headers[base_url] = self._sign(str(URL(base_url).origin()))
+            known = self._headers[base_url] = self._sign_header(str(URL(base_url).origin()))
         return known
 
-    def _sign(self, audience: str) -> str:
+    def _sign_header(self, audience: str) -> str:
         claims = {"aud": audience, "exp": now() + LIFETIME, "sub": self._subject}
         return f"vapid t={jwt.encode(claims, self._key, algorithm='ES256')}, k={self.public_key}"

@@ -102,7 +102,7 @@ class WebPushProvider(PushProvider):
         try:
             keys = (outbound.target.subscription or {})["keys"]
             receiver = self._receivers(keys["p256dh"], keys["auth"])
-            headers = self._headers(outbound)
+            headers = self._build_headers(outbound)
         except (ValueError, KeyError, TypeError) as error:
             detail = f"The subscription cannot be used: {error!r}"
             return Refused(self.name, ErrorOwner.RECIPIENT, detail, dead=True, evidence=Evidence.RECIPIENT)
@@ -110,22 +110,24 @@ class WebPushProvider(PushProvider):
             plaintext = push.fitted(outbound, self._payload, MAX_PLAINTEXT_BYTES)
             body = encrypt(plaintext, receiver)
             await before_body()
-            reply = await self._post(outbound.target.token, headers, body)
+            reply = await self._post_to_endpoint(outbound.target.token, headers, body)
             is_cuttable = outbound.content.manner.shorten and len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
             is_too_large = isinstance(reply, Fetched) and reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE
             if is_too_large and is_cuttable:
                 # The endpoint does not show which browser it belongs to. Only the error does.
                 plaintext = push.fitted(outbound, self._payload, MAX_BRIDGED_PLAINTEXT_BYTES)
-                reply = await self._post(outbound.target.token, headers, encrypt(plaintext, receiver))
+                reply = await self._post_to_endpoint(
+                    outbound.target.token, headers, encrypt(plaintext, receiver)
+                )
         except push.PushTooLarge as error:
             return Refused(self.name, ErrorOwner.CONTENT, str(error), evidence=Evidence.RECIPIENT)
-        return reply if isinstance(reply, Refused) else self._answer(reply)
+        return reply if isinstance(reply, Refused) else self._interpret_reply(reply)
 
     async def probe(self) -> ProbeResult | Refused:
         """Always succeed: push services have no accounts, and neither the key nor its subject expires."""
         return ProbeResult("The signing key is set. Push services have no accounts to check")
 
-    def _headers(self, outbound: OutboundPush) -> Mapping[str, str]:
+    def _build_headers(self, outbound: OutboundPush) -> Mapping[str, str]:
         return {
             "Authorization": self._vapid.header(outbound.target.token),
             "Content-Encoding": "aes128gcm",
@@ -137,7 +139,7 @@ class WebPushProvider(PushProvider):
             "Topic": push.topic(outbound),
         }
 
-    async def _post(self, url: str, headers: Mapping[str, str], body: bytes) -> Fetched | Refused:
+    async def _post_to_endpoint(self, url: str, headers: Mapping[str, str], body: bytes) -> Fetched | Refused:
         try:
             return await self._outbound.request(
                 "POST", url, headers=headers, body=body, limit_bytes=MAX_REPLY_BYTES, seconds=self._seconds
@@ -149,7 +151,7 @@ class WebPushProvider(PushProvider):
             owner = ErrorOwner.OUTAGE if isinstance(error, NotConnected) else ErrorOwner.AMBIGUOUS
             return Refused(self.name, owner, str(error), evidence=Evidence.RECIPIENT)
 
-    def _answer(self, reply: Fetched) -> ProviderResponse:
+    def _interpret_reply(self, reply: Fetched) -> ProviderResponse:
         if HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES:
             ref = reply.headers.get("Location")
             detail = f"HTTP {reply.status}"

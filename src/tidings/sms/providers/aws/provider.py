@@ -77,7 +77,7 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
         super().__init__(name, resources.session, config, service="sms-voice", url=url)
         self._config = config
 
-    def _request(self, outbound: OutboundSms) -> ApiRequest:
+    def _write_request(self, outbound: OutboundSms) -> ApiRequest:
         config = self._config
         fields = {
             "DestinationPhoneNumber": outbound.target,
@@ -88,10 +88,12 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
             "ProtectConfigurationId": config.protect_configuration,
             "MaxPrice": None if config.max_price is None else f"{config.max_price:.5f}",
             "TimeToLive": seconds_left(outbound, now(), minimum=MIN_SECONDS, maximum=MAX_SECONDS),
-            "DestinationCountryParameters": _registration(outbound, config.india),
+            "DestinationCountryParameters": _build_india_parameters(outbound, config.india),
             "Context": {NOTIFICATION: str(outbound.message.notification_id)},
         }
-        return self._operation("SendTextMessage", {name: value for name, value in fields.items() if value})
+        return self._build_operation_request(
+            "SendTextMessage", {name: value for name, value in fields.items() if value}
+        )
 
     def _interpret_reply(
         self, reply: ApiReply, outbound: OutboundSms
@@ -102,7 +104,7 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
         return rejection(reply)
 
     def _ping_request(self) -> ApiRequest:
-        return self._operation("DescribeAccountAttributes", {})
+        return self._build_operation_request("DescribeAccountAttributes", {})
 
     def _is_ping_successful(self, reply: ApiReply) -> bool:
         # The key may have no permission except for sending. But AWS checks its signature first. A disabled
@@ -114,13 +116,13 @@ class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
         # A wrong signature has the status 400, like an invalid text message.
         return COMMON_ERRORS.get(error_code(reply)) or super()._ping_error_owner(reply)
 
-    def _operation(self, operation: str, fields: dict[str, Any]) -> ApiRequest:
+    def _build_operation_request(self, operation: str, fields: dict[str, Any]) -> ApiRequest:
         target = f"PinpointSMSVoiceV2.{operation}"
         headers = {"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": target}
         return ApiRequest(self._url, headers, msgspec.json.encode(fields))
 
 
-def _registration(outbound: OutboundSms, india: IndiaRegistration | None) -> dict[str, str]:
+def _build_india_parameters(outbound: OutboundSms, india: IndiaRegistration | None) -> dict[str, str]:
     """The ids for a recipient in India. A template that is not registered gets neither of them."""
     registered = india and india.template_ids.get(outbound.message.template_id)
     if india is None or not registered or country_of(outbound.target) != "IN":

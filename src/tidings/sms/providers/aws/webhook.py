@@ -73,7 +73,7 @@ class AwsSmsWebhook:
             return [None]
         event = decode_json(message.message, _Event)
         if not event.origination_number:
-            return [self._receipt(event)]
+            return [self._build_receipt(event)]
         return self._replies.events(
             event.message_body,
             event_id=event.inbound_message_id or message.message_id,
@@ -81,8 +81,8 @@ class AwsSmsWebhook:
             to=event.destination_number,
         )
 
-    def _receipt(self, event: _Event) -> Receipt | None:
-        kind = _kind(event)
+    def _build_receipt(self, event: _Event) -> Receipt | None:
+        kind = _classify_event(event)
         notification_id = uuid_of(event.context.get(NOTIFICATION, ""))
         if kind is None or notification_id is None:
             return None
@@ -110,7 +110,7 @@ def open_aws_webhook(name: str, config: AwsSmsConfig, resources: SmsResources) -
     return AwsSmsWebhook(name, verifier, ReplyReader(name, config.advertising_senders, resources.countries))
 
 
-def _kind(event: _Event) -> ReceiptKind | None:
+def _classify_event(event: _Event) -> ReceiptKind | None:
     if event.event_type == _SUCCESSFUL:
         return ReceiptKind.DELIVERED if event.is_final else ReceiptKind.ACCEPTED
     kind = _KINDS.get(event.event_type)

@@ -66,10 +66,10 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
             (self.status is None or response.status in listed(self.status))
             and (self.text is None or self.text.casefold() in response.text.casefold())
             and (self.pattern is None or re.search(self.pattern, response.text) is not None)
-            and (self.field is None or self._fits(response, self.field))
+            and (self.field is None or self._has_expected_value(response, self.field))
         )
 
-    def _fits(self, response: ResponseBody, field: str) -> bool:
+    def _has_expected_value(self, response: ResponseBody, field: str) -> bool:
         found = texts_at(response.json, field)
         expected = [as_text(value) for value in listed(self.is_)]
         return bool(found) and all(value in expected for value in found)

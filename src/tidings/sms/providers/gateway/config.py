@@ -119,10 +119,10 @@ class GatewayConfig(SmsProviderFields, frozen=True, kw_only=True, tag="http"):
         Raises:
             ValueError: the message names the field.
         """
-        for fault in self._faults():
+        for fault in self._find_faults():
             raise ValueError(fault)
 
-    def _faults(self) -> Iterator[str]:
+    def _find_faults(self) -> Iterator[str]:
         used = set(placeholders([self.url, self.query, self.form, self.json]))
         if unknown := sorted(used - PLACEHOLDERS):
             known = ", ".join(f"{{{{{name}}}}}" for name in sorted(PLACEHOLDERS))

@@ -72,11 +72,11 @@ class GatewayProvider(HttpSmsProvider):
             await self._references.note(response.provider_ref, outbound.message.notification_id)
         return response
 
-    def _request(self, outbound: OutboundSms) -> ApiRequest:
+    def _write_request(self, outbound: OutboundSms) -> ApiRequest:
         config = self._config
-        values = self._values(outbound)
+        values = self._build_placeholder_values(outbound)
         url = filled_url(config.url, values)
-        if query := urlencode(_texts(filled(config.query, values))):
+        if query := urlencode(_convert_values_to_text(filled(config.query, values))):
             url = f"{url}{'&' if '?' in url else '?'}{query}"
         body = b""
         headers = self._headers
@@ -84,7 +84,7 @@ class GatewayProvider(HttpSmsProvider):
             body = msgspec.json.encode(filled(config.json, values))
             headers = {**JSON, **headers}
         elif config.form is not None:
-            body = urlencode(_texts(filled(config.form, values))).encode()
+            body = urlencode(_convert_values_to_text(filled(config.form, values))).encode()
             headers = {**_FORM, **headers}
         method = config.method or ("POST" if body else "GET")
         return ApiRequest(URL(str(exact_url(url)), encoded=True), headers, body, method)
@@ -109,7 +109,7 @@ class GatewayProvider(HttpSmsProvider):
         if expected and config.accepted.applies(response):
             refs = config.message_id.find(response) if config.message_id else []
             prices = config.price.find(response) if config.price else []
-            return accepted(outbound, next(iter(refs), None), _total(prices))
+            return accepted(outbound, next(iter(refs), None), _sum_prices(prices))
         if reply.status in SUCCESS:
             return RejectedMessage(ErrorOwner.AMBIGUOUS, f"This response is not `accepted`: {text}")
         return None
@@ -130,7 +130,7 @@ class GatewayProvider(HttpSmsProvider):
             return result
         return replace(result, detail="It responds. To test the credentials too, set `check_url`")
 
-    def _values(self, outbound: OutboundSms) -> Mapping[str, str]:
+    def _build_placeholder_values(self, outbound: OutboundSms) -> Mapping[str, str]:
         """The values of all placeholders."""
         config = self._config
         text = outbound.content.text
@@ -168,7 +168,7 @@ class GatewayProvider(HttpSmsProvider):
             yield config.password
 
 
-def _total(prices: Sequence[str]) -> str | None:
+def _sum_prices(prices: Sequence[str]) -> str | None:
     """The price of all parts; None if it is not known."""
     try:
         return f"{sum(map(Decimal, prices)):f}" if prices else None
@@ -176,5 +176,5 @@ def _total(prices: Sequence[str]) -> str | None:
         return prices[0] if len(prices) == 1 and _WITH_CURRENCY.fullmatch(prices[0]) else None
 
 
-def _texts(fields: Mapping[str, Any]) -> dict[str, str]:
+def _convert_values_to_text(fields: Mapping[str, Any]) -> dict[str, str]:
     return {name: as_text(value) or "" for name, value in fields.items()}

@@ -30,15 +30,15 @@ class References:
 
     async def find(self, references: list[str]) -> dict[str, UUID]:
         """The notifications of those ids that are ours."""
-        found = await self._read(references) if references else {}
+        found = await self._fetch_notification_ids(references) if references else {}
         for pause in PAUSES:
             if found.keys() >= set(references):
                 break
             await asyncio.sleep(pause)
-            found = await self._read(references)
+            found = await self._fetch_notification_ids(references)
         return found
 
-    async def _read(self, references: list[str]) -> dict[str, UUID]:
+    async def _fetch_notification_ids(self, references: list[str]) -> dict[str, UUID]:
         try:
             values = await self._redis.mget([self._prefix + one for one in references])
         except UNREACHABLE as error:

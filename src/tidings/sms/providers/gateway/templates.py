@@ -21,7 +21,7 @@ def filled(value: Any, values: Mapping[str, str]) -> Any:  # noqa: ANN401 - what
     """The same value with its placeholders replaced, also in lists and objects."""
     if isinstance(value, str):
         whole = _PLACEHOLDER.fullmatch(value)
-        text = _replaced(value, values, str)
+        text = _replace_placeholders(value, values, str)
         return int(text) if whole and whole[1].strip() in NUMBERS else text
     if isinstance(value, Mapping):
         return {name: filled(part, values) for name, part in value.items()}
@@ -30,7 +30,7 @@ def filled(value: Any, values: Mapping[str, str]) -> Any:  # noqa: ANN401 - what
 
 def filled_url(url: str, values: Mapping[str, str]) -> str:
     """The URL with its placeholders replaced, and everything encoded that has a meaning in URLs."""
-    return _replaced(url, values, lambda text: quote(text, safe=""))
+    return _replace_placeholders(url, values, lambda text: quote(text, safe=""))
 
 
 def placeholders(value: Any) -> Iterator[str]:  # noqa: ANN401 - as above
@@ -42,5 +42,5 @@ def placeholders(value: Any) -> Iterator[str]:  # noqa: ANN401 - as above
             yield from placeholders(part)
 
 
-def _replaced(template: str, values: Mapping[str, str], encode: Callable[[str], str]) -> str:
+def _replace_placeholders(template: str, values: Mapping[str, str], encode: Callable[[str], str]) -> str:
     return _PLACEHOLDER.sub(lambda found: encode(values[found[1].strip().removesuffix(":number")]), template)

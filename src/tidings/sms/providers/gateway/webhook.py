@@ -61,14 +61,18 @@ class GatewayWebhook:
         """Verify the token or signature, then read each report."""
         text_field = self._reports.replies.text if self._reports.replies else None
         arrived = now()
-        certain = self._verified(request)
+        certain = self._verify_request(request)
         reports = read_reports(request, self._batch_paths, may_be_empty=text_field)
         with_state = [one for one in reports if text_at(one, self._reports.status)]
         references = [text_at(one, self._reports.message_id) for one in with_state]
         known = await self._references.find(list(filter(None, references))) if self._references else {}
-        return [event for one in reports for event in self._events(one, certain, known, arrived) or (None,)]
+        return [
+            event
+            for one in reports
+            for event in self._extract_events(one, certain, known, arrived) or (None,)
+        ]
 
-    def _verified(self, request: WebhookRequest) -> UUID | None:
+    def _verify_request(self, request: WebhookRequest) -> UUID | None:
         """The only notification that the request may be about; None if it may be about any.
 
         Raises:
@@ -83,7 +87,7 @@ class GatewayWebhook:
         authenticate_request(request, self._reports)
         return None
 
-    def _events(
+    def _extract_events(
         self, report: Report, certain: UUID | None, known: Mapping[str, UUID], arrived: datetime
     ) -> Sequence[WebhookEvent | Unrecognised]:
         """A receipt if the request has a state and names a notification. Otherwise it may be a reply."""
@@ -95,7 +99,9 @@ class GatewayWebhook:
             or uuid_of(text_at(report, reports.id) or "")
             or known.get(text_at(report, reports.message_id) or "")
         )
-        receipts = [self._receipt(report, about, status, certain)] if about and status is not None else []
+        receipts = (
+            [self._build_receipt(report, about, status, certain)] if about and status is not None else []
+        )
         if replies is None or not (replies.when.applies_to(report) if replies.when else not receipts):
             return receipts if status is not None else [self._unrecognised]
         phone = (find_text(report, replies.from_) or "").strip()
@@ -105,16 +111,18 @@ class GatewayWebhook:
         is_foreign_report = status is not None and not replies.when
         # A reply without text may be a picture, but a report can also have a sender and an empty text.
         is_reply = text or media or (phone and (replies.when or (is_complete and not is_foreign_report)))
-        events = self._reply(report, replies, phone, certain, arrived) if is_reply else []
+        events = self._read_reply(report, replies, phone, certain, arrived) if is_reply else []
         return events if is_complete or is_foreign_report else [*events, self._unrecognised]
 
-    def _receipt(self, report: Report, notification_id: UUID, status: str, certain: UUID | None) -> Receipt:
+    def _build_receipt(
+        self, report: Report, notification_id: UUID, status: str, certain: UUID | None
+    ) -> Receipt:
         reports = self._reports
         details = [text_at(report, path) for path in (reports.status, *reports.details)]
         address = next(iter(self._reader.numbers(text_at(report, reports.to) or "")), None)
         return Receipt(
             event_id=f"{notification_id}:{status}",
-            kind=self._kind(report, status),
+            kind=self._classify_report(report, status),
             notification_id=notification_id,
             at=now(),
             provider=self._name,
@@ -122,7 +130,7 @@ class GatewayWebhook:
             detail=join_detail(*(_without_text(one) for one in details if one)),
         )
 
-    def _reply(
+    def _read_reply(
         self, report: Report, replies: Replies, phone: str, certain: UUID | None, arrived: datetime
     ) -> Sequence[WebhookEvent]:
         """The events of a reply. At the address of one text message, only its number can opt out or in."""
@@ -155,7 +163,7 @@ class GatewayWebhook:
             for name, text in proofs_of(phone, exactly=exactly)
         )
 
-    def _kind(self, report: Report, status: str) -> ReceiptKind:
+    def _classify_report(self, report: Report, status: str) -> ReceiptKind:
         """The kind of a report. Any other state still shows that the gateway has the text message."""
         reports = self._reports
         kinds = (

@@ -77,7 +77,7 @@ class TwilioProvider(HttpSmsProvider):
         self._messages = self._url / f"2010-04-01/Accounts/{config.account_sid}/Messages.json"
         self._webhook_url = resources.webhook_url(name)
 
-    def _request(self, outbound: OutboundSms) -> ApiRequest:
+    def _write_request(self, outbound: OutboundSms) -> ApiRequest:
         origin = origin_of(outbound, self._config)
         # A STOP blocks a whole messaging service, so marketing must stay out of the one that sends codes.
         service = None if origin in self._config.marketing_senders else self._config.messaging_service_sid

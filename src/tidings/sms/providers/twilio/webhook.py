@@ -56,26 +56,26 @@ class TwilioWebhook:
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
         """Verify the signature, then read the status or the reply from a phone."""
         form = parse_qsl(request.body.decode(errors="replace"), keep_blank_values=True)
-        self._verify(request, form)
-        fields = _fields(request)
+        self._verify_signature(request, form)
+        fields = _parse_fields(request)
         if "Body" in fields or "MessageStatus" not in fields:
-            return self._answer(fields) if fields.get("From") else [None]
+            return self._read_reply(fields) if fields.get("From") else [None]
         notification_id = uuid_of(parse_qs(request.query).get(NOTIFICATION, [""])[0])
-        return list(self._status(fields, notification_id)) or [None] if notification_id else [None]
+        return list(self._read_status(fields, notification_id)) or [None] if notification_id else [None]
 
     def response_to(self, request: WebhookRequest) -> WebhookResponse:
         """TwiML, which Twilio expects. It confirms an opt-out that only Tidings has recognised.
 
         The reply is paid for, and no limit counts it, so only the listed countries get one.
         """
-        fields = _fields(request)
+        fields = _parse_fields(request)
         confirmation = confirmation_of(text := fields.get("Body", ""))
         is_ours = confirmation and keyword_of(text) not in _CONFIRMED and "OptOutType" not in fields
-        confirms = is_ours and _country(fields.get("From", "")) in self._countries
+        confirms = is_ours and _find_country(fields.get("From", "")) in self._countries
         element = f"<Message>{confirmation}</Message>" if confirms else ""
         return WebhookResponse(f"<Response>{element}</Response>", "text/xml")
 
-    def _verify(self, request: WebhookRequest, fields: Sequence[tuple[str, str]]) -> None:
+    def _verify_signature(self, request: WebhookRequest, fields: Sequence[tuple[str, str]]) -> None:
         shown = request.headers.get("x-twilio-signature", "").encode()
         query = f"?{request.query}" if request.query else ""
         expected = [
@@ -88,10 +88,10 @@ class TwilioWebhook:
                 "Signatures with a shared key are not supported"
             )
 
-    def _status(self, fields: Mapping[str, str], notification_id: UUID) -> Iterator[WebhookEvent]:
+    def _read_status(self, fields: Mapping[str, str], notification_id: UUID) -> Iterator[WebhookEvent]:
         status = fields["MessageStatus"]
-        code = _number(fields.get("ErrorCode"))
-        kind = _failure(code, fields.get("From", "")) if status in _FAILED else _KINDS.get(status)
+        code = _parse_error_code(fields.get("ErrorCode"))
+        kind = _classify_failure(code, fields.get("From", "")) if status in _FAILED else _KINDS.get(status)
         if kind is None:
             return
         sid = fields.get("MessageSid", "")
@@ -117,7 +117,7 @@ class TwilioWebhook:
                 recognised=ReplyKeyword.STOP,
             )
 
-    def _answer(self, fields: Mapping[str, str]) -> Sequence[WebhookEvent]:
+    def _read_reply(self, fields: Mapping[str, str]) -> Sequence[WebhookEvent]:
         return self._replies.events(
             fields.get("Body", ""),
             event_id=fields.get("MessageSid", ""),
@@ -144,7 +144,7 @@ def _is_yes(fields: Mapping[str, str]) -> bool:
     return keyword_of(fields.get("Body", "")) == "yes" and fields.get("OptOutType") != "STOP"
 
 
-def _fields(request: WebhookRequest) -> dict[str, str]:
+def _parse_fields(request: WebhookRequest) -> dict[str, str]:
     """The fields of a POST or a GET. The signature covers both."""
     return dict(
         parse_qsl(request.query) + parse_qsl(request.body.decode(errors="replace"), keep_blank_values=True)
@@ -157,7 +157,7 @@ def signature(token: bytes, url: str, fields: Sequence[tuple[str, str]]) -> byte
     return b64encode(hmac.digest(token, signed.encode(), "sha1"))
 
 
-def _failure(code: int | None, sender: str) -> ReceiptKind:
+def _classify_failure(code: int | None, sender: str) -> ReceiptKind:
     """A hard bounce if the number does not exist. An unknown handset (30005) may only be switched off."""
     # A landline has the same code as a network that a short code or a name cannot reach.
     gone = code in WRONG_NUMBERS or (code == _LANDLINE and sender.startswith("+"))
@@ -172,12 +172,12 @@ def _with_and_without_port(url: str) -> Iterator[str]:
     yield parts._replace(netloc=f"{host}:{parts.port or _PORTS[parts.scheme]}").geturl()
 
 
-def _country(phone: str) -> str | None:
+def _find_country(phone: str) -> str | None:
     try:
         return country_of(normal_phone(phone))
     except ValueError:
         return None
 
 
-def _number(text: str | None) -> int | None:
+def _parse_error_code(text: str | None) -> int | None:
     return int(text) if text and text.isdecimal() else None

@@ -33,12 +33,15 @@ def with_encoded_values(hidden: str, tokens: Tokens) -> str:
         elif word in {"endif", "endfor"} and before_conditions:
             before_conditions.pop()
         is_value = is_after_host and tag.startswith("{{")
-        pieces += [hidden[at : found.start()], tokens.hide(_encoded(tag)) if is_value else found[0]]
+        pieces += [
+            hidden[at : found.start()],
+            tokens.hide(_add_urlencode_filter(tag)) if is_value else found[0],
+        ]
         at = found.end()
     return "".join([*pieces, hidden[at:]])
 
 
-def _encoded(tag: str) -> str:
+def _add_urlencode_filter(tag: str) -> str:
     """Without `string`, a missing value would be no error, and the link would silently lack it."""
     value = expression_in(tag)
     if value in PREFERENCE_LINKS or _DECIDED_BY_AUTHOR.search(value):

@@ -100,7 +100,7 @@ class MarkdownPages:
         body = self._expansion.expand(translate_markdown(markdown))
         tokens = Tokens("".join((body, subject, *self._partials.values())))
         words = {name: tokens.hide(name) for name in ("title", "body", "foot")}
-        layout, remarks = self._layout(words, locale)
+        layout, remarks = self._fill_layout(words, locale)
         foot = self._html_foot(layout + body, locale)
         if foot and words["foot"] not in layout:
             body += f'<p style="margin: 32px 0 0; font-size: 13px">{foot}</p>'
@@ -122,12 +122,12 @@ class MarkdownPages:
         """A plain text that the author has written, with the foot that the HTML gets."""
         if self._required or _has_link(text):
             return text
-        address = self._address(text)
+        address = self._expand_missing_address(text)
         link = f"{_unsubscribe_word(locale)}: {{{{ unsubscribe_url }}}}"
         lines = "\n".join(filter(None, (link, address and text_from_html(address)[0].strip())))
         return f"{text.rstrip()}\n{_IF_OPTIONAL}\n--\n{lines}\n{{% endif %}}"
 
-    def _layout(self, words: Mapping[str, str], locale: str) -> tuple[str, list[str]]:
+    def _fill_layout(self, words: Mapping[str, str], locale: str) -> tuple[str, list[str]]:
         """The layout with `words` in its blocks, or a plain page and the reason for it."""
         blocks = {**words, "lang": locale, "foot": f"{{{{ super() }}}}{words['foot']}"}
         filled = "".join(f"{{% block {name} %}}{text}{{% endblock %}}" for name, text in blocks.items())
@@ -145,10 +145,12 @@ class MarkdownPages:
         if self._required:
             return ""
         link = f'<a href="{{{{ unsubscribe_url }}}}">{_unsubscribe_word(locale)}</a>'
-        lines = "<br>".join(filter(None, ("" if _has_link(page) else link, self._address(page))))
+        lines = "<br>".join(
+            filter(None, ("" if _has_link(page) else link, self._expand_missing_address(page)))
+        )
         return lines and f"{_IF_OPTIONAL}{_on_one_line(lines)}{{% endif %}}"
 
-    def _address(self, page: str) -> str:
+    def _expand_missing_address(self, page: str) -> str:
         """The company's postal address, unless the page shows it already."""
         address = self._expansion.expand(f'{{% include "{ADDRESS}" ignore missing %}}').strip()
         return "" if address in page else address

@@ -52,8 +52,8 @@ def joined(blocks: Sequence[Block]) -> list[Block]:
         if block.nesting < 0 and begun:
             at = begun.pop()
             done[at:] = _turned_inside_out(done[at:])
-        if len(done) > 1 and _continues(done[-2], done[-1]):
-            _extend(done[-2], done.pop())
+        if len(done) > 1 and _can_join_blocks(done[-2], done[-1]):
+            _extend_block(done[-2], done.pop())
     return done
 
 
@@ -68,13 +68,13 @@ def _turned_inside_out(enclosed: list[Block]) -> list[Block]:
     return [Block(elements[0].name, enclosed[0].first, enclosed[-1].last, inside, elements[0].start_tag)]
 
 
-def _continues(block: Block, following: Block) -> bool:
+def _can_join_blocks(block: Block, following: Block) -> bool:
     if block.name != following.name:
         return False
     return block.name in _LISTS or (block.name == "p" and block.last == following.first)
 
 
-def _extend(block: Block, following: Block) -> None:
+def _extend_block(block: Block, following: Block) -> None:
     if block.name == "p" and not _ends_line(block):
         block.inside.append("<br>")
     block.inside += following.inside

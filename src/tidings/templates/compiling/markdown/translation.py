@@ -85,7 +85,7 @@ class _Translator:
         # The brackets are punctuation, so that `**` beside a statement still begins or ends bold text.
         self._statement = re.compile(f"⸨{self._tokens.pattern.pattern}⸩")
         self._statements = re.compile(rf"(?:{self._statement.pattern}\s*+)++")
-        self._lines = self._hidden(source.replace("\r\n", "\n").replace("\r", "\n")).split("\n")
+        self._lines = self._hide_tags_and_signs(source.replace("\r\n", "\n").replace("\r", "\n")).split("\n")
         self._line = 0
         self._length = 0
 
@@ -93,13 +93,13 @@ class _Translator:
         parser = _Parser("js-default", {"maxNesting": MAX_DEPTH}).disable(_SURPRISING)
         ends = ["paragraph", "blockquote"]
         parser.block.ruler.before("table", "statements", self._read_statements, {"alt": ends})
-        blocks = self._blocks(iter(parser.parse("\n".join(self._lines))))
+        blocks = self._translate_blocks(iter(parser.parse("\n".join(self._lines))))
         html = "".join(block.html() for block in joined(blocks))
         return self._tokens.restore(self._statement.sub(lambda found: found[0][1:-1], html))
 
-    def _hidden(self, source: str) -> str:
+    def _hide_tags_and_signs(self, source: str) -> str:
         """The source with words for its tags, and for the signs that are not meant as Markdown."""
-        text = TAGS.sub(lambda tag: self._hide(tag[0]), source)
+        text = TAGS.sub(lambda tag: self._hide_tag(tag[0]), source)
         text = with_whole_targets(with_list_items(_BLANK.sub("", text)), self._tokens)
         pieces, at = [], 0
         for begin, end in bare_addresses(text):
@@ -108,9 +108,9 @@ class _Translator:
         text = _LITERAL.sub(self._hide_sign, "".join([*pieces, text[at:]]))
         return with_closed_bold(text, self._tokens)
 
-    def _hide(self, tag: str) -> str:
+    def _hide_tag(self, tag: str) -> str:
         if raw := _RAW.fullmatch(tag):
-            return raw[1]  # `_text` keeps its braces from beginning a tag
+            return raw[1]  # `_escape_text` keeps its braces from beginning a tag
         word = self._tokens.hide(tag)
         return word if tag.startswith("{{") else f"⸨{word}⸩"
 
@@ -131,7 +131,7 @@ class _Translator:
             state.line = line + 1
         return True
 
-    def _blocks(self, tokens: Iterator[Token]) -> list[Block]:
+    def _translate_blocks(self, tokens: Iterator[Token]) -> list[Block]:
         """The blocks up to the end of the element that is open."""
         blocks: list[Block] = []
         for token in tokens:
@@ -145,9 +145,16 @@ class _Translator:
             if token.type == "statements":
                 blocks += self._statement_blocks(token.content, lines, first)
             elif token.nesting:
-                blocks += self._element(token, self._blocks(tokens), lines, (first, last))
+                blocks += self._translate_element(token, self._translate_blocks(tokens), lines, (first, last))
             else:
-                blocks.append(Block(token.type, first, last, [lines + self._counted(self._leaf(token))]))
+                blocks.append(
+                    Block(
+                        token.type,
+                        first,
+                        last,
+                        [lines + self._count_toward_limit(self._translate_leaf(token))],
+                    )
+                )
         return blocks
 
     def _statement_blocks(self, hidden: str, lines: str, line: int) -> Iterator[Block]:
@@ -157,55 +164,59 @@ class _Translator:
             yield Block(name, line, line + 1, [lines + found[0]], nesting=nesting(tag))
             lines = ""
 
-    def _element(self, token: Token, children: list[Block], lines: str, span: tuple[int, int]) -> list[Block]:
+    def _translate_element(
+        self, token: Token, children: list[Block], lines: str, span: tuple[int, int]
+    ) -> list[Block]:
         """The block of an element, followed by the statements that only seem to be its last rows."""
         if token.tag == "tr" and self._statements.fullmatch(row := self._lines[span[0]].strip(" \t>|")):
             return list(self._statement_blocks(row, lines, span[0]))
         after = _cut_trailing_statements(children) if token.tag in {"tbody", "table"} else []
         inside = [child.html() for child in joined(children)]
-        start_tag = "" if token.hidden else self._counted(self._start_tag(token))
+        start_tag = "" if token.hidden else self._count_toward_limit(self._start_tag(token))
         if token.tag in JOINED:
             inside.insert(0, lines)
         else:
             start_tag = lines + start_tag
         return [Block("text" if token.hidden else token.tag, *span, inside, start_tag), *after]
 
-    def _leaf(self, token: Token) -> str:
+    def _translate_leaf(self, token: Token) -> str:
         if token.type == "hr":
             return "<hr>"
         if token.type == "fence":
             self._line += token.content.count("\n") + 1
-            return f"<pre>\n{_text(token.content)}</pre>"
+            return f"<pre>\n{_escape_text(token.content)}</pre>"
         inline = with_encoded_labels(with_bare_links(token.children or []), self._tokens)
-        return "".join(map(self._inline, inline))
+        return "".join(map(self._translate_inline_token, inline))
 
-    def _inline(self, token: Token) -> str:
+    def _translate_inline_token(self, token: Token) -> str:
         if token.type in {"softbreak", "hardbreak"}:
             self._line += 1
             return "<br>\n"
         if token.type == "code_inline":
-            return f"<code>{_text(token.content)}</code>"
+            return f"<code>{_escape_text(token.content)}</code>"
         if token.type == "image":
             token.attrs["alt"] = "".join(child.content for child in token.children or [])
         if not token.tag:
-            return _text(token.content)
+            return _escape_text(token.content)
         return f"</{token.tag}>" if token.nesting < 0 else self._start_tag(token)
 
     def _start_tag(self, token: Token) -> str:
         values = {
-            name: safe_target(str(value), self._tokens) if name in {"href", "src"} else _text(str(value))
+            name: safe_target(str(value), self._tokens)
+            if name in {"href", "src"}
+            else _escape_text(str(value))
             for name, value in token.attrs.items()
         }
         attributes = "".join(f' {name}="{value}"' for name, value in values.items())
         return f"<{token.tag}{attributes}>"
 
-    def _counted(self, html: str) -> str:
+    def _count_toward_limit(self, html: str) -> str:
         self._length += len(html)
         check_length(self._length)
         return html
 
 
-def _text(text: str) -> str:
+def _escape_text(text: str) -> str:
     """Escape a text. A brace that the author has escaped must not begin a tag."""
     return _BRACE.sub("&#123;", escape(text, quote=False).replace('"', "&quot;"))
 

@@ -27,7 +27,7 @@ class Attribute:
         if "." in name:  # a CSV file can have a column with this name, and JSON an object in an object
             self._value = f"coalesce({self._value}, users.attributes #> {add(name.split('.'), 'text[]')})"
         self.text = f"({self._value} #>> '{{}}')"
-        self.has_value = self._call("has_value")
+        self.has_value = self._build_call("has_value")
 
     def meets(self, condition: Condition) -> str:
         """Whether the attribute meets a condition. It can be null if it does not."""
@@ -42,8 +42,8 @@ class Attribute:
                 value = datetime.combine(now() - value, time.min if is_less else time.max, UTC)
         sign = "<" if is_less else ">"
         if isinstance(value, Decimal):
-            return f"{self._call('number_in')} {sign} {self._add(value, 'numeric')}"
-        return f"{self._call('time_in')} {sign} {self._add(value.replace(tzinfo=None), 'timestamp')}"
+            return f"{self._build_call('number_in')} {sign} {self._add(value, 'numeric')}"
+        return f"{self._build_call('time_in')} {sign} {self._add(value.replace(tzinfo=None), 'timestamp')}"
 
     def unreadable(self, condition: Condition) -> tuple[str, str] | None:
         """The kind of value that a condition expects, in words, and whether the attribute has another."""
@@ -62,7 +62,7 @@ class Attribute:
             is_unread = f"{self._reading} -> 'number' is null"
             return "a number", f"{is_text} and {is_unread} and {self.text} ~ {_OTHER_NUMBER}"
         parts = rf"regexp_split_to_array({self.text}, '\s*[,;|]\s*')"
-        return "a list of tags", f"{is_text} and {self._set(value.texts)} ?| {parts}"
+        return "a list of tags", f"{is_text} and {self._add_set_parameter(value.texts)} ?| {parts}"
 
     def misspelled(self, condition: Condition) -> tuple[str, str] | None:
         """Advice for a boolean or date that a condition compares as text, and whether it misses the value."""
@@ -73,21 +73,21 @@ class Attribute:
             if (meant := boolean_of(text)) is not None and meant not in value.booleans:
                 word = str(meant).lower()
                 advice = f'"{text}" is compared as text. Write {word}'
-                has_kind = f"{self._call('boolean_in')} is {word}"
+                has_kind = f"{self._build_call('boolean_in')} is {word}"
             elif not value.numbers and is_date(text):
                 advice = f'"{text}" is compared as text. Write a date as year-month-day, like "2026-11-20"'
-                has_kind = f"{self._call('time_in')} is not null"
+                has_kind = f"{self._build_call('time_in')} is not null"
             else:
                 continue
             return advice, f"{has_kind} and not ({self._is_one_of(value)}) is true"
         return None
 
     def _is_not(self, kind: str, function: str) -> tuple[str, str]:
-        return kind, f"{self.has_value} and {self._call(function)} is null"
+        return kind, f"{self.has_value} and {self._build_call(function)} is null"
 
     def _is_one_of(self, wanted: WantedValues) -> str:
-        texts = self._set(wanted.texts)
-        numbers = self._set(wanted.numbers)
+        texts = self._add_set_parameter(wanted.texts)
+        numbers = self._add_set_parameter(wanted.numbers)
         items = f"coalesce({self._reading} -> 'tags', {self._value})"
         ways = [
             f"{texts} ? {self.text}",
@@ -100,15 +100,16 @@ class Attribute:
             ways.append(f"case when jsonb_typeof({number}) = 'number' then {numbers} ? {key} end")
         if wanted.booleans:
             ways.append(
-                f"{self._call('boolean_in')} = any({self._add(sorted(wanted.booleans), 'boolean[]')})"
+                f"{self._build_call('boolean_in')} = any({self._add(sorted(wanted.booleans), 'boolean[]')})"
             )
         if wanted.days:
-            ways.append(f"{self._set(wanted.days)} ? to_char({self._call('time_in')}, 'YYYY-MM-DD')")
+            days = self._add_set_parameter(wanted.days)
+            ways.append(f"{days} ? to_char({self._build_call('time_in')}, 'YYYY-MM-DD')")
         return " or ".join(ways)
 
-    def _call(self, function: str) -> str:
+    def _build_call(self, function: str) -> str:
         return f"{function}({self._value}, {self._reading})"
 
-    def _set(self, values: Iterable[str]) -> str:
+    def _add_set_parameter(self, values: Iterable[str]) -> str:
         """An object with these keys. PostgreSQL finds a key without looking at each one."""
         return self._add(dict.fromkeys(values), "jsonb")

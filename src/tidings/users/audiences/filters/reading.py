@@ -64,53 +64,57 @@ class _Reader:
     def read(self, written: object, at: str, *, depth: int) -> Node | None:
         self._parts += 1
         if depth > MAX_DEPTH:
-            return self._refuse(at, f"A filter can have up to {MAX_DEPTH} levels. Save a part as an audience")
+            return self._record_fault(
+                at, f"A filter can have up to {MAX_DEPTH} levels. Save a part as an audience"
+            )
         if self._parts > MAX_PARTS:
             if self._parts == MAX_PARTS + 1:
-                self._refuse(at, f'A filter can have up to {MAX_PARTS} parts. Use "in" for lists of values')
+                self._record_fault(
+                    at, f'A filter can have up to {MAX_PARTS} parts. Use "in" for lists of values'
+                )
             return None
         if not isinstance(written, dict):
-            return self._refuse(at, f"Write a condition here, such as {EXAMPLE}")
+            return self._record_fault(at, f"Write a condition here, such as {EXAMPLE}")
         group = next((name for name in _GROUPS if name in written), None)
         if group is None:
-            return self._condition(written, at)
+            return self._read_condition(written, at)
         if len(written) > 1:
             others = ", ".join(f'"{name}"' for name in written if name != group)
-            return self._refuse(at, f'"{group}" must be alone. Move {others} into a separate filter')
-        return self._group(group, written[group], f"{at}.{group}", depth)
+            return self._record_fault(at, f'"{group}" must be alone. Move {others} into a separate filter')
+        return self._read_group(group, written[group], f"{at}.{group}", depth)
 
-    def _group(self, group: str, written: object, at: str, depth: int) -> Node | None:
+    def _read_group(self, group: str, written: object, at: str, depth: int) -> Node | None:
         if group == "not":
             part = self.read(written, at, depth=depth + 1)
             return None if part is None else Not(part)
         if not isinstance(written, list):
-            return self._refuse(at, f'"{group}" needs a list, such as [{EXAMPLE}]')
+            return self._record_fault(at, f'"{group}" needs a list, such as [{EXAMPLE}]')
         if group == "any" and not written:
-            return self._refuse(at, 'An empty "any" matches no users. Add a condition')
+            return self._record_fault(at, 'An empty "any" matches no users. Add a condition')
         parts = [self.read(part, f"{at}[{place}]", depth=depth + 1) for place, part in enumerate(written)]
         return Group(group == "all", tuple(part for part in parts if part is not None))
 
-    def _condition(self, written: Mapping[str, Any], at: str) -> Node | None:
+    def _read_condition(self, written: Mapping[str, Any], at: str) -> Node | None:
         if "field" not in written:
-            return self._refuse(at, _without_field(written))
+            return self._record_fault(at, _without_field(written))
         found = _field_of(written["field"])
         if isinstance(found, str):
-            return self._refuse(f"{at}.field", found)
+            return self._record_fault(f"{at}.field", found)
         field, attribute = found
         operators = [name for name in written if name != "field"]
         known = [name for name in operators if name in OPERATORS[field]]
         if len(operators) != 1 or not known:
-            return self._refuse(at, _wrong_operators(str(written["field"]), field, operators))
+            return self._record_fault(at, _wrong_operators(str(written["field"]), field, operators))
         operator = Operator(known[0])
         try:
             value = value_of(field, operator, written[operator])
         except ValueError as error:
-            return self._refuse(f"{at}.{operator}", str(error))
+            return self._record_fault(f"{at}.{operator}", str(error))
         return Condition(
             path=at, written=written, field=field, attribute=attribute, operator=operator, value=value
         )
 
-    def _refuse(self, at: str, message: str) -> Node | None:
+    def _record_fault(self, at: str, message: str) -> Node | None:
         """Record an error, and return None instead of a node."""
         self.faults.append(FieldFault(field=at, message=message))
         return None

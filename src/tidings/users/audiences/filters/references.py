@@ -24,13 +24,16 @@ def check_references(name: str | None, node: Node, known: Mapping[str, Node | No
         FieldFault(field=f"{condition.path}.{condition.operator}", message=message)
         for condition in conditions_in(node)
         for audience in condition.audiences
-        if (message := _fault(name, audience, known))
+        if (message := _find_reference_fault(name, audience, known))
     ]
     if faults:
         raise invalid_fields(faults)
     after = known if name is None else {**known, name: node}
     sizes: dict[str, int] = {}
-    changed = [_size(node, after, sizes), *(_size(one, after, sizes) for one in after.values() if one)]
+    changed = [
+        _count_conditions(node, after, sizes),
+        *(_count_conditions(one, after, sizes) for one in after.values() if one),
+    ]
     if max(changed) > MAX_CONDITIONS:
         message = f"A filter can have up to {MAX_CONDITIONS} conditions, including those of named audiences"
         raise invalid_fields([FieldFault(field="$.filter", message=message)])
@@ -43,7 +46,7 @@ def _check_levels(before: Mapping[str, Node | None], after: Mapping[str, Node | 
     old = dict[str, int]()
     new = dict[str, int]()
     for name in after:
-        if _levels(name, after, new) > max(MAX_LEVELS, _levels(name, before, old)):
+        if _count_levels(name, after, new) > max(MAX_LEVELS, _count_levels(name, before, old)):
             message = (
                 f"The audience {name} would have more than {MAX_LEVELS} levels, including those of named "
                 "audiences. Name fewer audiences inside one another"
@@ -51,7 +54,7 @@ def _check_levels(before: Mapping[str, Node | None], after: Mapping[str, Node | 
             raise invalid_fields([FieldFault(field="$.filter", message=message)])
 
 
-def _levels(name: str, known: Mapping[str, Node | None], levels: dict[str, int]) -> int:
+def _count_levels(name: str, known: Mapping[str, Node | None], levels: dict[str, int]) -> int:
     """The depth of an audience's filter, including named audiences. `levels` caches it by audience."""
     if name not in levels:
         node = known.get(name)
@@ -60,20 +63,20 @@ def _levels(name: str, known: Mapping[str, Node | None], levels: dict[str, int])
             own = condition.path.count(".")
             deepest = max(deepest, own)
             for audience in condition.audiences:
-                deepest = max(deepest, own + _levels(audience, known, levels))
+                deepest = max(deepest, own + _count_levels(audience, known, levels))
         levels[name] = deepest
     return levels[name]
 
 
-def _fault(name: str | None, audience: str, known: Mapping[str, Node | None]) -> str | None:
-    if audience == name or name in _reached(audience, known):
+def _find_reference_fault(name: str | None, audience: str, known: Mapping[str, Node | None]) -> str | None:
+    if audience == name or name in _find_dependencies(audience, known):
         return f"The audience {audience} depends on this one, so this one cannot depend on it"
     if audience not in known:
         return f"There is no audience {audience}. Add it first, with PUT /v1/audiences/{audience}"
     return None
 
 
-def _reached(audience: str, known: Mapping[str, Node | None]) -> set[str]:
+def _find_dependencies(audience: str, known: Mapping[str, Node | None]) -> set[str]:
     """All audiences that the filter of an audience names, directly or through other audiences."""
     reached: set[str] = set()
     waiting = [audience]
@@ -84,7 +87,7 @@ def _reached(audience: str, known: Mapping[str, Node | None]) -> set[str]:
     return reached
 
 
-def _size(node: Node, known: Mapping[str, Node | None], sizes: dict[str, int]) -> int:
+def _count_conditions(node: Node, known: Mapping[str, Node | None], sizes: dict[str, int]) -> int:
     """The number of conditions, including those of named audiences. `sizes` caches them by audience."""
     size = 0
     for condition in conditions_in(node):
@@ -92,6 +95,6 @@ def _size(node: Node, known: Mapping[str, Node | None], sizes: dict[str, int]) -
         for audience in condition.audiences:
             if audience not in sizes:
                 inner = known[audience]
-                sizes[audience] = 1 if inner is None else _size(inner, known, sizes)
+                sizes[audience] = 1 if inner is None else _count_conditions(inner, known, sizes)
             size += sizes[audience]
     return size

@@ -128,9 +128,9 @@ class _Compiler:
                 return f"({joined})" if parts else "true"
             case Condition():
                 # Without a value, a condition is not met, so that `not` matches such users.
-                return f"(({self._compared(node)}) is true)"
+                return f"(({self._compile_condition(node)}) is true)"
 
-    def _compared(self, condition: Condition) -> str:
+    def _compile_condition(self, condition: Condition) -> str:
         match condition.field:
             case Field.ATTRIBUTES:
                 return Attribute(condition.attribute, self._value).meets(condition)
@@ -141,15 +141,15 @@ class _Compiler:
             case Field.HAS:
                 return " or ".join(has_address(channel) for channel in condition.value)
             case Field.AUDIENCE | Field.BROADCAST:
-                return self._membership(condition)
-        return self._column(condition)
+                return self._compile_membership(condition)
+        return self._compile_column_condition(condition)
 
-    def _membership(self, condition: Condition) -> str:
+    def _compile_membership(self, condition: Condition) -> str:
         if condition.field is Field.BROADCAST:
             return _MEMBER.format(_RECEIVERS.format(self._value(condition.value, "uuid[]")))
-        return " or ".join(map(self._audience, condition.value))
+        return " or ".join(map(self._compile_audience, condition.value))
 
-    def _column(self, condition: Condition) -> str:
+    def _compile_column_condition(self, condition: Condition) -> str:
         if condition.field is Field.ONE_OFF:
             return IS_ONE_OFF if condition.value else f"not {IS_ONE_OFF}"
         column = f"users.{condition.field}"
@@ -170,7 +170,7 @@ class _Compiler:
         moment = now() - condition.value if in_days else condition.value
         return f"users.created_at {sign} {self._value(moment, 'timestamptz')}"
 
-    def _audience(self, audience: str) -> str:
+    def _compile_audience(self, audience: str) -> str:
         definition = self._definitions[audience]
         if definition.node:
             return self.sql(definition.node)

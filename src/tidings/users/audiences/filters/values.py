@@ -76,13 +76,17 @@ def value_of(field: Field, operator: Operator, written: Json) -> Json:
             _require(type(written) is int and abs(written) <= MAX_DAYS, message)
             return timedelta(days=written)
         case Operator.LESS | Operator.MORE:
-            return _bound(written, operator) if field is Field.ATTRIBUTES else _moment(written, operator)
+            return (
+                _parse_bound(written, operator)
+                if field is Field.ATTRIBUTES
+                else _parse_time(written, operator)
+            )
         case Operator.IS:
             _require(not isinstance(written, list), 'Write "in" instead of "is" for a list of values')
-            return _equal(field, [written])
+            return _parse_wanted_values(field, [written])
     fits = isinstance(written, list) and 1 <= len(written) <= MAX_VALUES
     _require(fits, f'"in" needs a list of 1 to {MAX_VALUES:,} values')
-    return _equal(field, written)
+    return _parse_wanted_values(field, written)
 
 
 def _require(holds: object, message: str) -> None:
@@ -90,32 +94,32 @@ def _require(holds: object, message: str) -> None:
         raise ValueError(message)
 
 
-def _equal(field: Field, written: Sequence[Json]) -> list[str] | WantedValues:
+def _parse_wanted_values(field: Field, written: Sequence[Json]) -> list[str] | WantedValues:
     _require(None not in written, 'null is not a value. For users without one, write "exists": false')
     if field is Field.ATTRIBUTES:
-        return _wanted(written)
+        return _parse_attribute_values(written)
     if field is Field.EXTERNAL_ID:
         written = normalize_input(written, list[ExternalId])
-    values = [_FORMS[field](_text(value)) for value in written]
+    values = [_FORMS[field](_require_text(value)) for value in written]
     if field in _ALIASES:
         return sorted({alias for value in values for alias in _ALIASES[field](value)})
     return values
 
 
-def _wanted(written: Sequence[Json]) -> WantedValues:
+def _parse_attribute_values(written: Sequence[Json]) -> WantedValues:
     texts = frozenset(
-        msgspec.json.encode(value).decode() if isinstance(value, bool | int | float) else _text(value)
+        msgspec.json.encode(value).decode() if isinstance(value, bool | int | float) else _require_text(value)
         for value in written
     )
     return WantedValues(
         texts=texts,
-        numbers=frozenset(_plain(Decimal(text)) for text in texts if _NUMBER.fullmatch(text)),
+        numbers=frozenset(_format_number(Decimal(text)) for text in texts if _NUMBER.fullmatch(text)),
         booleans=frozenset(text.lower() == "true" for text in texts if text.lower() in {"true", "false"}),
         days=frozenset(filter(_DATE.fullmatch, texts)),
     )
 
 
-def _plain(number: Decimal) -> str:
+def _format_number(number: Decimal) -> str:
     digits = f"{number or 0:f}"
     return digits.rstrip("0").removesuffix(".") if "." in digits else digits
 
@@ -128,7 +132,7 @@ def _same_zones(name: str) -> set[str]:
     return {name, usual, *(alias for alias, zone in aliases.items() if zone == usual)}
 
 
-def _text(value: object) -> str:
+def _require_text(value: object) -> str:
     if not isinstance(value, str) or len(value) > MAX_CHARACTERS:
         raise ValueError(f"Write a text of up to {MAX_CHARACTERS:,} characters")
     if "\0" in value:
@@ -136,19 +140,19 @@ def _text(value: object) -> str:
     return value
 
 
-def _channel(name: str) -> Channel:
+def _parse_channel(name: str) -> Channel:
     if name not in CHANNELS:
         raise ValueError(f"{name[:50]!r} is not a channel. Write one of {', '.join(CHANNELS)}")
     return Channel(name)
 
 
-def _audience(name: str) -> str:
+def _require_audience_id(name: str) -> str:
     if not is_slug(name):
         raise ValueError(f"{name[:50]!r} is not the id of an audience")
     return name
 
 
-def _broadcast(name: str) -> str:
+def _require_broadcast_id(name: str) -> str:
     if (found := uuid_of(name)) is None or str(found) != name:
         raise ValueError(f"{name[:50]!r} is not the id of a broadcast. Copy it from GET /v1/broadcasts")
     return name
@@ -159,9 +163,9 @@ _FORMS: Mapping[Field, Callable[[str], str]] = {
     Field.TIME_ZONE: lambda name: zone_named(name).key,
     Field.EXTERNAL_ID: str,
     Field.DOMAIN: normal_domain,
-    Field.HAS: _channel,
-    Field.AUDIENCE: _audience,
-    Field.BROADCAST: _broadcast,
+    Field.HAS: _parse_channel,
+    Field.AUDIENCE: _require_audience_id,
+    Field.BROADCAST: _require_broadcast_id,
 }
 _ALIASES: Mapping[Field, Callable[[str], set[str]]] = {
     Field.LOCALE: equivalent_tags,
@@ -169,15 +173,15 @@ _ALIASES: Mapping[Field, Callable[[str], set[str]]] = {
 }
 
 
-def _bound(written: object, operator: Operator) -> Decimal | datetime:
+def _parse_bound(written: object, operator: Operator) -> Decimal | datetime:
     if isinstance(written, int | float) and not isinstance(written, bool):
         return Decimal(repr(written))
     if isinstance(written, str) and _DATE.match(written):
-        return _moment(written, operator)
+        return _parse_time(written, operator)
     raise ValueError("Write a number, or a date such as 2026-11-20")
 
 
-def _moment(written: Json, operator: Operator) -> datetime:
+def _parse_time(written: Json, operator: Operator) -> datetime:
     """The time in a condition, in UTC. `more` than a date means from the next day on."""
     message = "Write a date such as 2026-11-20, or a time such as 2026-11-20T09:30:00Z"
     _require(isinstance(written, str) and _DATE.match(written), message)

@@ -143,7 +143,7 @@ def language_for(locale: str | None, accept_language: str) -> Language:
     For `pt-BR`, this is `pt`. If no language matches, it is English.
     """
     wanted = [*([locale] if locale else []), *_by_preference(accept_language)]
-    languages = _languages()
+    languages = _load_languages()
     return languages[negotiate_locale(wanted, list(languages), sep="-") or DEFAULT]
 
 
@@ -157,7 +157,7 @@ def named(category: Category, language: Language, locale: str | None) -> Categor
         if found is not None:
             words = category.translations[found]
             return msgspec.structs.replace(category, name=words.name, description=words.description)
-    before, after = (each.words.built_in.get(category.id) for each in (_languages()[DEFAULT], language))
+    before, after = (each.words.built_in.get(category.id) for each in (_load_languages()[DEFAULT], language))
     if before is None or after is None:
         return category
     return msgspec.structs.replace(
@@ -178,11 +178,11 @@ def filled(text: str, **values: object) -> str:
 def _by_preference(accept_language: str) -> list[str]:
     """The languages of an `Accept-Language` header (RFC 9110, section 12.5.4), best first."""
     weighed = [item.partition(";") for item in accept_language.split(",")[:MAX_ACCEPTED]]
-    named = [(tag.strip(), _weight(parameter)) for tag, _, parameter in weighed if tag.strip()]
+    named = [(tag.strip(), _parse_weight(parameter)) for tag, _, parameter in weighed if tag.strip()]
     return [tag for tag, weight in sorted(named, key=lambda pair: -pair[1]) if weight > 0]
 
 
-def _weight(parameter: str) -> float:
+def _parse_weight(parameter: str) -> float:
     name, _, value = parameter.strip().partition("=")
     try:
         return float(value) if name == "q" else 1.0
@@ -191,7 +191,7 @@ def _weight(parameter: str) -> float:
 
 
 @cache
-def _languages() -> Mapping[str, Language]:
+def _load_languages() -> Mapping[str, Language]:
     found = [entry for entry in files(__name__).iterdir() if entry.name.endswith(".toml")]
     return {
         tag: Language(

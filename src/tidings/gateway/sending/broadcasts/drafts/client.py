@@ -35,7 +35,7 @@ class HiddenTemplates:
         """Publish the next version, unless the newest one has the same content and partials."""
         with _errors_for_caller():
             answer = await self._http.call(
-                "PUT", _path(draft_id), body=source, headers=self._acting_as(actor)
+                "PUT", _build_template_path(draft_id), body=source, headers=self._acting_as(actor)
             )
             return answer.read(Template)
 
@@ -43,11 +43,11 @@ class HiddenTemplates:
         """The source of a version, by default the newest."""
         params = {"version": str(version)} if version else None
         with _errors_for_caller():
-            return await self._http.read(Template, _path(draft_id), params=params)
+            return await self._http.read(Template, _build_template_path(draft_id), params=params)
 
     async def render(self, preview: BroadcastPreview) -> Rendered:
         """Render an unsaved source, or a version."""
-        path = _path(preview.draft_id) if preview.draft_id else f"/templates/{_UNSAVED}"
+        path = _build_template_path(preview.draft_id) if preview.draft_id else f"/templates/{_UNSAVED}"
         request = RenderRequest(
             source=preview.source, version=preview.version, locale=preview.locale, variables=preview.variables
         )
@@ -56,14 +56,16 @@ class HiddenTemplates:
 
     async def remove(self, draft_id: UUID, *, actor: str) -> None:
         """Delete the template with all its versions, if it exists."""
-        await self._http.call("DELETE", _path(draft_id), headers=self._acting_as(actor), attempts=REPEATS)
+        await self._http.call(
+            "DELETE", _build_template_path(draft_id), headers=self._acting_as(actor), attempts=REPEATS
+        )
 
     def _acting_as(self, actor: str) -> dict[str, str]:
         scopes = (Scope.TEMPLATES_WRITE, HIDDEN_TEMPLATES_SCOPE)
         return {"Authorization": f"Bearer {self._tokens.sign('templates', scopes, on_behalf_of=actor)}"}
 
 
-def _path(draft_id: UUID) -> str:
+def _build_template_path(draft_id: UUID) -> str:
     return f"/templates/{template_id_of(draft_id)}"
 
 

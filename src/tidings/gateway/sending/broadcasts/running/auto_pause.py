@@ -52,9 +52,9 @@ class AutoPauser:
                     "audience and the notification before you continue, because failures will not pause the "
                     "broadcast again"
                 )
-                await self._pause(row["id"], because)
+                await self._pause_broadcast(row["id"], because)
 
-    async def _pause(self, broadcast_id: UUID, because: str) -> None:
+    async def _pause_broadcast(self, broadcast_id: UUID, because: str) -> None:
         """Pause a broadcast, unless it has nothing left to send."""
         async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             is_complete = await connection.fetchval(_LOCK, broadcast_id)

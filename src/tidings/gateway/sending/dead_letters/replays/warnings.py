@@ -64,8 +64,8 @@ class ReplayChecker:
         if not count:
             return []
         message = (
-            f"{_counted(count, len(found))} would go to an address that the user no longer has. To send to "
-            "the current addresses, set `to_current_address`"
+            f"{_format_dead_letter_count(count, len(found))} would go to an address that the user no "
+            "longer has. To send to the current addresses, set `to_current_address`"
         )
         return [RequestWarning(code=OUTDATED_ADDRESS, field="$.to_current_address", message=message)]
 
@@ -76,8 +76,9 @@ class ReplayChecker:
         if not count:
             return []
         message = (
-            f"{_counted(count, len(found))} with the reason {Reason.OUTCOME_UNKNOWN} may have arrived, so a "
-            "replay can be a duplicate. To decide for each reason separately, filter by `reason`"
+            f"{_format_dead_letter_count(count, len(found))} with the reason {Reason.OUTCOME_UNKNOWN} "
+            "may have arrived, so a replay can be a duplicate. To decide for each reason separately, filter "
+            "by `reason`"
         )
         return [RequestWarning(code=MAY_HAVE_ARRIVED, field="$.filter", message=message)]
 
@@ -92,7 +93,7 @@ class ReplayChecker:
         return []
 
 
-def _counted(count: int, checked: int) -> str:
+def _format_dead_letter_count(count: int, checked: int) -> str:
     return f"{'At least ' if checked == MAX_CHECKED else ''}{count:,} dead letter{'' if count == 1 else 's'}"
 
 

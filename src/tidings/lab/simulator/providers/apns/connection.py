@@ -96,20 +96,20 @@ class ApnsConnection(asyncio.Protocol):
                     self._requests[stream].body += data
             case h2.events.StreamEnded(stream_id=int(stream)):
                 if stream in self._requests:
-                    self._start(stream, self._requests.pop(stream))
+                    self._start_request(stream, self._requests.pop(stream))
             case h2.events.StreamReset(stream_id=int(stream)):
                 self._requests.pop(stream, None)
             case h2.events.ConnectionTerminated():
                 self._transport.close()
 
-    def _start(self, stream: int, request: _Request) -> None:
+    def _start_request(self, stream: int, request: _Request) -> None:
         if self._last is not None and stream > self._last:
             return  # the client was told that later requests are ignored
-        task = asyncio.get_running_loop().create_task(self._serve(stream, request))
+        task = asyncio.get_running_loop().create_task(self._serve_request(stream, request))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _serve(self, stream: int, request: _Request) -> None:
+    async def _serve_request(self, stream: int, request: _Request) -> None:
         answer = await self._responder(request.headers, bytes(request.body))
         if answer is ConnectionEnd.ABORT:
             self.abort()
@@ -118,15 +118,15 @@ class ApnsConnection(asyncio.Protocol):
                 # After its own GOAWAY, the library would send nothing more.
                 self._last = self._h2.highest_inbound_stream_id
                 self._transport.write(GoAwayFrame(0, last_stream_id=self._last).serialize())
-                self._linger(GRACE_SECONDS)
+                self._schedule_close(GRACE_SECONDS)
             self._send_response(stream, answer)
         else:
             last = stream if answer is ConnectionEnd.GOAWAY_PROCESSED else self._last_responded_stream
             self._h2.close_connection(last_stream_id=last)
             self._flush()
-            self._linger(LINGER_SECONDS)
+            self._schedule_close(LINGER_SECONDS)
 
-    def _linger(self, seconds: float) -> None:
+    def _schedule_close(self, seconds: float) -> None:
         # If unread requests are left when the connection closes, the system discards data that the client has
         # not read yet.
         asyncio.get_running_loop().call_later(seconds, self._transport.close)

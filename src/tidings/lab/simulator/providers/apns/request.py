@@ -102,7 +102,7 @@ def check(headers: Mapping[str, str], body: bytes, key: ec.EllipticCurvePublicKe
     token = device_of(headers.get(":path", ""))
     key_id = _check_provider(headers.get("authorization", ""), key)
     _check_headers(headers)
-    payload = _payload(body)
+    payload = _parse_payload(body)
     _check_device(token, headers["apns-topic"], is_development=key_id == DEVELOPMENT_KEY_ID)
     sent = {name: value for name, value in headers.items() if name.startswith("apns-")}
     name = headers.get("apns-id") or str(uuid4()).upper()
@@ -159,7 +159,7 @@ def _check_headers(headers: Mapping[str, str]) -> None:
             raise ApnsRejection(400, reason)
 
 
-def _payload(body: bytes) -> dict[str, Any]:
+def _parse_payload(body: bytes) -> dict[str, Any]:
     if len(body) > MAX_PAYLOAD_BYTES:
         raise ApnsRejection(413, "PayloadTooLarge")
     try:

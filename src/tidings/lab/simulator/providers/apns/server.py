@@ -101,7 +101,7 @@ async def _handle_request(
             return end
         push = check(headers, body, key)
     except ApnsRejection as refused:
-        return _refusal(refused, headers.get("apns-id"))
+        return _build_error_response(refused, headers.get("apns-id"))
     pushes.add(push)
     if fault is not None and fault.drop_response:
         return ConnectionEnd.ABORT
@@ -112,7 +112,7 @@ async def _handle_request(
     )
 
 
-def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsResponse:
+def _build_error_response(refused: ApnsRejection, apns_id: str | None) -> ApnsResponse:
     headers = {"apns-id": apns_id or str(uuid4()).upper(), "content-type": "application/json"}
     if refused.retry_after is not None:
         headers["retry-after"] = str(refused.retry_after)

@@ -47,7 +47,7 @@ async def signed_body(request: Request[Any, Any, Any], *, service: str) -> bytes
         NotSigned: the signature is invalid, with AWS's name and text.
     """
     body = await request.body()
-    authorization = _first(request, "authorization")
+    authorization = _read_first_value(request, "authorization")
     if not authorization:
         raise NotSigned("MissingAuthenticationTokenException", "Missing Authentication Token")
     found = _AUTHORIZATION.fullmatch(authorization)
@@ -58,31 +58,31 @@ async def signed_body(request: Request[Any, Any, Any], *, service: str) -> bytes
         )
         raise NotSigned("IncompleteSignatureException", message)
     # A session token belongs to temporary credentials, and this key is not temporary.
-    if found["key"] != ACCESS_KEY_ID or _first(request, "x-amz-security-token"):
+    if found["key"] != ACCESS_KEY_ID or _read_first_value(request, "x-amz-security-token"):
         message = "The security token included in the request is invalid."
         raise NotSigned("UnrecognizedClientException", message)
     if found["service"] != service:
         message = f"Credential should be scoped to correct service: '{service}'."
         raise NotSigned("InvalidSignatureException", message)
-    _check_date(_first(request, "x-amz-date"), found["date"])
+    _check_date(_read_first_value(request, "x-amz-date"), found["date"])
     signed = found["headers"].split(";")
     _check_signed_headers(request, signed)
     scope = f"{found['date']}/{found['region']}/{service}/aws4_request"
-    expected = _signature(request, body, signed, scope)
+    expected = _compute_signature(request, body, signed, scope)
     if not hmac.compare_digest(expected, found["signature"]):
         raise NotSigned("InvalidSignatureException", _MISMATCH)
     return body
 
 
-def _values(request: Request[Any, Any, Any], name: str) -> list[str]:
+def _read_header_values(request: Request[Any, Any, Any], name: str) -> list[str]:
     """The values of a header, in order."""
     found = (value for key, value in request.scope["headers"] if key.lower() == name.encode())
     return [" ".join(value.decode("utf-8", "replace").split()) for value in found]
 
 
-def _first(request: Request[Any, Any, Any], name: str) -> str:
+def _read_first_value(request: Request[Any, Any, Any], name: str) -> str:
     """The first value of a header; empty if there is none."""
-    return next(iter(_values(request, name)), "")
+    return next(iter(_read_header_values(request, name)), "")
 
 
 def _check_date(stamp: str, scope_date: str) -> None:
@@ -114,7 +114,9 @@ def _check_signed_headers(request: Request[Any, Any, Any], signed: Sequence[str]
         raise NotSigned("InvalidSignatureException", message)
 
 
-def _signature(request: Request[Any, Any, Any], body: bytes, signed: Sequence[str], scope: str) -> str:
+def _compute_signature(
+    request: Request[Any, Any, Any], body: bytes, signed: Sequence[str], scope: str
+) -> str:
     pairs = parse_qsl(request.scope["query_string"].decode("latin-1"), keep_blank_values=True)
     encoded = sorted((quote(name, safe="-_.~"), quote(value, safe="-_.~")) for name, value in pairs)
     canonical = "\n".join(
@@ -123,14 +125,14 @@ def _signature(request: Request[Any, Any, Any], body: bytes, signed: Sequence[st
             # Every service except S3 encodes the segments of the path a second time.
             quote(request.scope["raw_path"].decode("latin-1"), safe="/-_.~"),
             "&".join(f"{name}={value}" for name, value in encoded),
-            *(f"{name}:{','.join(_values(request, name))}" for name in signed),
+            *(f"{name}:{','.join(_read_header_values(request, name))}" for name in signed),
             "",
             ";".join(signed),
             hashlib.sha256(body).hexdigest(),
         ]
     )
     digest = hashlib.sha256(canonical.encode()).hexdigest()
-    to_sign = "\n".join([ALGORITHM, _first(request, "x-amz-date"), scope, digest])
+    to_sign = "\n".join([ALGORITHM, _read_first_value(request, "x-amz-date"), scope, digest])
     key = f"AWS4{SECRET_ACCESS_KEY}".encode()
     for part in scope.split("/"):
         key = hmac.digest(key, part.encode(), "sha256")

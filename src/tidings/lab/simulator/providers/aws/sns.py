@@ -92,7 +92,7 @@ class Sns:
             "To confirm the subscription, visit the SubscribeURL included in this message.",
             "SubscribeURL": f"{self._own_url}/sns/?{query}",
         }
-        return self._posting(fields, _CONFIRMATION)
+        return self._build_signed_posting(fields, _CONFIRMATION)
 
     def confirm(self, topic_arn: str, token: str) -> bool:
         """Whether the token belongs to the topic. If so, notifications are sent from now on."""
@@ -116,9 +116,9 @@ class Sns:
             "Message": msgspec.json.encode(content).decode(),
             "UnsubscribeURL": f"{self._own_url}/sns/?Action=Unsubscribe&SubscriptionArn={topic_arn}:1",
         }
-        return self._posting(fields, _NOTIFICATION)
+        return self._build_signed_posting(fields, _NOTIFICATION)
 
-    def _posting(self, fields: Mapping[str, str], signed: tuple[str, ...]) -> EventPosting:
+    def _build_signed_posting(self, fields: Mapping[str, str], signed: tuple[str, ...]) -> EventPosting:
         whole = {**fields, "Timestamp": zulu(now())}
         to_sign = "".join(f"{name}\n{whole[name]}\n" for name in signed if name in whole)
         signature = self._key.sign(to_sign.encode(), padding.PKCS1v15(), hashes.SHA256())
@@ -157,11 +157,13 @@ async def confirm(
 ) -> Response[str]:
     """ConfirmSubscription, which the SubscribeURL of the confirmation calls."""
     if action != "ConfirmSubscription" or not sns.confirm(topic_arn, token):
-        return _xml(400, "<ErrorResponse", "<Error><Code>InvalidParameter</Code></Error></ErrorResponse>")
+        return _build_xml_response(
+            400, "<ErrorResponse", "<Error><Code>InvalidParameter</Code></Error></ErrorResponse>"
+        )
     result = f"<SubscriptionArn>{topic_arn}:{uuid4()}</SubscriptionArn>"
     end = f"<ConfirmSubscriptionResult>{result}</ConfirmSubscriptionResult></ConfirmSubscriptionResponse>"
-    return _xml(200, "<ConfirmSubscriptionResponse", end)
+    return _build_xml_response(200, "<ConfirmSubscriptionResponse", end)
 
 
-def _xml(status: int, start: str, rest: str) -> Response[str]:
+def _build_xml_response(status: int, start: str, rest: str) -> Response[str]:
     return Response(f'{start} xmlns="{_XMLNS}">{rest}', status_code=status, media_type="text/xml")

@@ -175,7 +175,7 @@ async def operate(
     if operation != "SendTextMessage":
         return json_reply(200, answer(operation, body, opt_outs)).response()
     asked = read(body, SendTextMessage)
-    _check(asked, opt_outs)
+    _check_message(asked, opt_outs)
     sms = ArrivedSms(
         provider="aws-sms",
         sender=asked.origination_identity or OWN_NUMBER,
@@ -197,7 +197,7 @@ async def operate(
     )
 
 
-def _check(asked: SendTextMessage, opt_outs: OptOuts) -> None:
+def _check_message(asked: SendTextMessage, opt_outs: OptOuts) -> None:
     phone = asked.destination_phone_number
     if asked.message_body is None:
         raise aws_sms_error("ValidationException", Reason="MISSING_PARAMETER")
@@ -222,11 +222,11 @@ def _fault_error(fault: AwsSmsFault, status: int) -> ApiError:
     return aws_sms_error(name, status=status, headers=wait_header(fault.retry_after), **more)
 
 
-def _refusal(status: int, text: str) -> ApiError:
+def _build_status_error(status: int, text: str) -> ApiError:
     return aws_sms_error(_BY_STATUS.get(status, "ValidationException"), text, status=status)
 
 
-aws_sms_routes = provider_api("/aws-sms", [operate], _refusal)
+aws_sms_routes = provider_api("/aws-sms", [operate], _build_status_error)
 
 
 def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
@@ -244,13 +244,13 @@ def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
             search = read(body, OptedOutNumbers)
             _check_list(search.opt_out_list_name)
             phones = search.opted_out_numbers or blocked
-            return {**_LIST, "OptedOutNumbers": [_entry(blocked, phone) for phone in phones]}
+            return {**_LIST, "OptedOutNumbers": [_describe_opt_out(blocked, phone) for phone in phones]}
         case "PutOptedOutNumber" | "DeleteOptedOutNumber":
             asked = read(body, OptedOutNumber)
             _check_list(asked.opt_out_list_name)
             if operation == "PutOptedOutNumber":
                 blocked.setdefault(asked.opted_out_number, now())
-            entry = _entry(blocked, asked.opted_out_number)
+            entry = _describe_opt_out(blocked, asked.opted_out_number)
             if operation == "DeleteOptedOutNumber":
                 del blocked[asked.opted_out_number]
             return {**_LIST, **entry}
@@ -266,7 +266,7 @@ def _not_found(kind: str, name: str) -> Exception:
     return aws_sms_error("ResourceNotFoundException", ResourceType=kind, ResourceId=name)
 
 
-def _entry(blocked: Mapping[str, datetime], phone: str) -> dict[str, Any]:
+def _describe_opt_out(blocked: Mapping[str, datetime], phone: str) -> dict[str, Any]:
     if phone not in blocked:
         raise _not_found("opted-out-number", phone)
     since = int(blocked[phone].timestamp())

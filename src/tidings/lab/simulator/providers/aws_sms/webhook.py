@@ -38,8 +38,8 @@ def aws_sms_events(sms: ArrivedSms, sns: Sns) -> Iterator[SmsEvent]:
     """The events after a message was accepted. Only the last one is final."""
     pending = ("PENDING", "Message is in progress")
     for status, text in (pending, _STATUSES[outcome_of(sms.to)]):
-        content = _content(sms, status, text)
-        yield _event(sns, content, kind=content["eventType"], phone=sms.to, reference=sms.reference)
+        content = _build_status_content(sms, status, text)
+        yield _build_event(sns, content, kind=content["eventType"], phone=sms.to, reference=sms.reference)
 
 
 def aws_sms_reply(reply: SmsReply, opt_outs: OptOuts, sns: Sns) -> SmsEvent:
@@ -53,10 +53,10 @@ def aws_sms_reply(reply: SmsReply, opt_outs: OptOuts, sns: Sns) -> SmsEvent:
         "inboundMessageId": str(UUID(reply.reference)),
         "previousPublishedMessageId": reply.answers.reference,
     }
-    return _event(sns, content, kind="received", phone=reply.phone, reference=reply.reference)
+    return _build_event(sns, content, kind="received", phone=reply.phone, reference=reply.reference)
 
 
-def _event(sns: Sns, content: Mapping[str, Any], *, kind: str, phone: str, reference: str) -> SmsEvent:
+def _build_event(sns: Sns, content: Mapping[str, Any], *, kind: str, phone: str, reference: str) -> SmsEvent:
     message_id = uuid4()
 
     def prepare(target: EventTarget | None) -> tuple[str, EventPosting] | None:
@@ -67,19 +67,19 @@ def _event(sns: Sns, content: Mapping[str, Any], *, kind: str, phone: str, refer
     return SmsEvent(provider="aws-sms", kind=kind, phone=phone, reference=reference, prepare=prepare)
 
 
-def _content(sms: ArrivedSms, status: str, text: str) -> dict[str, Any]:
+def _build_status_content(sms: ArrivedSms, status: str, text: str) -> dict[str, Any]:
     arrived = parts_of(sms.text)
     count = len(arrived.parts)
     return {
         "eventType": f"TEXT_{status}",
         "eventVersion": "1.0",
-        "eventTimestamp": _milliseconds(now()),
+        "eventTimestamp": _convert_to_milliseconds(now()),
         "isFinal": status != "PENDING",
         "originationPhoneNumber": sms.sender,
         "destinationPhoneNumber": sms.to,
         "isInternationalSend": False,
         "messageId": sms.reference,
-        "messageRequestTimestamp": _milliseconds(sms.received_at),
+        "messageRequestTimestamp": _convert_to_milliseconds(sms.received_at),
         "messageEncoding": "GSM" if arrived.encoding == "GSM-7" else "Unicode",
         "messageType": "TRANSACTIONAL",
         "messageStatus": status,
@@ -91,5 +91,5 @@ def _content(sms: ArrivedSms, status: str, text: str) -> dict[str, Any]:
     }
 
 
-def _milliseconds(moment: datetime) -> int:
+def _convert_to_milliseconds(moment: datetime) -> int:
     return int(moment.timestamp() * 1000)

@@ -71,16 +71,16 @@ class _Message(msgspec.Struct, frozen=True):
     allowed_mentions: _AllowedMentions | None = None
 
 
-def _error(status: int, code: int = 0, message: str | None = None, **more: object) -> ApiError:
+def _build_error(status: int, code: int = 0, message: str | None = None, **more: object) -> ApiError:
     body = {"message": message or f"{status}: {phrase(status)}", "code": code, **more}
     return ApiError(json_reply(status, body))
 
 
-def _invalid(path: str, words: str) -> ApiError:
+def _build_validation_error(path: str, words: str) -> ApiError:
     errors: dict[str, object] = {"_errors": [{"code": "BASE_TYPE_INVALID", "message": words}]}
     for name in reversed(path.split(".") if path else []):
         errors = {name: errors}
-    return _error(400, 50035, "Invalid Form Body", errors=errors)
+    return _build_error(400, 50035, "Invalid Form Body", errors=errors)
 
 
 def _in_version(request: Request[Any, Any, Any], error: ApiError) -> Response[bytes]:
@@ -96,7 +96,7 @@ def _in_version(request: Request[Any, Any, Any], error: ApiError) -> Response[by
     return json_reply(error.reply.status, invalid or body, headers).response()
 
 
-def _throttle(wait: float) -> ApiError:
+def _build_rate_limit_error(wait: float) -> ApiError:
     body = {"message": "You are being rate limited.", "retry_after": round(wait, 3), "global": False}
     headers = {
         "Retry-After": str(math.ceil(wait)),
@@ -110,20 +110,22 @@ def _throttle(wait: float) -> ApiError:
     return ApiError(json_reply(429, body, headers))
 
 
-def _refuse(fault: DiscordFault, status: int) -> ApiError:
+def _build_fault_error(fault: DiscordFault, status: int) -> ApiError:
     if fault.gone:
-        return _error(404, 10015, "Unknown Webhook")
+        return _build_error(404, 10015, "Unknown Webhook")
     if fault.error is not None:
-        return _error(status, fault.error)
+        return _build_error(status, fault.error)
     if status == HTTPStatus.TOO_MANY_REQUESTS:
-        return _throttle(1 if fault.retry_after is None else fault.retry_after)
+        return _build_rate_limit_error(1 if fault.retry_after is None else fault.retry_after)
     if status == HTTPStatus.BAD_REQUEST:
-        return _invalid("", "Rejected by a fault")
+        return _build_validation_error("", "Rejected by a fault")
     body = {"message": f"{status}: {phrase(status)}", "code": 0}
     return ApiError(json_reply(status, body, wait_header(fault.retry_after)))
 
 
-_SERVICE = ChatService(provider="discord", fault=DiscordFault, refuse=_refuse, throttle=_throttle)
+_SERVICE = ChatService(
+    provider="discord", fault=DiscordFault, refuse=_build_fault_error, throttle=_build_rate_limit_error
+)
 
 
 @post(
@@ -143,22 +145,22 @@ async def send(
 ) -> Response[bytes]:
     """Post a message. Without `wait`, the response is empty. Buttons need `with_components`."""
     body = await request.body()
-    message = _read(body)
+    message = _parse_message(body)
     rows = message.components if with_components else []
     # Mentions in embeds notify no one. By default, a webhook only notifies users.
     allowed = message.allowed_mentions.parse if message.allowed_mentions else ["users"]
     display = Display(
-        list(_paragraphs(message)),
+        list(_render_paragraphs(message)),
         [ChatLink(button.label, button.url) for row in rows for button in row.components],
         [found[0] for found in _MENTION.finditer(message.content or "") if found.lastgroup in allowed],
     )
     if not display.paragraphs and not display.buttons:
-        raise _error(400, 50006, "Cannot send an empty message")
+        raise _build_error(400, 50006, "Cannot send an empty message")
 
     def accept(message_id: int) -> Reply:
         if not wait:
             return Reply(204, b"", media_type="text/plain")
-        return json_reply(200, _created(message_id, str(webhook_id), message, display))
+        return json_reply(200, _describe_created_message(message_id, str(webhook_id), message, display))
 
     return await responder.serve(
         request,
@@ -171,20 +173,20 @@ async def send(
     )
 
 
-def _read(body: bytes) -> _Message:
+def _parse_message(body: bytes) -> _Message:
     try:
         message = read_json(body, _Message)
     except UnreadableBody as error:
-        raise _error(400, 50109, "The request body contains invalid JSON.") from error
+        raise _build_error(400, 50109, "The request body contains invalid JSON.") from error
     except MisshapenBody as error:
-        raise _invalid(error.path, error.words) from error
+        raise _build_validation_error(error.path, error.words) from error
     length = sum(len(embed.title or "") + len(embed.description or "") for embed in message.embeds)
     if length > _MAX_IN_EMBEDS:
-        raise _invalid("embeds", f"Embed size exceeds maximum size of {_MAX_IN_EMBEDS}")
+        raise _build_validation_error("embeds", f"Embed size exceeds maximum size of {_MAX_IN_EMBEDS}")
     return message
 
 
-def _paragraphs(message: _Message) -> Iterator[Paragraph]:
+def _render_paragraphs(message: _Message) -> Iterator[Paragraph]:
     if message.content and message.content.strip():
         yield Paragraph(read_markup(message.content, _MARKUP))
     for embed in message.embeds:
@@ -195,7 +197,9 @@ def _paragraphs(message: _Message) -> Iterator[Paragraph]:
             yield Paragraph(read_markup(embed.description, _MARKUP))
 
 
-def _created(message_id: int, webhook_id: str, message: _Message, display: Display) -> dict[str, object]:
+def _describe_created_message(
+    message_id: int, webhook_id: str, message: _Message, display: Display
+) -> dict[str, object]:
     return {
         "id": str(message_id),
         "type": 0,
@@ -223,4 +227,4 @@ def _created(message_id: int, webhook_id: str, message: _Message, display: Displ
     }
 
 
-discord_routes = chat_api("discord/api", [send], lambda status, _: _error(status))
+discord_routes = chat_api("discord/api", [send], lambda status, _: _build_error(status))

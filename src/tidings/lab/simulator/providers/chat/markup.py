@@ -25,10 +25,10 @@ def read_markup(text: str, markup: re.Pattern[str]) -> list[Piece]:
     The groups of `markup` are named after the kinds of pieces. A link is a `url`, or a `target` with an
     optional `label`. Markup inside other markup is not read.
     """
-    return [piece for piece in _pieces(text, markup) if piece.text]
+    return [piece for piece in _split_at_markup(text, markup) if piece.text]
 
 
-def _pieces(text: str, markup: re.Pattern[str]) -> Iterator[Piece]:
+def _split_at_markup(text: str, markup: re.Pattern[str]) -> Iterator[Piece]:
     end = 0
     for found in markup.finditer(text):
         yield Piece(text[end : found.start()])

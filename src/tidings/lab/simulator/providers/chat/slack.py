@@ -130,20 +130,24 @@ class _Message(msgspec.Struct, frozen=True):
     blocks: Annotated[list[_Block], Meta(max_length=50)] = []
 
 
-def _error(status: int, code: str | None = None, retry_after: int | None = None) -> ApiError:
+def _build_error(status: int, code: str | None = None, retry_after: int | None = None) -> ApiError:
     body = code or _ERRORS.get(status, "rollup_error")
     return ApiError(Reply(status, body.encode(), wait_header(retry_after), "text/plain"))
 
 
-def _refuse(fault: SlackFault, status: int) -> ApiError:
-    return _error(404, "no_service") if fault.gone else _error(status, fault.error, fault.retry_after)
+def _build_fault_error(fault: SlackFault, status: int) -> ApiError:
+    return (
+        _build_error(404, "no_service")
+        if fault.gone
+        else _build_error(status, fault.error, fault.retry_after)
+    )
 
 
 _SERVICE = ChatService(
     provider="slack",
     fault=SlackFault,
-    refuse=_refuse,
-    throttle=lambda wait: _error(429, retry_after=math.ceil(wait)),
+    refuse=_build_fault_error,
+    throttle=lambda wait: _build_error(429, retry_after=math.ceil(wait)),
 )
 
 
@@ -159,32 +163,32 @@ async def send(request: Request[Any, Any, Any], responder: NamedDependency[ChatR
     return await responder.serve(
         request,
         _SERVICE,
-        display=_display(_read(body)),
+        display=_render_message(_parse_message(body)),
         message=msgspec.json.decode(body),
         accept=lambda _: Reply(200, b"ok", media_type="text/plain"),
         limits=_LIMITS,
     )
 
 
-def _read(body: bytes) -> _Message:
+def _parse_message(body: bytes) -> _Message:
     try:
         message = read_json(body, _Message)
     except UnreadableBody as error:
-        raise _error(HTTPStatus.BAD_REQUEST) from error
+        raise _build_error(HTTPStatus.BAD_REQUEST) from error
     except MisshapenBody as error:
-        raise _error(400, "invalid_blocks" if error.path.startswith("blocks") else None) from error
+        raise _build_error(400, "invalid_blocks" if error.path.startswith("blocks") else None) from error
     if not message.text and not message.blocks:
-        raise _error(400, "no_text")
+        raise _build_error(400, "no_text")
     return message
 
 
-def _display(message: _Message) -> Display:
+def _render_message(message: _Message) -> Display:
     # If there are blocks, `text` only appears in notifications. Its mentions still count.
-    text = _paragraph(message.text[:_LONGEST_TEXT], _MRKDWN if message.mrkdwn else _WITHOUT_MRKDWN)
-    shown = [paragraph for block in message.blocks for paragraph in _paragraphs(block)]
+    text = _parse_paragraph(message.text[:_LONGEST_TEXT], _MRKDWN if message.mrkdwn else _WITHOUT_MRKDWN)
+    shown = [paragraph for block in message.blocks for paragraph in _render_block(block)]
     mentions = [one.text for paragraph in [text, *shown] for one in paragraph.pieces if one.kind == "mention"]
     buttons = [
-        ChatLink(_unescape(button.text.text), button.url)
+        ChatLink(_unescape_entities(button.text.text), button.url)
         for block in message.blocks
         for button in (block.elements if isinstance(block, _Actions) else [getattr(block, "accessory", None)])
         if button
@@ -192,10 +196,10 @@ def _display(message: _Message) -> Display:
     return Display(shown if message.blocks else [text], buttons, list(dict.fromkeys(mentions)))
 
 
-def _paragraphs(block: _Block) -> Iterator[Paragraph]:
+def _render_block(block: _Block) -> Iterator[Paragraph]:
     match block:
         case _Header(text=text):
-            yield Paragraph([Piece(_unescape(text.text))], is_heading=True)
+            yield Paragraph([Piece(_unescape_entities(text.text))], is_heading=True)
         case _Section(text=text):
             yield _text_object(text)
         case _Context(elements=texts):
@@ -206,25 +210,25 @@ def _paragraphs(block: _Block) -> Iterator[Paragraph]:
 
 def _text_object(text: _Text) -> Paragraph:
     if text.type == "plain_text":
-        return Paragraph([Piece(_unescape(text.text))])
+        return Paragraph([Piece(_unescape_entities(text.text))])
     # Unless the text is verbatim, Slack turns the names of groups into mentions.
     source = text.text if text.verbatim else _BARE_MENTION.sub(lambda name: f"<!{name[0][1:]}>", text.text)
-    return _paragraph(source, _MRKDWN)
+    return _parse_paragraph(source, _MRKDWN)
 
 
-def _paragraph(source: str, markup: re.Pattern[str]) -> Paragraph:
+def _parse_paragraph(source: str, markup: re.Pattern[str]) -> Paragraph:
     return Paragraph(
         [
             Piece(f"@{one.text[1:]}", "mention")
             if one.kind == "mention"
-            else Piece(_unescape(one.text), one.kind, one.url and _unescape(one.url))
+            else Piece(_unescape_entities(one.text), one.kind, one.url and _unescape_entities(one.url))
             for one in read_markup(source, markup)
         ]
     )
 
 
-def _unescape(text: str) -> str:
+def _unescape_entities(text: str) -> str:
     return text.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
 
 
-slack_routes = chat_api("slack", [send], lambda status, _: _error(status, "invalid_payload"))
+slack_routes = chat_api("slack", [send], lambda status, _: _build_error(status, "invalid_payload"))

@@ -88,16 +88,20 @@ class _Message(msgspec.Struct, frozen=True):
     attachments: Annotated[list[_Attachment], Meta(min_length=1)]
 
 
-def _error(status: int, code: str | None = None, retry_after: int | None = None) -> ApiError:
+def _build_error(status: int, code: str | None = None, retry_after: int | None = None) -> ApiError:
     error = {"code": code or phrase(status).replace(" ", ""), "message": phrase(status)}
     return ApiError(json_reply(status, {"error": error}, wait_header(retry_after)))
 
 
-def _refuse(fault: TeamsFault, status: int) -> ApiError:
-    return _error(404, "WorkflowNotFound") if fault.gone else _error(status, fault.error, fault.retry_after)
+def _build_fault_error(fault: TeamsFault, status: int) -> ApiError:
+    return (
+        _build_error(404, "WorkflowNotFound")
+        if fault.gone
+        else _build_error(status, fault.error, fault.retry_after)
+    )
 
 
-_SERVICE = ChatService(provider="teams", fault=TeamsFault, refuse=_refuse)
+_SERVICE = ChatService(provider="teams", fault=TeamsFault, refuse=_build_fault_error)
 
 
 @post(
@@ -113,12 +117,12 @@ async def send(request: Request[Any, Any, Any], responder: NamedDependency[ChatR
     """Start a workflow. Each path is another channel, and the URL needs a signature, `sig`."""
     body = await request.body()
     if not request.query_params.get("sig") or "authorization" in request.headers:
-        raise _error(HTTPStatus.UNAUTHORIZED, "AuthorizationFailed")
+        raise _build_error(HTTPStatus.UNAUTHORIZED, "AuthorizationFailed")
     try:
-        display = _display([attachment.content for attachment in read_json(body, _Message).attachments])
+        display = _render_cards([attachment.content for attachment in read_json(body, _Message).attachments])
         discarded = "Larger than 28 KB" if len(body) > _MAX_BYTES else None
     except UnreadableBody as error:
-        raise _error(HTTPStatus.BAD_REQUEST, "InvalidRequestContent") from error
+        raise _build_error(HTTPStatus.BAD_REQUEST, "InvalidRequestContent") from error
     except MisshapenBody as error:
         display, discarded = Display(), f"Not a message with Adaptive Cards: {error}"
     return await responder.serve(
@@ -132,15 +136,15 @@ async def send(request: Request[Any, Any, Any], responder: NamedDependency[ChatR
     )
 
 
-def _display(cards: list[_Card]) -> Display:
+def _render_cards(cards: list[_Card]) -> Display:
     return Display(
-        [paragraph for card in cards for paragraph in _paragraphs(card)],
+        [paragraph for card in cards for paragraph in _render_paragraphs(card)],
         [ChatLink(action.title, action.url) for card in cards for action in card.actions],
         [mention.text for card in cards for mention in card.msteams.entities],
     )
 
 
-def _paragraphs(card: _Card) -> Iterator[Paragraph]:
+def _render_paragraphs(card: _Card) -> Iterator[Paragraph]:
     for block in card.body:
         if isinstance(block, _TextBlock):
             yield Paragraph(read_markup(block.text, _MARKDOWN), is_heading=block.weight.lower() == "bolder")
@@ -148,4 +152,4 @@ def _paragraphs(card: _Card) -> Iterator[Paragraph]:
             yield Paragraph([Piece(run) if isinstance(run, str) else run.piece() for run in block.inlines])
 
 
-teams_routes = chat_api("teams", [send], lambda status, _: _error(status))
+teams_routes = chat_api("teams", [send], lambda status, _: _build_error(status))

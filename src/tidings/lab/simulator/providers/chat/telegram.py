@@ -78,30 +78,34 @@ class _Message(msgspec.Struct, frozen=True):
     reply_markup: _Keyboard = _Keyboard()
 
 
-def _error(status: int, reason: str | None = None, **parameters: int) -> ApiError:
+def _build_error(status: int, reason: str | None = None, **parameters: int) -> ApiError:
     description = f"{phrase(status)}: {reason}" if reason else phrase(status)
     body = {"ok": False, "error_code": status, "description": description}
     more = {"parameters": parameters} if parameters else {}
     return ApiError(json_reply(status, body | more, wait_header(parameters.get("retry_after"))))
 
 
-def _throttle(wait: float) -> ApiError:
-    return _error(429, f"retry after {math.ceil(wait)}", retry_after=math.ceil(wait))
+def _build_rate_limit_error(wait: float) -> ApiError:
+    return _build_error(429, f"retry after {math.ceil(wait)}", retry_after=math.ceil(wait))
 
 
-def _refuse(fault: TelegramFault, status: int) -> ApiError:
+def _build_fault_error(fault: TelegramFault, status: int) -> ApiError:
     if fault.moved_to:
-        return _error(400, "group chat was upgraded to a supergroup chat", migrate_to_chat_id=fault.moved_to)
+        return _build_error(
+            400, "group chat was upgraded to a supergroup chat", migrate_to_chat_id=fault.moved_to
+        )
     if fault.gone:
-        return _error(403, "bot was blocked by the user")
+        return _build_error(403, "bot was blocked by the user")
     if status == HTTPStatus.TOO_MANY_REQUESTS:
-        return _throttle(1 if fault.retry_after is None else fault.retry_after)
+        return _build_rate_limit_error(1 if fault.retry_after is None else fault.retry_after)
     if fault.retry_after is None:
-        return _error(status, fault.error)
-    return _error(status, fault.error, retry_after=fault.retry_after)
+        return _build_error(status, fault.error)
+    return _build_error(status, fault.error, retry_after=fault.retry_after)
 
 
-_SERVICE = ChatService(provider="telegram", fault=TelegramFault, refuse=_refuse, throttle=_throttle)
+_SERVICE = ChatService(
+    provider="telegram", fault=TelegramFault, refuse=_build_fault_error, throttle=_build_rate_limit_error
+)
 
 
 @post(
@@ -119,17 +123,17 @@ async def send(
     try:
         message = read_json(body, _Message)
     except UnreadableBody as error:
-        raise _error(400, "can't parse JSON object") from error
+        raise _build_error(400, "can't parse JSON object") from error
     except MisshapenBody as error:
-        raise _error(400, f"can't parse {error}") from error
+        raise _build_error(400, f"can't parse {error}") from error
     if not _CHAT_ID.fullmatch(str(message.chat_id)):
-        raise _error(400, "chat not found" if message.chat_id else "chat_id is empty")
+        raise _build_error(400, "chat not found" if message.chat_id else "chat_id is empty")
     chat = str(message.chat_id)
-    paragraph = Paragraph(list(_pieces(message)))
+    paragraph = Paragraph(list(_split_into_pieces(message)))
     if not paragraph.text.strip():
-        raise _error(400, "message text is empty")
+        raise _build_error(400, "message text is empty")
     if len(paragraph.text) > _LONGEST_TEXT:
-        raise _error(400, "message is too long")
+        raise _build_error(400, "message is too long")
     is_group = chat.startswith(("-", "@"))
 
     def accept(message_id: int) -> Reply:
@@ -164,7 +168,7 @@ async def get_me(bot: FromPath[str]) -> Response[bytes]:
 
 def _check_token(bot: str) -> None:
     if bot != f"bot{BOT_TOKEN}":
-        raise _error(HTTPStatus.UNAUTHORIZED)
+        raise _build_error(HTTPStatus.UNAUTHORIZED)
 
 
 async def _as_json(request: Request[Any, Any, Any]) -> bytes:
@@ -177,7 +181,7 @@ async def _as_json(request: Request[Any, Any, Any]) -> bytes:
     return msgspec.json.encode({name: msgspec.Raw(text) if name in nested else text for name, text in fields})
 
 
-def _pieces(message: _Message) -> Iterator[Piece]:
+def _split_into_pieces(message: _Message) -> Iterator[Piece]:
     for piece in _from_html(message) if message.parse_mode else _from_entities(message):
         if piece.kind in {"code", "link"}:
             yield piece
@@ -188,10 +192,10 @@ def _pieces(message: _Message) -> Iterator[Piece]:
 
 def _from_html(message: _Message) -> Iterator[Piece]:
     if str(message.parse_mode).upper() != "HTML":
-        raise _error(400, "unsupported parse_mode")
+        raise _build_error(400, "unsupported parse_mode")
     for piece in read_markup(message.text, _HTML):
         if "<" in piece.text:
-            raise _error(400, "can't parse entities: Unsupported start tag")
+            raise _build_error(400, "can't parse entities: Unsupported start tag")
         yield Piece(html.unescape(piece.text), piece.kind, piece.url and html.unescape(piece.url))
 
 
@@ -204,12 +208,14 @@ def _from_entities(message: _Message) -> Iterator[Piece]:
         try:
             return units[2 * first : 2 * last].decode("utf-16-le")
         except UnicodeDecodeError as error:
-            raise _error(400, "can't parse entities: entity begins or ends in a UTF-16 symbol") from error
+            raise _build_error(
+                400, "can't parse entities: entity begins or ends in a UTF-16 symbol"
+            ) from error
 
     length = len(units) // 2
     for entity in sorted(message.entities, key=lambda one: (one.offset, one.url is None)):
         if entity.offset + entity.length > length:
-            raise _error(400, "can't parse entities: entity ends after the end of the text")
+            raise _build_error(400, "can't parse entities: entity ends after the end of the text")
         if entity.offset >= end:
             yield Piece(between(end, entity.offset))
             end = entity.offset + entity.length
@@ -218,4 +224,4 @@ def _from_entities(message: _Message) -> Iterator[Piece]:
     yield Piece(between(end, length))
 
 
-telegram_routes = chat_api("telegram", [send, get_me], lambda status, _: _error(status))
+telegram_routes = chat_api("telegram", [send, get_me], lambda status, _: _build_error(status))

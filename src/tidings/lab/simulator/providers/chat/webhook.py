@@ -19,14 +19,14 @@ class PlainWebhookFault(ChatFault, frozen=True, kw_only=True, tag_field="provide
     error: Annotated[str, Meta(description="the text of the error")] | None = None
 
 
-def _error(status: int, retry_after: int | None = None, text: str | None = None) -> ApiError:
+def _build_error(status: int, retry_after: int | None = None, text: str | None = None) -> ApiError:
     return ApiError(json_reply(status, {"error": text or phrase(status)}, wait_header(retry_after)))
 
 
 _SERVICE = ChatService(
     provider="webhook",
     fault=PlainWebhookFault,
-    refuse=lambda fault, status: _error(status, fault.retry_after, fault.error),
+    refuse=lambda fault, status: _build_error(status, fault.retry_after, fault.error),
 )
 
 
@@ -38,17 +38,17 @@ async def receive(
     try:
         message: object = read_json(await request.body(), object)
     except UnreadableBody as error:
-        raise _error(HTTPStatus.BAD_REQUEST) from error
+        raise _build_error(HTTPStatus.BAD_REQUEST) from error
     return await responder.serve(
         request,
         _SERVICE,
         message=message,
-        display=Display([Paragraph([Piece(text)]) for text in _texts(message)]),
+        display=Display([Paragraph([Piece(text)]) for text in _collect_strings(message)]),
         accept=lambda _: json_reply(200, {"received": True}),
     )
 
 
-def _texts(message: object) -> list[str]:
+def _collect_strings(message: object) -> list[str]:
     """The strings in a JSON value, in order."""
     texts = []
     rest = [message]
@@ -63,4 +63,4 @@ def _texts(message: object) -> list[str]:
     return texts
 
 
-plain_webhook_routes = chat_api("webhook", [receive], lambda status, _: _error(status))
+plain_webhook_routes = chat_api("webhook", [receive], lambda status, _: _build_error(status))

@@ -58,9 +58,9 @@ class OAuthTokens:
         Raises:
             ApiError: the assertion is invalid, with Google's text.
         """
-        claims = self._claims(assertion)
+        claims = self._verify_assertion(assertion)
         if not SCOPES.intersection(str(claims.get("scope", "")).split()):
-            raise _refused("invalid_scope", "Invalid OAuth scope or ID token audience provided.")
+            raise _build_error("invalid_scope", "Invalid OAuth scope or ID token audience provided.")
         moment = now()
         self._ends = {token: end for token, end in self._ends.items() if end > moment}
         token = f"ya29.c.{secrets.token_urlsafe(60)}"
@@ -84,7 +84,7 @@ class OAuthTokens:
         if project not in {self._account.project_id, OTHER_PROJECT_ID}:
             raise wrong_project(project)
 
-    def _claims(self, assertion: str) -> dict[str, Any]:
+    def _verify_assertion(self, assertion: str) -> dict[str, Any]:
         account = self._account
         try:
             claims: dict[str, Any] = jwt.decode(
@@ -97,12 +97,12 @@ class OAuthTokens:
                 leeway=CLOCK_SKEW,
             )
         except jwt.InvalidTokenError as error:
-            raise _refused("invalid_grant", self._why(error)) from error
+            raise _build_error("invalid_grant", self._describe_token_error(error)) from error
         if claims["exp"] - claims["iat"] > MAX_ASSERTION_LIFETIME.total_seconds():
-            raise _refused("invalid_grant", _TIMEFRAME)
+            raise _build_error("invalid_grant", _TIMEFRAME)
         return claims
 
-    def _why(self, error: jwt.InvalidTokenError) -> str:
+    def _describe_token_error(self, error: jwt.InvalidTokenError) -> str:
         match error:
             case jwt.InvalidSignatureError() | jwt.InvalidAlgorithmError():
                 return "Invalid JWT Signature."
@@ -131,9 +131,9 @@ async def exchange(
     grant_type = form.get("grant_type")
     assertion = form.get("assertion")
     if grant_type != GRANT_TYPE:
-        raise _refused("unsupported_grant_type", f"Invalid grant_type: {grant_type or ''}")
+        raise _build_error("unsupported_grant_type", f"Invalid grant_type: {grant_type or ''}")
     if not isinstance(assertion, str) or not assertion:
-        raise _refused("invalid_request", "Missing required parameter: assertion")
+        raise _build_error("invalid_request", "Missing required parameter: assertion")
 
     def grant() -> Reply:
         token = access_tokens.grant(assertion)
@@ -148,5 +148,5 @@ def _fault_error(fault: GoogleTokenFault, status: int) -> Exception:
     return ApiError(json_reply(status, body, wait_header(fault.retry_after)))
 
 
-def _refused(error: str, description: str) -> ApiError:
+def _build_error(error: str, description: str) -> ApiError:
     return ApiError(json_reply(400, {"error": error, "error_description": description}))

@@ -25,7 +25,7 @@ def snake_case(name: str) -> str:
 def _of_type(python_type: type, kind: str) -> Check:
     def check(path: str, value: object) -> Iterator[FieldViolation]:
         if not isinstance(value, python_type):
-            yield _invalid(path, kind, value)
+            yield _build_type_violation(path, kind, value)
 
     return check
 
@@ -38,32 +38,32 @@ struct = _of_type(dict, "type.googleapis.com/google.protobuf.Struct")
 def integer(path: str, value: object) -> Iterator[FieldViolation]:
     """A 32-bit integer, which may be a string in JSON."""
     if isinstance(value, bool) or not re.fullmatch(r"-?\d{1,10}", str(value)):
-        yield _invalid(path, "TYPE_INT32", value)
+        yield _build_type_violation(path, "TYPE_INT32", value)
 
 
 def number(path: str, value: object) -> Iterator[FieldViolation]:
     if isinstance(value, bool) or not isinstance(value, int | float):
-        yield _invalid(path, "TYPE_FLOAT", value)
+        yield _build_type_violation(path, "TYPE_FLOAT", value)
 
 
 def duration(path: str, value: object) -> Iterator[FieldViolation]:
     """Seconds with the unit: `"3.5s"`."""
     if not isinstance(value, str) or not _DURATION.fullmatch(value):
         text = "Illegal duration format; duration must end with 's'"
-        yield _illegal(path, "type.googleapis.com/google.protobuf.Duration", text)
+        yield _build_format_violation(path, "type.googleapis.com/google.protobuf.Duration", text)
 
 
 def timestamp(path: str, value: object) -> Iterator[FieldViolation]:
     """RFC 3339, with a time zone."""
     if not isinstance(value, str) or not _TIMESTAMP.fullmatch(value):
         text = "Illegal timestamp format; timestamps must end with 'Z' or have a valid timezone offset."
-        yield _illegal(path, "type.googleapis.com/google.protobuf.Timestamp", text)
+        yield _build_format_violation(path, "type.googleapis.com/google.protobuf.Timestamp", text)
 
 
 def strings(path: str, value: object) -> Iterator[FieldViolation]:
     """An object whose values are strings. In its errors, Google numbers the entries of a map."""
     if not isinstance(value, dict):
-        yield _invalid(path, "Map", value)
+        yield _build_type_violation(path, "Map", value)
         return
     for index, entry in enumerate(value.values()):
         yield from string(f"{path}[{index}].value", entry)
@@ -74,7 +74,9 @@ def enum(type_name: str, *names: str) -> Check:
 
     def check(path: str, value: object) -> Iterator[FieldViolation]:
         if not isinstance(value, str) or value.upper() not in names:
-            yield _invalid(path, f"type.googleapis.com/google.firebase.fcm.v1.{type_name}", value)
+            yield _build_type_violation(
+                path, f"type.googleapis.com/google.firebase.fcm.v1.{type_name}", value
+            )
 
     return check
 
@@ -82,7 +84,7 @@ def enum(type_name: str, *names: str) -> Check:
 def repeated(item: Check) -> Check:
     def check(path: str, value: object) -> Iterator[FieldViolation]:
         if not isinstance(value, list):
-            yield _invalid(path, "repeated", value)
+            yield _build_type_violation(path, "repeated", value)
             return
         for index, entry in enumerate(value):
             yield from item(f"{path}[{index}]", entry)
@@ -95,7 +97,9 @@ def message(type_name: str, /, **fields: Check) -> Check:
 
     def check(path: str, value: object) -> Iterator[FieldViolation]:
         if not isinstance(value, dict):
-            yield _invalid(path, f"type.googleapis.com/google.firebase.fcm.v1.{type_name}", value)
+            yield _build_type_violation(
+                path, f"type.googleapis.com/google.firebase.fcm.v1.{type_name}", value
+            )
             return
         for name, entry in value.items():
             known = fields.get(snake_case(name))
@@ -110,10 +114,10 @@ def message(type_name: str, /, **fields: Check) -> Check:
     return check
 
 
-def _invalid(path: str, kind: str, value: object) -> FieldViolation:
+def _build_type_violation(path: str, kind: str, value: object) -> FieldViolation:
     return FieldViolation(path, f"Invalid value at '{path}' ({kind}), {json.dumps(value)}")
 
 
-def _illegal(path: str, kind: str, text: str) -> FieldViolation:
+def _build_format_violation(path: str, kind: str, text: str) -> FieldViolation:
     field = path.rpartition(".")[2]
     return FieldViolation(path, f"Invalid value at '{path}' ({kind}), Field '{field}', {text}")

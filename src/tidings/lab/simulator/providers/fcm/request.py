@@ -142,13 +142,13 @@ def read_request(body: bytes) -> FcmRequest:
         raise unreadable(str(error)) from error
     if violations := list(_request("", sent)):
         raise malformed(violations)
-    asked = _present(sent)
-    fields = _present(asked.get("message") or {})
-    kind, target = _target(fields)
+    asked = _normalise_fields(sent)
+    fields = _normalise_fields(asked.get("message") or {})
+    kind, target = _read_target(fields)
     for index, key in enumerate(fields.get("data", {})):
         if _RESERVED_KEY.fullmatch(key):
             raise invalid_message(f"message.data[{index}].key", f"Invalid data payload key: {key}")
-    android = _present(fields.get("android", {}))
+    android = _normalise_fields(fields.get("android", {}))
     ttl = android.get("ttl", "0s")
     if not 0 <= float(ttl.removesuffix("s")) <= MAX_TTL_SECONDS:
         raise invalid_message("message.android.ttl", "TTL must be between 0 and 2419200 seconds")
@@ -161,11 +161,11 @@ def read_request(body: bytes) -> FcmRequest:
     )
 
 
-def _present(value: dict[str, Any]) -> dict[str, Any]:
+def _normalise_fields(value: dict[str, Any]) -> dict[str, Any]:
     return {protobuf.snake_case(name): entry for name, entry in value.items() if entry is not None}
 
 
-def _target(fields: dict[str, Any]) -> tuple[str, str]:
+def _read_target(fields: dict[str, Any]) -> tuple[str, str]:
     named = [name for name in _TARGETS if name in fields]
     if len(named) > 1:
         text = "Invalid value at 'message' (oneof), oneof field 'target' is already set."

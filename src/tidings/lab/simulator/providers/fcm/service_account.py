@@ -66,29 +66,29 @@ def open_service_account(path: Path, *, token_uri: str) -> ServiceAccount:
             client_id=str(secrets.randbelow(10**21)),
             token_uri=token_uri,
         )
-        _write(path, account)
+        _write_account(path, account)
         return account
     try:
         account = msgspec.json.decode(path.read_bytes(), type=ServiceAccount)
         account.key()
     except ValueError as error:
-        raise _foreign(path, str(error)) from error
+        raise _build_foreign_file_error(path, str(error)) from error
     if account.client_email != CLIENT_EMAIL:
-        raise _foreign(path, f"it belongs to {account.client_email}")
+        raise _build_foreign_file_error(path, f"it belongs to {account.client_email}")
     if account.token_uri != token_uri:
         account = msgspec.structs.replace(account, token_uri=token_uri)
-        _write(path, account)
+        _write_account(path, account)
     return account
 
 
-def _foreign(path: Path, why: str) -> SettingsError:
+def _build_foreign_file_error(path: Path, why: str) -> SettingsError:
     return SettingsError(
         f"{path} is not a service account that the simulator made ({why}). Name another file in "
         "TIDINGS_SIMULATOR_SERVICE_ACCOUNT_FILE, or move this one away and a new one is made."
     )
 
 
-def _write(path: Path, account: ServiceAccount) -> None:
+def _write_account(path: Path, account: ServiceAccount) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     # mkstemp creates files that only their owner can read.
     handle, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")

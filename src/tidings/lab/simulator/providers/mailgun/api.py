@@ -60,10 +60,10 @@ async def send(
     request: Request[Any, Any, Any], domain: FromPath[str], responder: NamedDependency[ApiResponder]
 ) -> Response[bytes]:
     """Send an email in parts."""
-    form = await _form(request, domain)
-    files = [file async for file in _files(form)]
+    form = await _read_authorised_form(request, domain)
+    files = [file async for file in _read_attachments(form)]
     email = await asyncio.to_thread(_in_parts, form, files, domain)
-    return await _serve(request, responder, email, form)
+    return await _serve_email(request, responder, email, form)
 
 
 @post("/{domain:str}/messages.mime", status_code=200, summary="Mailgun: send an email as MIME")
@@ -71,24 +71,26 @@ async def send_mime(
     request: Request[Any, Any, Any], domain: FromPath[str], responder: NamedDependency[ApiResponder]
 ) -> Response[bytes]:
     """Send an email as MIME, in the field `message`."""
-    form = await _form(request, domain)
+    form = await _read_authorised_form(request, domain)
     message = form.get("message")
     raw = await message.read() if isinstance(message, UploadFile) else str(message or "").encode()
     if not raw:
-        raise _bad("'message' parameter is missing")
-    recipients = [mailbox.address for mailbox in _mailboxes(form, "to")]
+        raise _build_bad_request_error("'message' parameter is missing")
+    recipients = [mailbox.address for mailbox in _parse_mailboxes(form, "to")]
     if not recipients:
-        raise _bad("to parameter is missing")
+        raise _build_bad_request_error("to parameter is missing")
     found = _MESSAGE_ID.search(raw)
     reference = found[1].decode("latin-1") if found else _new_message_id(domain)
-    return await _serve(request, responder, _taken(form, reference, recipients, raw, domain), form)
+    return await _serve_email(
+        request, responder, _build_arrived_email(form, reference, recipients, raw, domain), form
+    )
 
 
-async def _form(request: Request[Any, Any, Any], domain: str) -> FormMultiDict:
+async def _read_authorised_form(request: Request[Any, Any, Any], domain: str) -> FormMultiDict:
     if not _may_send(request.headers.get("authorization", "")):
         raise ApiError(Reply(401, b"Forbidden", {}, "text/plain; charset=utf-8"))
     if not _DOMAIN.fullmatch(domain.lower()):
-        raise _error(404, f"Domain not found: {domain}")
+        raise _build_error(404, f"Domain not found: {domain}")
     return await request.form()
 
 
@@ -100,7 +102,7 @@ def _may_send(authorization: str) -> bool:
         return False
 
 
-async def _serve(
+async def _serve_email(
     request: Request[Any, Any, Any], responder: ApiResponder, email: ArrivedEmail, form: FormMultiDict
 ) -> Response[bytes]:
     # Test mode: the request is checked, but no email is sent.
@@ -112,41 +114,43 @@ async def _serve(
 
 
 def _in_parts(form: FormMultiDict, files: Sequence[MailFile], domain: str) -> ArrivedEmail:
-    senders = _mailboxes(form, "from")
+    senders = _parse_mailboxes(form, "from")
     if len(senders) != 1:
-        raise _bad("from parameter is missing")
+        raise _build_bad_request_error("from parameter is missing")
     mail = Mail(
         sender=senders[0],
-        to=_mailboxes(form, "to"),
-        cc=_mailboxes(form, "cc"),
-        bcc=_mailboxes(form, "bcc"),
-        subject=_text(form, "subject") or "",
-        text=_text(form, "text"),
-        html=_text(form, "html"),
-        headers=list(_headers(form)),
+        to=_parse_mailboxes(form, "to"),
+        cc=_parse_mailboxes(form, "cc"),
+        bcc=_parse_mailboxes(form, "bcc"),
+        subject=_read_text_field(form, "subject") or "",
+        text=_read_text_field(form, "text"),
+        html=_read_text_field(form, "html"),
+        headers=list(_read_headers(form)),
         files=files,
     )
     if not mail.to:
-        raise _bad("to parameter is missing")
+        raise _build_bad_request_error("to parameter is missing")
     if not (mail.text or mail.html):
-        raise _bad("Need at least one of 'text', 'html', 'amp-html' or 'template' parameters specified")
+        raise _build_bad_request_error(
+            "Need at least one of 'text', 'html', 'amp-html' or 'template' parameters specified"
+        )
     given = {name.lower(): value for name, value in mail.headers}
     reference = given.get("message-id", "").strip("<> ") or _new_message_id(domain)
     try:
         raw = compose(mail, f"<{reference}>")
     except ValueError as error:
-        raise _bad(str(error)) from error
-    return _taken(form, reference, mail.recipients, raw, domain)
+        raise _build_bad_request_error(str(error)) from error
+    return _build_arrived_email(form, reference, mail.recipients, raw, domain)
 
 
-def _taken(
+def _build_arrived_email(
     form: FormMultiDict, reference: str, recipients: Sequence[str], raw: bytes, domain: str
 ) -> ArrivedEmail:
     if len(recipients) > MAX_RECIPIENTS:
-        raise _bad(f"to, cc and bcc may name {MAX_RECIPIENTS} recipients at most")
+        raise _build_bad_request_error(f"to, cc and bcc may name {MAX_RECIPIENTS} recipients at most")
     custom = {name[2:]: str(value) for name, value in form.multi_items() if name.startswith("v:")}
     if sum(len(name) + len(value) for name, value in custom.items()) > MAX_VARIABLES_BYTES:
-        raise _bad("The custom variables are larger than 16 KB")
+        raise _build_bad_request_error("The custom variables are larger than 16 KB")
     return ArrivedEmail(
         provider="mailgun",
         sender=f"bounce+{secrets.token_hex(6)}@{domain}",
@@ -158,34 +162,36 @@ def _taken(
     )
 
 
-def _mailboxes(form: FormMultiDict, field: str) -> list[Mailbox]:
+def _parse_mailboxes(form: FormMultiDict, field: str) -> list[Mailbox]:
     try:
         return [mailbox for text in form.getall(field, []) if text for mailbox in read_mailboxes(str(text))]
     except ValueError as error:
-        raise _bad(f"'{field}' parameter is not a valid address. please check documentation") from error
+        raise _build_bad_request_error(
+            f"'{field}' parameter is not a valid address. please check documentation"
+        ) from error
 
 
-def _headers(form: FormMultiDict) -> Iterator[tuple[str, str]]:
+def _read_headers(form: FormMultiDict) -> Iterator[tuple[str, str]]:
     for field, value in form.multi_items():
         name = field[2:]
         if not field.startswith("h:"):
             continue
         if not HEADER_NAME.fullmatch(name):
-            raise _bad(f"'{field}' is not a valid header name")
+            raise _build_bad_request_error(f"'{field}' is not a valid header name")
         yield name, str(value)
 
 
-async def _files(form: FormMultiDict) -> AsyncIterator[MailFile]:
+async def _read_attachments(form: FormMultiDict) -> AsyncIterator[MailFile]:
     for field in ("attachment", "inline"):
         for upload in form.getall(field, []):
             if not isinstance(upload, UploadFile):
-                raise _bad(f"'{field}' has to be a file")
+                raise _build_bad_request_error(f"'{field}' has to be a file")
             name = upload.filename
             cid = name if field == "inline" else None
             yield MailFile(name, upload.content_type, await upload.read(), cid)
 
 
-def _text(form: FormMultiDict, field: str) -> str | None:
+def _read_text_field(form: FormMultiDict, field: str) -> str | None:
     value = form.get(field)
     return None if value is None else str(value)
 
@@ -194,21 +200,21 @@ def _new_message_id(domain: str) -> str:
     return f"{now():%Y%m%d%H%M%S}.{secrets.token_hex(8)}@{domain}"
 
 
-def _bad(message: str) -> ApiError:
-    return _error(400, message)
+def _build_bad_request_error(message: str) -> ApiError:
+    return _build_error(400, message)
 
 
-def _error(status: int, message: str, *, retry_after: int | None = None) -> ApiError:
+def _build_error(status: int, message: str, *, retry_after: int | None = None) -> ApiError:
     headers = rate_headers(retry_after, prefix="X-RateLimit-")
     return ApiError(json_reply(status, {"message": message}, headers))
 
 
 def _fault_error(fault: MailgunFault, status: int) -> ApiError:
     if fault.error is not None:
-        return _error(status, _RECIPIENT_ERRORS[fault.error])
+        return _build_error(status, _RECIPIENT_ERRORS[fault.error])
     if status == 401:  # noqa: PLR2004 - the only body that is not JSON
         return ApiError(Reply(401, b"Forbidden", {}, "text/plain; charset=utf-8"))
-    return _error(status, phrase(status), retry_after=fault.retry_after)
+    return _build_error(status, phrase(status), retry_after=fault.retry_after)
 
 
-mailgun_routes = provider_api("/mailgun/v3", [send, send_mime], _error, max_body_bytes=MAX_BYTES)
+mailgun_routes = provider_api("/mailgun/v3", [send, send_mime], _build_error, max_body_bytes=MAX_BYTES)

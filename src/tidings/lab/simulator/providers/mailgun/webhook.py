@@ -51,7 +51,7 @@ def _event_data(event: Event) -> dict[str, Any]:
         "subject": email.subject,
         "message-id": email.reference,
     }
-    return _details(event) | {
+    return _build_event_details(event) | {
         "id": urlsafe_b64encode(event.id.bytes).decode().rstrip("="),
         "timestamp": event.at.timestamp(),
         "recipient": event.recipient,
@@ -65,24 +65,26 @@ def _event_data(event: Event) -> dict[str, Any]:
     }
 
 
-def _details(event: Event) -> dict[str, Any]:
+def _build_event_details(event: Event) -> dict[str, Any]:
     match event.kind:
         case "accepted":
             return {"event": "accepted", "log-level": "info", "method": "HTTP"}
         case "delivered":
-            status = _status(250, "OK", attempt=1)
+            status = _build_delivery_status(250, "OK", attempt=1)
             return {"event": "delivered", "log-level": "info", "delivery-status": status}
         case "deferred":
-            status = _status(451, "4.3.0 Try again later", attempt=1) | {"retry-seconds": 600}
-            return _failed("temporary", "generic", "warn", status)
+            status = _build_delivery_status(451, "4.3.0 Try again later", attempt=1) | {"retry-seconds": 600}
+            return _build_failure_details("temporary", "generic", "warn", status)
         case "complained" | "unsubscribed":
             return {"event": event.kind, "log-level": "warn"}
         case _:
             reason, code, reply, attempt = _PERMANENT_FAILURES[event.kind]
-            return _failed("permanent", reason, "error", _status(code, reply, attempt=attempt))
+            return _build_failure_details(
+                "permanent", reason, "error", _build_delivery_status(code, reply, attempt=attempt)
+            )
 
 
-def _failed(severity: str, reason: str, level: str, status: dict[str, Any]) -> dict[str, Any]:
+def _build_failure_details(severity: str, reason: str, level: str, status: dict[str, Any]) -> dict[str, Any]:
     return {
         "event": "failed",
         "severity": severity,
@@ -92,7 +94,7 @@ def _failed(severity: str, reason: str, level: str, status: dict[str, Any]) -> d
     }
 
 
-def _status(code: int, message: str, *, attempt: int) -> dict[str, Any]:
+def _build_delivery_status(code: int, message: str, *, attempt: int) -> dict[str, Any]:
     return {
         "code": code,
         "message": message,

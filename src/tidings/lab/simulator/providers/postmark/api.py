@@ -101,7 +101,7 @@ class _Request(msgspec.Struct, frozen=True, rename="pascal"):
 @post("/email", status_code=200, operation_id="sendWithPostmark", summary="Postmark: send an email")
 async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiResponder]) -> Response[bytes]:
     """Send a single email. The server token is in X-Postmark-Server-Token."""
-    email, answer = await asyncio.to_thread(_read, await _body_of(request))
+    email, answer = await asyncio.to_thread(_parse_email, await _body_of(request))
     reply = json_reply(200, answer)
     return await responder.serve_emails(request, PostmarkFault, [email], reply, refuse=_fault_error)
 
@@ -145,44 +145,44 @@ def _check_token(request: Request[Any, Any, Any]) -> None:
             "No Account or Server API tokens were supplied in the HTTP headers. Please add a header for "
             "either X-Postmark-Server-Token or X-Postmark-Account-Token in your HTTP requests."
         )
-        raise _error(10, 401, message)
+        raise _build_error(10, 401, message)
     if token != API_KEY:
-        raise _error(10, 401)
+        raise _build_error(10, 401)
 
 
 async def _body_of(request: Request[Any, Any, Any]) -> bytes:
     _check_token(request)
     if request.content_type[0] != "application/json":
-        raise _error(409)
+        raise _build_error(409)
     return await request.body()
 
 
 def _read_batch(body: bytes) -> list[tuple[ArrivedEmail | ApiError, dict[str, object]]]:
-    messages = _decoded(body, list[msgspec.Raw])
+    messages = _decode_body(body, list[msgspec.Raw])
     if len(messages) > MAX_BATCH:
-        raise _error(410)
+        raise _build_error(410)
     read: list[tuple[ArrivedEmail | ApiError, dict[str, object]]] = []
     for message in messages:
         try:
-            read.append(_read(bytes(message)))
+            read.append(_parse_email(bytes(message)))
         except ApiError as error:
             read.append((error, {}))
     return read
 
 
-def _decoded(body: bytes, shape: type[T]) -> T:
+def _decode_body(body: bytes, shape: type[T]) -> T:
     try:
         return requests.read_json(body, shape)
     except requests.UnreadableBody as error:
-        raise _error(402) from error
+        raise _build_error(402) from error
     except requests.MisshapenBody as error:
-        raise _error(403, 422, f"Cannot convert the field '{error.path}': {error.words}") from error
+        raise _build_error(403, 422, f"Cannot convert the field '{error.path}': {error.words}") from error
 
 
-def _read(body: bytes) -> tuple[ArrivedEmail, dict[str, object]]:
-    asked = _decoded(body, _Request)
-    _check(asked)
-    mail = _mail(asked)
+def _parse_email(body: bytes) -> tuple[ArrivedEmail, dict[str, object]]:
+    asked = _decode_body(body, _Request)
+    _check_request(asked)
+    mail = _build_mail(asked)
     inactive = [address for address in mail.recipients if address.lower().startswith(INACTIVE_PREFIX)]
     recipients = tuple(address for address in mail.recipients if address not in inactive)
     if not recipients:
@@ -191,13 +191,13 @@ def _read(body: bytes) -> tuple[ArrivedEmail, dict[str, object]]:
             f"{', '.join(inactive)}. Inactive recipients are ones that have generated a hard bounce, a spam "
             "complaint, or a manual suppression."
         )
-        raise _error(406, 422, message)
+        raise _build_error(406, 422, message)
     message_id = str(uuid4())
     taken = ArrivedEmail(
         provider="postmark",
         sender="pm_bounces@pm.mtasv.example",
         recipients=recipients,
-        raw=_composed(asked, mail, message_id),
+        raw=_compose_raw_email(asked, mail, message_id),
         reference=message_id,
         custom=asked.metadata or {},
         tags=(asked.tag,) if asked.tag else (),
@@ -212,62 +212,64 @@ def _read(body: bytes) -> tuple[ArrivedEmail, dict[str, object]]:
     return taken, answer | {"ErrorCode": 0, "Message": message}
 
 
-def _check(asked: _Request) -> None:
+def _check_request(asked: _Request) -> None:
     if asked.text_body is None and asked.html_body is None:
-        raise _error(300, 422, "Provide either email TextBody or HtmlBody or both.")
+        raise _build_error(300, 422, "Provide either email TextBody or HtmlBody or both.")
     if len(asked.subject or "") > MAX_SUBJECT:
-        raise _error(300, 422, f"The 'Subject' may have {MAX_SUBJECT} characters at most.")
+        raise _build_error(300, 422, f"The 'Subject' may have {MAX_SUBJECT} characters at most.")
     if len(asked.tag or "") > MAX_TAG:
-        raise _error(300, 422, f"The 'Tag' may have {MAX_TAG} characters at most.")
+        raise _build_error(300, 422, f"The 'Tag' may have {MAX_TAG} characters at most.")
     metadata = asked.metadata or {}
     if len(metadata) > MAX_METADATA:
-        raise _error(300, 422, f"There may be {MAX_METADATA} metadata fields at most.")
+        raise _build_error(300, 422, f"There may be {MAX_METADATA} metadata fields at most.")
     for name, value in metadata.items():
         if len(name) > MAX_METADATA_NAME or len(value) > MAX_METADATA_VALUE:
             message = f"Metadata field '{name}' is longer than {MAX_METADATA_NAME} characters, or its value longer than {MAX_METADATA_VALUE}."  # noqa: E501 - one sentence
-            raise _error(300, 422, message)
+            raise _build_error(300, 422, message)
     for header in asked.headers or []:
         if not requests.HEADER_NAME.fullmatch(header.name):
-            raise _error(300, 422, f"Invalid header name: '{header.name}'.")
+            raise _build_error(300, 422, f"Invalid header name: '{header.name}'.")
 
 
-def _mail(asked: _Request) -> Mail:
-    senders = _mailboxes("From", asked.from_)
+def _build_mail(asked: _Request) -> Mail:
+    senders = _parse_mailboxes("From", asked.from_)
     if len(senders) != 1:
-        raise _error(300, 422, f"Invalid 'From' address: '{asked.from_ or ''}'.")
+        raise _build_error(300, 422, f"Invalid 'From' address: '{asked.from_ or ''}'.")
     mail = Mail(
         sender=senders[0],
-        to=_mailboxes("To", asked.to),
-        cc=_mailboxes("Cc", asked.cc),
-        bcc=_mailboxes("Bcc", asked.bcc),
-        reply_to=_mailboxes("ReplyTo", asked.reply_to),
+        to=_parse_mailboxes("To", asked.to),
+        cc=_parse_mailboxes("Cc", asked.cc),
+        bcc=_parse_mailboxes("Bcc", asked.bcc),
+        reply_to=_parse_mailboxes("ReplyTo", asked.reply_to),
         subject=asked.subject or "",
         text=asked.text_body,
         html=asked.html_body,
         headers=[(header.name, header.value) for header in asked.headers or []],
-        files=list(_files(asked)),
+        files=list(_read_attachments(asked)),
     )
     if not mail.to:
-        raise _error(300, 422, "Zero recipients specified")
+        raise _build_error(300, 422, "Zero recipients specified")
     if len(mail.recipients) > MAX_RECIPIENTS:
-        raise _error(300, 422, f"The message has more than {MAX_RECIPIENTS} recipients.")
+        raise _build_error(300, 422, f"The message has more than {MAX_RECIPIENTS} recipients.")
     return mail
 
 
-def _mailboxes(field: str, text: str | None) -> list[requests.Mailbox]:
+def _parse_mailboxes(field: str, text: str | None) -> list[requests.Mailbox]:
     if not text:
         return []
     try:
         found = requests.read_mailboxes(text)
     except ValueError as error:
-        raise _error(300, 422, f"Error parsing '{field}': {_illegal(text)}") from error
+        raise _build_error(300, 422, f"Error parsing '{field}': {_describe_illegal_address(text)}") from error
     for mailbox in found:
         if not _DOMAIN.fullmatch(mailbox.address.rpartition("@")[2]):
-            raise _error(300, 422, f"Error parsing '{field}': {_illegal(mailbox.address)}")
+            raise _build_error(
+                300, 422, f"Error parsing '{field}': {_describe_illegal_address(mailbox.address)}"
+            )
     return found
 
 
-def _illegal(text: str) -> str:
+def _describe_illegal_address(text: str) -> str:
     """Postmark's text for a list with an invalid address.
 
     https://postmarkapp.com/support/article/1180-what-does-errorcode-300-mean
@@ -278,20 +280,20 @@ def _illegal(text: str) -> str:
     return f"Illegal email domain '{domain}' in address '{name}@{domain}'."
 
 
-def _files(asked: _Request) -> Iterator[MailFile]:
+def _read_attachments(asked: _Request) -> Iterator[MailFile]:
     for file in asked.attachments or []:
         try:
             content = requests.read_base64(file.content)
         except ValueError as error:
             message = f"The content of the attachment '{file.name}' is not valid base64."
-            raise _error(300, 422, message) from error
+            raise _build_error(300, 422, message) from error
         if not content:
-            raise _error(300, 422, "Zero-sized attachments not allowed.")
+            raise _build_error(300, 422, "Zero-sized attachments not allowed.")
         inline = file.content_id.removeprefix("cid:") if file.content_id else None
         yield MailFile(file.name, file.content_type, content, inline)
 
 
-def _composed(asked: _Request, mail: Mail, message_id: str) -> bytes:
+def _compose_raw_email(asked: _Request, mail: Mail, message_id: str) -> bytes:
     given = {header.name.lower(): header.value for header in asked.headers or []}
     keeps = given.get("x-pm-keepid", "").lower() == "true"
     # https://postmarkapp.com/support/article/965-can-i-customize-the-message-id-header
@@ -300,10 +302,10 @@ def _composed(asked: _Request, mail: Mail, message_id: str) -> bytes:
     try:
         return compose(replace(mail, headers=headers), f"<{message_id}@mtasv.net>")
     except ValueError as error:
-        raise _error(300, 422, str(error)) from error
+        raise _build_error(300, 422, str(error)) from error
 
 
-def _error(
+def _build_error(
     code: int, status: int = 422, message: str | None = None, *, retry_after: int | None = None
 ) -> ApiError:
     body = {"ErrorCode": code, "Message": message or _WORDS.get(code, phrase(status))}
@@ -312,13 +314,15 @@ def _error(
 
 def _fault_error(fault: PostmarkFault, status: int) -> ApiError:
     if fault.error == "invalid_recipient":
-        return _error(300, status, f"Invalid 'To' address: '{fault.match or ''}'.")
+        return _build_error(300, status, f"Invalid 'To' address: '{fault.match or ''}'.")
     code = fault.error if fault.error is not None else _BY_STATUS.get(status, status)
-    return _error(code, status, retry_after=fault.retry_after)
+    return _build_error(code, status, retry_after=fault.retry_after)
 
 
-def _refusal(status: int, text: str) -> ApiError:
-    return _error(_BY_STATUS.get(status, 300), status, text)
+def _build_status_error(status: int, text: str) -> ApiError:
+    return _build_error(_BY_STATUS.get(status, 300), status, text)
 
 
-postmark_routes = provider_api("/postmark", [send, send_batch, server], _refusal, max_body_bytes=MAX_BYTES)
+postmark_routes = provider_api(
+    "/postmark", [send, send_batch, server], _build_status_error, max_body_bytes=MAX_BYTES
+)

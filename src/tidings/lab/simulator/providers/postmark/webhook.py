@@ -39,11 +39,13 @@ def postmark_posting(event: Event, target: PostmarkTarget) -> EventPosting | Non
     if target.username is not None:
         credentials = f"{target.username}:{target.password}".encode()
         headers["Authorization"] = f"Basic {b64encode(credentials).decode()}"
-    body = {"delivered": _delivery, "unsubscribed": _change}.get(event.kind, _bounce)(event)
+    body = {"delivered": _describe_delivery, "unsubscribed": _describe_subscription_change}.get(
+        event.kind, _describe_bounce
+    )(event)
     return json_posting(body, headers, agent="Postmark")
 
 
-def _about(event: Event) -> dict[str, Any]:
+def _build_common_fields(event: Event) -> dict[str, Any]:
     email = event.email
     return {
         "MessageID": email.reference,
@@ -54,8 +56,8 @@ def _about(event: Event) -> dict[str, Any]:
     }
 
 
-def _delivery(event: Event) -> dict[str, Any]:
-    return _about(event) | {
+def _describe_delivery(event: Event) -> dict[str, Any]:
+    return _build_common_fields(event) | {
         "RecordType": "Delivery",
         "Recipient": event.recipient,
         "DeliveredAt": zulu(event.at),
@@ -63,8 +65,8 @@ def _delivery(event: Event) -> dict[str, Any]:
     }
 
 
-def _change(event: Event) -> dict[str, Any]:
-    return _about(event) | {
+def _describe_subscription_change(event: Event) -> dict[str, Any]:
+    return _build_common_fields(event) | {
         "RecordType": "SubscriptionChange",
         "Recipient": event.recipient,
         "ChangedAt": zulu(event.at),
@@ -74,9 +76,9 @@ def _change(event: Event) -> dict[str, Any]:
     }
 
 
-def _bounce(event: Event) -> dict[str, Any]:
+def _describe_bounce(event: Event) -> dict[str, Any]:
     kind, code, name, reply, inactive = _BOUNCES[event.kind]
-    return _about(event) | {
+    return _build_common_fields(event) | {
         "RecordType": "SpamComplaint" if event.kind == "complained" else "Bounce",
         # Postmark numbers bounces, and the id of the event is also a number.
         "ID": event.id.int % 2**53,

@@ -150,7 +150,7 @@ class IdempotencyKeys:
         fingerprint = hashlib.sha256(body).digest()
         known, reply = self._kept.get(key) or self._kept.setdefault(key, (fingerprint, take()))
         if known != fingerprint:
-            raise _error("invalid_idempotent_request")
+            raise _build_error("invalid_idempotent_request")
         return reply
 
 
@@ -164,7 +164,7 @@ async def send(
     _check_key(request.headers.get("authorization", ""))
     key = _idempotency_key(request)
     body = await request.body()
-    email, sendable = await asyncio.to_thread(_read, body)
+    email, sendable = await asyncio.to_thread(_parse_email, body)
 
     def take() -> Reply:
         if sendable:
@@ -223,47 +223,47 @@ async def domains(request: Request[Any, Any, Any]) -> dict[str, Any]:
 def _check_key(authorization: str) -> None:
     scheme, _, key = authorization.partition(" ")
     if scheme.lower() != "bearer" or not key:
-        raise _error("missing_api_key")
+        raise _build_error("missing_api_key")
     if key != API_KEY:
-        raise _error("invalid_api_key")
+        raise _build_error("invalid_api_key")
 
 
 def _idempotency_key(request: Request[Any, Any, Any]) -> str | None:
     key = request.headers.get("idempotency-key")
     if key is not None and not 1 <= len(key) <= MAX_KEY:
-        raise _error("invalid_idempotency_key")
+        raise _build_error("invalid_idempotency_key")
     return key
 
 
 def _read_batch(body: bytes) -> list[ArrivedEmail | ApiError]:
     """Each email, or the reason why it is not valid. Resend drops the attachments of a batch silently."""
     emails: list[ArrivedEmail | ApiError] = []
-    for fields in _decoded(body, _BATCH):
+    for fields in _decode_body(body, _BATCH):
         try:
-            emails.append(_read(msgspec.json.encode({**fields, "attachments": []}))[0])
+            emails.append(_parse_email(msgspec.json.encode({**fields, "attachments": []}))[0])
         except ApiError as error:
             emails.append(error)
     return emails
 
 
-def _decoded(body: bytes, shape: type[T]) -> T:
+def _decode_body(body: bytes, shape: type[T]) -> T:
     try:
         return requests.read_json(body, shape)
     except requests.UnreadableBody as error:
-        raise _invalid(400, "The request body is not valid JSON.") from error
+        raise _build_validation_error(400, "The request body is not valid JSON.") from error
     except requests.MisshapenBody as error:
-        raise _invalid(422, f"Invalid `{error.path}` field. {error.words}") from error
+        raise _build_validation_error(422, f"Invalid `{error.path}` field. {error.words}") from error
 
 
-def _read(body: bytes) -> tuple[ArrivedEmail, bool]:
+def _parse_email(body: bytes) -> tuple[ArrivedEmail, bool]:
     """The email, and whether Resend would ever send it."""
-    asked = _decoded(body, _Request)
+    asked = _decode_body(body, _Request)
     email_id = str(uuid4())
-    mail = _mail(asked)
+    mail = _build_mail(asked)
     try:
         raw = compose(mail, f"<{email_id}@email.amazonses.com>")
     except ValueError as error:
-        raise _invalid(422, str(error)) from error
+        raise _build_validation_error(422, str(error)) from error
     taken = ArrivedEmail(
         provider="resend",
         sender=f"{email_id}@send.resend.example",
@@ -287,38 +287,42 @@ def _is_sendable(file: _Attachment) -> bool:
     return by_name == kind or (by_name is None and _TYPES.guess_extension(kind) is None)
 
 
-def _mail(asked: _Request) -> Mail:
+def _build_mail(asked: _Request) -> Mail:
     for name, value in (("from", asked.sender), ("to", asked.to), ("subject", asked.subject)):
         if not value:
-            raise _error("missing_required_field", 422, f"Missing `{name}` field.")
+            raise _build_error("missing_required_field", 422, f"Missing `{name}` field.")
     if asked.text is None and asked.html is None:
-        raise _error("missing_required_field", 422, "Missing `html` or `text` field.")
+        raise _build_error("missing_required_field", 422, "Missing `html` or `text` field.")
     for tag in asked.tags:
         if not (_TAG.fullmatch(tag.name) and _TAG.fullmatch(tag.value)):
-            raise _invalid(422, "Tags should only contain ASCII letters, numbers, underscores, or dashes.")
+            raise _build_validation_error(
+                422, "Tags should only contain ASCII letters, numbers, underscores, or dashes."
+            )
     if any(not requests.HEADER_NAME.fullmatch(name) for name in asked.headers):
-        raise _invalid(422, "Invalid `headers` field. A name cannot contain spaces or colons.")
-    [sender, *others] = _mailboxes("from", asked.sender or "")
+        raise _build_validation_error(422, "Invalid `headers` field. A name cannot contain spaces or colons.")
+    [sender, *others] = _parse_mailboxes("from", asked.sender or "")
     if others:
-        raise _invalid(422, "Invalid `from` field. There can be only one sender.")
+        raise _build_validation_error(422, "Invalid `from` field. There can be only one sender.")
     return Mail(
         sender=sender,
-        to=_mailboxes("to", asked.to or []),
-        cc=_mailboxes("cc", asked.cc),
-        bcc=_mailboxes("bcc", asked.bcc),
-        reply_to=_mailboxes("reply_to", asked.reply_to),
+        to=_parse_mailboxes("to", asked.to or []),
+        cc=_parse_mailboxes("cc", asked.cc),
+        bcc=_parse_mailboxes("bcc", asked.bcc),
+        reply_to=_parse_mailboxes("reply_to", asked.reply_to),
         subject=asked.subject or "",
         text=asked.text,
         html=asked.html,
         headers=list(asked.headers.items()),
-        files=list(_files(asked)),
+        files=list(_read_attachments(asked)),
     )
 
 
-def _mailboxes(field: str, people: People) -> list[requests.Mailbox]:
+def _parse_mailboxes(field: str, people: People) -> list[requests.Mailbox]:
     listed = [people] if isinstance(people, str) else people
     if len(listed) > MAX_RECIPIENTS:
-        raise _invalid(422, f"Invalid `{field}` field. The maximum number of recipients is 50.")
+        raise _build_validation_error(
+            422, f"Invalid `{field}` field. The maximum number of recipients is 50."
+        )
     try:
         return [mailbox for text in listed for mailbox in requests.read_mailboxes(text)]
     except ValueError as error:
@@ -326,29 +330,31 @@ def _mailboxes(field: str, people: People) -> list[requests.Mailbox]:
             f"Invalid `{field}` field. The email address needs to follow the `email@example.com` or "
             "`Name <email@example.com>` format."
         )
-        raise _invalid(422, message) from error
+        raise _build_validation_error(422, message) from error
 
 
-def _files(asked: _Request) -> Iterator[MailFile]:
+def _read_attachments(asked: _Request) -> Iterator[MailFile]:
     for attachment in asked.attachments:
         if attachment.content is None or not attachment.filename:
             # Resend would download a `path`, but the simulator makes no connections to other machines.
             message = "Attachment must have either a `content` or `path`, and a `filename`."
-            raise _error("invalid_attachment", 422, message)
+            raise _build_error("invalid_attachment", 422, message)
         try:
             content = requests.read_base64(attachment.content)
         except ValueError as error:
-            raise _error("invalid_attachment", 422, "Attachment content is not valid base64.") from error
+            raise _build_error(
+                "invalid_attachment", 422, "Attachment content is not valid base64."
+            ) from error
         by_name, _ = _TYPES.guess_type(attachment.filename)
         kind = attachment.content_type or by_name or "application/octet-stream"
         yield MailFile(attachment.filename, kind, content, attachment.content_id)
 
 
-def _invalid(status: int, message: str) -> ApiError:
-    return _error("validation_error", status, message)
+def _build_validation_error(status: int, message: str) -> ApiError:
+    return _build_error("validation_error", status, message)
 
 
-def _error(
+def _build_error(
     name: str, status: int | None = None, message: str | None = None, *, retry_after: int | None = None
 ) -> ApiError:
     known_status, known_words = _ERRORS.get(name, (422, "We found an error with one or more fields."))
@@ -364,15 +370,15 @@ def _error(
 
 def _fault_error(fault: ResendFault, status: int) -> ApiError:
     if text := _RECIPIENT_ERRORS.get(fault.error or ""):
-        return _invalid(status, text)
+        return _build_validation_error(status, text)
     usual = "validation_error" if status < 500 else "application_error"  # noqa: PLR2004 - server errors
     name = fault.error or _BY_STATUS.get(status, usual)
     message = None if name in _ERRORS else phrase(status)
     if (name, status) == ("validation_error", 403):
         message = _UNVERIFIED
-    return _error(name, status, message, retry_after=fault.retry_after)
+    return _build_error(name, status, message, retry_after=fault.retry_after)
 
 
 resend_routes = provider_api(
-    "/resend", [send, send_batch, domains], _invalid, max_body_bytes=MAX_BYTES, bearer=True
+    "/resend", [send, send_batch, domains], _build_validation_error, max_body_bytes=MAX_BYTES, bearer=True
 )

@@ -62,7 +62,7 @@ def resend_posting(event: Event, target: ResendTarget) -> EventPosting | None:
     """
     if event.kind not in _TYPES:
         return None
-    body = msgspec.json.encode(_event(event))
+    body = msgspec.json.encode(_describe_event(event))
     message_id = f"msg_{event.id.hex}"
     timestamp = str(seconds(now()))
     secret = b64decode(target.secret.removeprefix("whsec_"))
@@ -77,7 +77,7 @@ def resend_posting(event: Event, target: ResendTarget) -> EventPosting | None:
     return EventPosting(body, headers)
 
 
-def _event(event: Event) -> dict[str, Any]:
+def _describe_event(event: Event) -> dict[str, Any]:
     email = event.email
     has_name = email.to_header.count("<") == 1 and email.to_header.endswith(f"<{event.recipient}>")
     data: dict[str, Any] = {

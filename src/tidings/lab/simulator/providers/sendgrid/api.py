@@ -60,10 +60,10 @@ async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiRe
     """Send an email. The response has no body, but the id in X-Message-Id."""
     _check_key(request)
     if request.content_type[0] != "application/json":
-        raise _refused(415, SendGridViolation("Content-Type should be application/json."))
+        raise _build_violation_error(415, SendGridViolation("Content-Type should be application/json."))
     body = await request.body()
     message_id = secrets.token_urlsafe(16)
-    asked, emails = await asyncio.to_thread(_read, body, message_id)
+    asked, emails = await asyncio.to_thread(_parse_request, body, message_id)
     reply = Reply(200, b"") if asked.is_sandboxed else Reply(202, b"", {"X-Message-Id": message_id})
     return await responder.serve_emails(
         request, SendGridFault, emails, reply, refuse=_fault_error, is_test=asked.is_sandboxed
@@ -79,40 +79,42 @@ async def scopes(request: Request[Any, Any, Any]) -> dict[str, list[str]]:
 
 def _check_key(request: Request[Any, Any, Any]) -> None:
     if request.headers.get("authorization") != f"Bearer {API_KEY}":
-        raise _error(401)
+        raise _build_status_error(401)
 
 
-def _read(body: bytes, message_id: str) -> tuple[SendGridRequest, list[ArrivedEmail]]:
+def _parse_request(body: bytes, message_id: str) -> tuple[SendGridRequest, list[ArrivedEmail]]:
     try:
         asked = requests.read_json(body, SendGridRequest)
     except requests.UnreadableBody as error:
-        raise _error(400) from error
+        raise _build_status_error(400) from error
     except requests.MisshapenBody as error:
         unknown = error.unknown and f"Additional property {error.unknown} is not allowed"
         message = unknown or f"Invalid type. {error.words}"
-        raise _refused(400, SendGridViolation(message, error.path)) from error
+        raise _build_violation_error(400, SendGridViolation(message, error.path)) from error
     if wrong := list(violations(asked)):
-        raise _refused(400, *wrong)
+        raise _build_violation_error(400, *wrong)
     try:
-        return asked, [_email(asked, each, message_id) for each in asked.personalizations]
+        return asked, [_build_arrived_email(asked, each, message_id) for each in asked.personalizations]
     except ValueError as error:
-        raise _refused(400, SendGridViolation(str(error))) from error
+        raise _build_violation_error(400, SendGridViolation(str(error))) from error
 
 
-def _email(asked: SendGridRequest, personalization: Personalization, message_id: str) -> ArrivedEmail:
+def _build_arrived_email(
+    asked: SendGridRequest, personalization: Personalization, message_id: str
+) -> ArrivedEmail:
     by_type = {block.type: block.value for block in asked.content}
     replies = asked.reply_to_list or ([asked.reply_to] if asked.reply_to else [])
     mail = Mail(
-        sender=_mailbox(personalization.sender or asked.sender or Person()),
-        to=[_mailbox(person) for person in personalization.to],
-        cc=[_mailbox(person) for person in personalization.cc],
-        bcc=[_mailbox(person) for person in personalization.bcc],
-        reply_to=[_mailbox(person) for person in replies],
+        sender=_build_mailbox(personalization.sender or asked.sender or Person()),
+        to=[_build_mailbox(person) for person in personalization.to],
+        cc=[_build_mailbox(person) for person in personalization.cc],
+        bcc=[_build_mailbox(person) for person in personalization.bcc],
+        reply_to=[_build_mailbox(person) for person in replies],
         subject=personalization.subject or asked.subject,
         text=by_type.get("text/plain"),
         html=by_type.get("text/html"),
         headers=list((asked.headers | personalization.headers).items()),
-        files=[_file(file) for file in asked.attachments],
+        files=[_read_attachment(file) for file in asked.attachments],
     )
     return ArrivedEmail(
         provider="sendgrid",
@@ -126,20 +128,20 @@ def _email(asked: SendGridRequest, personalization: Personalization, message_id:
     )
 
 
-def _mailbox(person: Person) -> requests.Mailbox:
+def _build_mailbox(person: Person) -> requests.Mailbox:
     return requests.Mailbox(person.email, person.name)
 
 
-def _file(file: SendGridAttachment) -> MailFile:
+def _read_attachment(file: SendGridAttachment) -> MailFile:
     content_id = file.content_id if file.disposition == "inline" else None
     return MailFile(file.filename, file.type, requests.read_base64(file.content), content_id)
 
 
-def _refused(status: int, *violations: SendGridViolation) -> ApiError:
+def _build_violation_error(status: int, *violations: SendGridViolation) -> ApiError:
     return ApiError(json_reply(status, {"errors": violations}))
 
 
-def _error(status: int, retry_after: int | None = None) -> ApiError:
+def _build_status_error(status: int, retry_after: int | None = None) -> ApiError:
     field = "from" if status == 403 else None  # noqa: PLR2004 - the error about the sender
     violation = SendGridViolation(_WORDS.get(status, phrase(status)), field)
     headers = rate_headers(retry_after, prefix="X-RateLimit-")
@@ -148,12 +150,16 @@ def _error(status: int, retry_after: int | None = None) -> ApiError:
 
 def _fault_error(fault: SendGridFault, status: int) -> ApiError:
     if fault.error == "invalid_recipient":
-        return _refused(
+        return _build_violation_error(
             status, SendGridViolation("The address is not valid.", "personalizations.0.to.0.email")
         )
-    return _error(status, fault.retry_after)
+    return _build_status_error(status, fault.retry_after)
 
 
 sendgrid_routes = provider_api(
-    "/sendgrid/v3", [send, scopes], lambda status, _: _error(status), max_body_bytes=MAX_BYTES, bearer=True
+    "/sendgrid/v3",
+    [send, scopes],
+    lambda status, _: _build_status_error(status),
+    max_body_bytes=MAX_BYTES,
+    bearer=True,
 )

@@ -82,7 +82,7 @@ class SendGridTarget(EventTarget, frozen=True, kw_only=True, tag="sendgrid"):
 
 def sendgrid_posting(events: Sequence[Event], key: SendGridKey) -> EventPosting:
     """A batch of events. The signature covers the timestamp and the body, including its last line break."""
-    body = b"[" + b",\r\n".join(msgspec.json.encode(_event(event)) for event in events) + b"]\r\n"
+    body = b"[" + b",\r\n".join(msgspec.json.encode(_describe_event(event)) for event in events) + b"]\r\n"
     timestamp = str(seconds(now()))
     headers = {
         "Content-Type": "application/json; charset=utf-8",
@@ -93,7 +93,7 @@ def sendgrid_posting(events: Sequence[Event], key: SendGridKey) -> EventPosting:
     return EventPosting(body, headers)
 
 
-def _event(event: Event) -> dict[str, Any]:
+def _describe_event(event: Event) -> dict[str, Any]:
     email = event.email
     known: dict[str, Any] = {
         "email": event.recipient,

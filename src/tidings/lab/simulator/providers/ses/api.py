@@ -170,7 +170,7 @@ class SesRequest(msgspec.Struct, frozen=True, rename="pascal"):
 @post("/outbound-emails", status_code=200, operation_id="sendWithSes", summary="SES: send an email")
 async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiResponder]) -> Response[bytes]:
     """SendEmail. The request must be signed (Signature Version 4)."""
-    email = await asyncio.to_thread(_read, await _signed_body(request))
+    email = await asyncio.to_thread(_parse_email, await _signed_body(request))
     reply = json_reply(200, {"MessageId": email.reference}, _request_id())
     return await responder.serve_emails(request, SesFault, [email], reply, refuse=_fault_error)
 
@@ -191,34 +191,36 @@ async def _signed_body(request: Request[Any, Any, Any]) -> bytes:
     try:
         return await signed_body(request, service="ses")
     except NotSigned as error:
-        raise _error(error.error, 403, error.words) from error
+        raise _build_error(error.error, 403, error.words) from error
 
 
-def _read(body: bytes) -> ArrivedEmail:
+def _parse_email(body: bytes) -> ArrivedEmail:
     try:
         asked = requests.read_json(body, SesRequest)
     except requests.UnreadableBody as error:
-        raise _error("SerializationException", 400, "Unable to parse the request body as JSON.") from error
+        raise _build_error(
+            "SerializationException", 400, "Unable to parse the request body as JSON."
+        ) from error
     except requests.MisshapenBody as error:
-        raise _error("SerializationException", 400, f"{error.path}: {error.words}") from error
+        raise _build_error("SerializationException", 400, f"{error.path}: {error.words}") from error
     for tag in asked.email_tags:
         if not _TAG_NAME.fullmatch(tag.name) or not _TAG_VALUE.fullmatch(tag.value):
             message = (
                 f"Invalid tag <{tag.name}: {tag.value}>: use only alphanumeric ASCII characters, '_', '-', "
                 "and in values also '.' and '@'."
             )
-            raise _bad(message)
+            raise _build_bad_request_error(message)
     message_id = f"{secrets.token_hex(8)}-{uuid4()}-000000"
     try:
-        recipients, raw = _content(asked, message_id)
+        recipients, raw = _read_content(asked, message_id)
     except ValueError as error:
-        raise _bad(str(error)) from error
+        raise _build_bad_request_error(str(error)) from error
     if not recipients:
-        raise _bad("Missing final recipient: no destination was given.")
+        raise _build_bad_request_error("Missing final recipient: no destination was given.")
     if len(recipients) > MAX_RECIPIENTS:
-        raise _bad(f"Recipient count exceeds {MAX_RECIPIENTS}.")
+        raise _build_bad_request_error(f"Recipient count exceeds {MAX_RECIPIENTS}.")
     if len(raw) > MAX_BYTES:
-        raise _bad(f"Message length is more than {MAX_BYTES} bytes long: '{len(raw)}'.")
+        raise _build_bad_request_error(f"Message length is more than {MAX_BYTES} bytes long: '{len(raw)}'.")
     tags = {tag.name: tag.value for tag in asked.email_tags}
     # Amazon adds its own tags, which begin with `ses:`.
     if asked.configuration_set_name:
@@ -233,46 +235,52 @@ def _read(body: bytes) -> ArrivedEmail:
     )
 
 
-def _content(asked: SesRequest, message_id: str) -> tuple[tuple[str, ...], bytes]:
+def _read_content(asked: SesRequest, message_id: str) -> tuple[tuple[str, ...], bytes]:
     content = asked.content or SesContent()
     if (content.simple is None) == (content.raw is None):
-        raise _bad("Exactly one of the members Simple, Raw and Template of Content must be given.")
+        raise _build_bad_request_error(
+            "Exactly one of the members Simple, Raw and Template of Content must be given."
+        )
     if content.raw is not None:
-        return _raw(asked, content.raw)
-    return _simple(asked, content.simple, message_id) if content.simple else ((), b"")
+        return _read_raw_content(asked, content.raw)
+    return _read_simple_content(asked, content.simple, message_id) if content.simple else ((), b"")
 
 
-def _raw(asked: SesRequest, content: Raw) -> tuple[tuple[str, ...], bytes]:
+def _read_raw_content(asked: SesRequest, content: Raw) -> tuple[tuple[str, ...], bytes]:
     raw = requests.read_base64(content.data)
     message = message_from_bytes(raw)
     for name in ("From", "Subject", "Message-ID", "Date", "To", "Cc", "Reply-To"):
         if len(message.get_all(name, [])) > 1:
-            raise _bad(f"Duplicate header '{name}'.")
+            raise _build_bad_request_error(f"Duplicate header '{name}'.")
     if not (asked.from_email_address or message["From"]):
-        raise _bad("Missing required header 'From'.")
+        raise _build_bad_request_error("Missing required header 'From'.")
     in_headers = [str(text) for name in ("To", "Cc", "Bcc") for text in message.get_all(name, [])]
-    return tuple(mailbox.address for mailbox in _mailboxes(asked.destination.recipients or in_headers)), raw
+    return tuple(
+        mailbox.address for mailbox in _parse_mailboxes(asked.destination.recipients or in_headers)
+    ), raw
 
 
-def _simple(asked: SesRequest, content: Simple, message_id: str) -> tuple[tuple[str, ...], bytes]:
+def _read_simple_content(
+    asked: SesRequest, content: Simple, message_id: str
+) -> tuple[tuple[str, ...], bytes]:
     if not asked.from_email_address:
-        raise _bad("Missing required parameter FromEmailAddress.")
+        raise _build_bad_request_error("Missing required parameter FromEmailAddress.")
     if content.body.text is None and content.body.html is None:
-        raise _bad("The message body must have Text or Html.")
+        raise _build_bad_request_error("The message body must have Text or Html.")
     if len(content.headers) > MAX_HEADERS:
-        raise _bad(f"There can be {MAX_HEADERS} headers at most.")
+        raise _build_bad_request_error(f"There can be {MAX_HEADERS} headers at most.")
     for header in content.headers:
         if not requests.HEADER_NAME.fullmatch(header.name) or len(header.value) > MAX_HEADER_VALUE:
-            raise _bad(f"Invalid header <{header.name}>.")
-    [sender, *others] = _mailboxes([asked.from_email_address])
+            raise _build_bad_request_error(f"Invalid header <{header.name}>.")
+    [sender, *others] = _parse_mailboxes([asked.from_email_address])
     if others:
-        raise _bad("There can be only one sender.")
+        raise _build_bad_request_error("There can be only one sender.")
     mail = Mail(
         sender=sender,
-        to=_mailboxes(asked.destination.to_addresses),
-        cc=_mailboxes(asked.destination.cc_addresses),
-        bcc=_mailboxes(asked.destination.bcc_addresses),
-        reply_to=_mailboxes(asked.reply_to_addresses),
+        to=_parse_mailboxes(asked.destination.to_addresses),
+        cc=_parse_mailboxes(asked.destination.cc_addresses),
+        bcc=_parse_mailboxes(asked.destination.bcc_addresses),
+        reply_to=_parse_mailboxes(asked.reply_to_addresses),
         subject=content.subject.data,
         text=content.body.text.data if content.body.text else None,
         html=content.body.html.data if content.body.html else None,
@@ -285,7 +293,7 @@ def _simple(asked: SesRequest, content: Simple, message_id: str) -> tuple[tuple[
     return mail.recipients, compose(mail, f"<{message_id}@email.amazonses.com>")
 
 
-def _mailboxes(texts: list[str]) -> list[requests.Mailbox]:
+def _parse_mailboxes(texts: list[str]) -> list[requests.Mailbox]:
     found: list[requests.Mailbox] = []
     for text in texts:
         try:
@@ -293,19 +301,19 @@ def _mailboxes(texts: list[str]) -> list[requests.Mailbox]:
         except ValueError as error:
             named = [address for _, address in getaddresses([text])]
             message = "Illegal address" if named else "Missing final '@domain'"
-            raise _bad(message) from error
+            raise _build_bad_request_error(message) from error
     return found
 
 
-def _bad(message: str) -> ApiError:
-    return _error("BadRequestException", 400, message)
+def _build_bad_request_error(message: str) -> ApiError:
+    return _build_error("BadRequestException", 400, message)
 
 
 def _request_id() -> dict[str, str]:
     return {"x-amzn-RequestId": str(uuid4())}
 
 
-def _error(name: str, status: int, message: str, *, retry_after: int | None = None) -> ApiError:
+def _build_error(name: str, status: int, message: str, *, retry_after: int | None = None) -> ApiError:
     headers = {"x-amzn-ErrorType": name, **_request_id(), **wait_header(retry_after)}
     return ApiError(json_reply(status, {"message": message}, headers))
 
@@ -313,14 +321,16 @@ def _error(name: str, status: int, message: str, *, retry_after: int | None = No
 def _fault_error(fault: SesFault, status: int) -> ApiError:
     if fault.error in _RECIPIENT_ERRORS:
         exception, text = _RECIPIENT_ERRORS[fault.error]
-        return _error(exception, status, text.format(to=fault.match or "recipient@example.com"))
+        return _build_error(exception, status, text.format(to=fault.match or "recipient@example.com"))
     usual = "BadRequestException" if status < 500 else "ServiceUnavailableException"  # noqa: PLR2004 - server errors
     name = fault.error or _BY_STATUS.get(status, usual)
-    return _error(name, status, _ERRORS.get(name, phrase(status)), retry_after=fault.retry_after)
+    return _build_error(name, status, _ERRORS.get(name, phrase(status)), retry_after=fault.retry_after)
 
 
-def _refusal(status: int, text: str) -> ApiError:
-    return _error(_BY_STATUS.get(status, "BadRequestException"), status, text)
+def _build_status_error(status: int, text: str) -> ApiError:
+    return _build_error(_BY_STATUS.get(status, "BadRequestException"), status, text)
 
 
-ses_routes = provider_api("/ses/v2/email", [send, account], _refusal, max_body_bytes=MAX_BODY_BYTES)
+ses_routes = provider_api(
+    "/ses/v2/email", [send, account], _build_status_error, max_body_bytes=MAX_BODY_BYTES
+)

@@ -27,12 +27,12 @@ class SesTarget(SnsTarget, frozen=True, kw_only=True, tag="ses"):
 
 
 def ses_event(event: Event) -> dict[str, Any]:
-    kind, details = _details(event)
+    kind, details = _build_event_details(event)
     # The object has the name of the event, except for its first letter.
-    return {"eventType": kind, "mail": _mail(event), f"{kind[0].lower()}{kind[1:]}": details}
+    return {"eventType": kind, "mail": _describe_email(event), f"{kind[0].lower()}{kind[1:]}": details}
 
 
-def _mail(event: Event) -> dict[str, Any]:
+def _describe_email(event: Event) -> dict[str, Any]:
     email = event.email
     common = {
         "from": [email.sender],
@@ -59,7 +59,7 @@ def _mail(event: Event) -> dict[str, Any]:
     }
 
 
-def _details(event: Event) -> tuple[str, dict[str, Any]]:
+def _build_event_details(event: Event) -> tuple[str, dict[str, Any]]:
     moment = zulu(event.at)
     match event.kind:
         case "accepted":

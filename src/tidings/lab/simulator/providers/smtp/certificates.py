@@ -47,7 +47,7 @@ def open_certificates(folder: str, faults: Faults) -> ssl.SSLContext:
         SettingsError: the folder cannot be written.
     """
     try:
-        return _context(_files(Path(folder)), faults)
+        return _build_tls_context(_ensure_certificate_files(Path(folder)), faults)
     except OSError as error:
         raise SettingsError(
             f"The simulator cannot keep its certificates: {error}. "
@@ -55,7 +55,7 @@ def open_certificates(folder: str, faults: Faults) -> ssl.SSLContext:
         ) from error
 
 
-def _context(files: Mapping[str, Path], faults: Faults) -> ssl.SSLContext:
+def _build_tls_context(files: Mapping[str, Path], faults: Faults) -> ssl.SSLContext:
     contexts = {kind: ssl.create_default_context(ssl.Purpose.CLIENT_AUTH) for kind in files}
     for kind, context in contexts.items():
         context.load_cert_chain(files[kind])
@@ -72,21 +72,21 @@ def _context(files: Mapping[str, Path], faults: Faults) -> ssl.SSLContext:
     return good
 
 
-def _files(folder: Path) -> Mapping[str, Path]:
+def _ensure_certificate_files(folder: Path) -> Mapping[str, Path]:
     files = {kind: folder / f"{kind}.pem" for kind in _KINDS}
     authority = folder / AUTHORITY_FILE
     if not all(file.exists() for file in (authority, *files.values())):
         folder.mkdir(parents=True, exist_ok=True)
-        issuer = _Issuer(_name("Tidings simulator authority"), generate_private_key(SECP256R1()))
+        issuer = _Issuer(_build_x509_name("Tidings simulator authority"), generate_private_key(SECP256R1()))
         for kind, file in files.items():
             file.touch(mode=0o600)
-            file.write_bytes(_leaf(kind, issuer))
+            file.write_bytes(_issue_leaf_certificate(kind, issuer))
         # Write this file last, so that an incomplete folder is created again.
-        authority.write_bytes(_authority(issuer).public_bytes(Encoding.PEM))
+        authority.write_bytes(_issue_authority_certificate(issuer).public_bytes(Encoding.PEM))
     return files
 
 
-def _authority(issuer: _Issuer) -> x509.Certificate:
+def _issue_authority_certificate(issuer: _Issuer) -> x509.Certificate:
     usage = x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=True,
@@ -99,21 +99,21 @@ def _authority(issuer: _Issuer) -> x509.Certificate:
         decipher_only=False,
     )
     return (
-        _builder(issuer, issuer.name, issuer.key, _YEARS)
+        _prepare_certificate(issuer, issuer.name, issuer.key, _YEARS)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(usage, critical=True)
         .sign(issuer.key, SHA256())
     )
 
 
-def _leaf(kind: str, authority: _Issuer) -> bytes:
+def _issue_leaf_certificate(kind: str, authority: _Issuer) -> bytes:
     """The certificate and its key, in PEM."""
     key = generate_private_key(SECP256R1())
-    subject = _name("mail.elsewhere.test" if kind == "wrong_host" else _NAMES[0])
+    subject = _build_x509_name("mail.elsewhere.test" if kind == "wrong_host" else _NAMES[0])
     issuer = _Issuer(subject, key) if kind == "self_signed" else authority
     certificate = (
-        _builder(issuer, subject, key, timedelta(days=-1) if kind == "expired" else _YEARS)
-        .add_extension(_hosts(kind), critical=False)
+        _prepare_certificate(issuer, subject, key, timedelta(days=-1) if kind == "expired" else _YEARS)
+        .add_extension(_build_alternative_names(kind), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .sign(issuer.key, SHA256())
     )
@@ -121,7 +121,7 @@ def _leaf(kind: str, authority: _Issuer) -> bytes:
     return certificate.public_bytes(Encoding.PEM) + private
 
 
-def _builder(
+def _prepare_certificate(
     issuer: _Issuer, subject: x509.Name, key: EllipticCurvePrivateKey, validity: timedelta
 ) -> x509.CertificateBuilder:
     """A certificate for `key` that expires after `validity`."""
@@ -140,12 +140,12 @@ def _builder(
     )
 
 
-def _hosts(kind: str) -> x509.SubjectAlternativeName:
+def _build_alternative_names(kind: str) -> x509.SubjectAlternativeName:
     if kind == "wrong_host":
         return x509.SubjectAlternativeName([x509.DNSName("mail.elsewhere.test")])
     names = [x509.DNSName(name) for name in _NAMES]
     return x509.SubjectAlternativeName([*names, *(x509.IPAddress(ip_address(one)) for one in _ADDRESSES)])
 
 
-def _name(common: str) -> x509.Name:
+def _build_x509_name(common: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)])

@@ -78,20 +78,20 @@ async def renew(request: Request[Any, Any, Any]) -> Response[dict[str, Any]]:
     form = await request.form()
     token = _TOKENS.get(str(form.get("client_id")))
     if token is None or form.get("client_secret") != CLIENT_SECRET:
-        return _refusal(401, "invalid_client", "The OAuth client was not found.")
+        return _build_error_response(401, "invalid_client", "The OAuth client was not found.")
     body = {"access_token": token, "expires_in": LIFETIME_SECONDS, "token_type": "Bearer"}
     match form.get("grant_type", ""):
         case "client_credentials":
             if form.get("scope") != MICROSOFT_SCOPE:
-                return _refusal(400, "invalid_scope", f"The scope must be {MICROSOFT_SCOPE}")
+                return _build_error_response(400, "invalid_scope", f"The scope must be {MICROSOFT_SCOPE}")
         case "refresh_token":
             if not str(form.get("refresh_token")).startswith(REFRESH_TOKEN):
-                return _refusal(400, "invalid_grant", "Token has been expired or revoked.")
+                return _build_error_response(400, "invalid_grant", "Token has been expired or revoked.")
             body["refresh_token"] = f"{REFRESH_TOKEN}-{token_hex(8)}"
         case other:
-            return _refusal(400, "unsupported_grant_type", f"Invalid grant_type: {other}")
+            return _build_error_response(400, "unsupported_grant_type", f"Invalid grant_type: {other}")
     return Response(body, headers={"Cache-Control": "no-store"})
 
 
-def _refusal(status: int, error: str, description: str) -> Response[dict[str, Any]]:
+def _build_error_response(status: int, error: str, description: str) -> Response[dict[str, Any]]:
     return Response({"error": error, "error_description": description}, status_code=status)

@@ -42,7 +42,7 @@ class SmtpCommands:
 
     async def refusal(self, server: SMTP, stage: SmtpStage, usual: str, *recipients: str) -> str | None:
         """The reply of an active fault, or the usual one. This may also never return."""
-        fault = fault_at(self._faults, stage, recipients, older=self._older(server))
+        fault = fault_at(self._faults, stage, recipients, older=self._count_older_connections(server))
         if fault is None:
             return None
         refusal = await suffer(server, fault)
@@ -94,10 +94,12 @@ class SmtpCommands:
         """Accept the email. Headers in UTF-8 must be announced with SMTPUTF8 (RFC 6531, section 3.6)."""
         if denial := check_mailbox_access(session):
             return denial
-        head = _stored(envelope).raw.partition(b"\r\n\r\n")[0]
+        head = _build_arrived_email(envelope).raw.partition(b"\r\n\r\n")[0]
         if _is_international(head) and not envelope.smtp_utf8:
             return "554 5.6.9 The headers hold UTF-8, and MAIL came without SMTPUTF8"
-        fault = fault_at(self._faults, "data", envelope.rcpt_tos, older=self._older(server), email=head)
+        fault = fault_at(
+            self._faults, "data", envelope.rcpt_tos, older=self._count_older_connections(server), email=head
+        )
         refusal = await suffer(server, fault) if fault else None
         answer = refusal or f"250 2.0.0 Ok: queued as {self._accept_email(envelope)}"
         if fault and fault.drop_response:
@@ -116,12 +118,12 @@ class SmtpCommands:
         return await self.refusal(server, "quit", usual) or usual
 
     def _accept_email(self, envelope: Envelope) -> int:
-        stored = _stored(envelope)
+        stored = _build_arrived_email(envelope)
         queue_id = self._emails.add(stored)
         self._announce(stored, queue_id)
         return queue_id
 
-    def _older(self, server: SMTP) -> int:
+    def _count_older_connections(self, server: SMTP) -> int:
         """The number of connections that were open before this one."""
         return next((at for at, one in enumerate(self.connections) if one is server), 0)
 
@@ -201,7 +203,7 @@ def _is_international(head: bytes) -> bool:
         return False
 
 
-def _stored(envelope: Envelope) -> ArrivedEmail:
+def _build_arrived_email(envelope: Envelope) -> ArrivedEmail:
     content = envelope.content
     raw = content if isinstance(content, bytes) else (content or "").encode()
     sender = "" if envelope.mail_from in {None, "<>"} else str(envelope.mail_from)
@@ -220,12 +222,12 @@ async def serve_smtp(
     # At each login, aiosmtpd warns about one of its own attributes, which it will remove.
     logging.getLogger("mail.log").setLevel(logging.ERROR)
     handler = SmtpCommands(emails, faults, announce)
-    tls = await _tls(settings, faults)
-    servers = [await _listen(handler, settings.host, settings.smtp_port, "SMTP_PORT", starttls=tls)]
+    tls = await _load_tls_context(settings, faults)
+    servers = [await _listen_on_port(handler, settings.host, settings.smtp_port, "SMTP_PORT", starttls=tls)]
     try:
         if settings.smtp_tls_port is not None:
             port = settings.smtp_tls_port
-            servers.append(await _listen(handler, settings.host, port, "SMTP_TLS_PORT", implicit=tls))
+            servers.append(await _listen_on_port(handler, settings.host, port, "SMTP_TLS_PORT", implicit=tls))
         yield
     finally:
         for server in servers:
@@ -237,7 +239,7 @@ async def serve_smtp(
             await server.wait_closed()
 
 
-async def _tls(settings: SimulatorSettings, faults: Faults) -> ssl.SSLContext | None:
+async def _load_tls_context(settings: SimulatorSettings, faults: Faults) -> ssl.SSLContext | None:
     if settings.certificates_folder is None:
         if settings.smtp_tls_port is not None:
             raise SettingsError(
@@ -248,7 +250,7 @@ async def _tls(settings: SimulatorSettings, faults: Faults) -> ssl.SSLContext | 
     return await asyncio.to_thread(open_certificates, settings.certificates_folder, faults)
 
 
-async def _listen(
+async def _listen_on_port(
     handler: SmtpCommands,
     host: str,
     port: int,

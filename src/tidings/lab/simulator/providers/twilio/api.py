@@ -90,7 +90,7 @@ async def create(
     opt_outs: NamedDependency[OptOuts],
 ) -> Response[bytes]:
     """Create a message. Twilio sends it twice if the request is repeated."""
-    _check(request, account_sid)
+    _check_credentials(request, account_sid)
     asked = await _read_message(request)
     service = asked.messaging_service_sid or None
     is_blocked = asked.to in opt_outs.blocked("twilio", service or asked.sender)
@@ -125,7 +125,7 @@ async def create(
         ),
         refuse=_fault_error,
         take=take,
-        events=lambda: list(_events(message, asked.status_callback, is_blocked=is_blocked)),
+        events=lambda: list(_build_status_events(message, asked.status_callback, is_blocked=is_blocked)),
         is_blocked=is_blocked,
     )
 
@@ -140,7 +140,7 @@ async def fetch(
     twilio_messages: NamedDependency[TwilioMessages],
 ) -> dict[str, Any]:
     """One message with its current status."""
-    _check(request, account_sid)
+    _check_credentials(request, account_sid)
     found = twilio_messages.newest(lambda message: message.sid == file.removesuffix(".json"))
     if found is None:
         raise _not_found(request)
@@ -154,14 +154,14 @@ async def list_messages(
     twilio_messages: NamedDependency[TwilioMessages],
 ) -> dict[str, Any]:
     """Messages, newest first, filtered by `To`, `From` and `DateSent`."""
-    _check(request, account_sid)
+    _check_credentials(request, account_sid)
     return page_of(twilio_messages, dict(request.query_params.items()))
 
 
 @get("/{file:str}", operation_id="readTwilioAccount", summary="Twilio: the account")
 async def account(request: Request[Any, Any, Any], file: FromPath[str]) -> dict[str, Any]:
     """The account, which shows whether a credential is valid."""
-    _check(request, file.removesuffix(".json"))
+    _check_credentials(request, file.removesuffix(".json"))
     return {
         "sid": ACCOUNT_SID,
         "friendly_name": "Tidings simulator",
@@ -172,7 +172,7 @@ async def account(request: Request[Any, Any, Any], file: FromPath[str]) -> dict[
     }
 
 
-def _events(message: TwilioMessage, callback: str, *, is_blocked: bool) -> Iterator[SmsEvent]:
+def _build_status_events(message: TwilioMessage, callback: str, *, is_blocked: bool) -> Iterator[SmsEvent]:
     for status, error in statuses_after(message, is_blocked=is_blocked):
 
         def change(
@@ -188,7 +188,7 @@ def _events(message: TwilioMessage, callback: str, *, is_blocked: bool) -> Itera
         )
 
 
-def _check(request: Request[Any, Any, Any], account_sid: str) -> None:
+def _check_credentials(request: Request[Any, Any, Any], account_sid: str) -> None:
     scheme, _, encoded = request.headers.get("authorization", "").partition(" ")
     try:
         user, _, secret = b64decode(encoded).decode().partition(":")
@@ -209,7 +209,7 @@ def _fault_error(fault: TwilioFault, status: int) -> ApiError:
     return twilio_error(code, status=status, headers=wait_header(fault.retry_after))
 
 
-def _refusal(status: int, _text: str) -> ApiError:
+def _build_status_error(status: int, _text: str) -> ApiError:
     return twilio_error(_BY_STATUS.get(status, 20001), status=status)
 
 
@@ -221,13 +221,13 @@ async def _read_message(request: Request[Any, Any, Any]) -> TwilioRequest:
     """
     form: Mapping[str, Any] = await request.form()
     asked = msgspec.convert({name: str(value) for name, value in form.items()}, TwilioRequest)
-    if code := _fault(asked):
+    if code := _find_error_code(asked):
         mentioned = asked.status_callback if code == 21609 else asked.to  # noqa: PLR2004 - the error about the URL
         raise twilio_error(code, to=mentioned, sender=asked.sender)
     return asked
 
 
-def _fault(asked: TwilioRequest) -> int | None:
+def _find_error_code(asked: TwilioRequest) -> int | None:
     validity = asked.validity_period
     checks = {
         21604: not asked.to,
@@ -242,4 +242,6 @@ def _fault(asked: TwilioRequest) -> int | None:
     return next((code for code, is_wrong in checks.items() if is_wrong), magic_error(asked.to, asked.sender))
 
 
-twilio_routes = provider_api(f"/twilio/{VERSION}/Accounts", [create, fetch, list_messages, account], _refusal)
+twilio_routes = provider_api(
+    f"/twilio/{VERSION}/Accounts", [create, fetch, list_messages, account], _build_status_error
+)

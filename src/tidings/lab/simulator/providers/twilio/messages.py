@@ -90,7 +90,7 @@ def page_of(messages: TwilioMessages, query: Mapping[str, str]) -> dict[str, Any
     page = messages.page(
         limit=limit,
         before=int(token.removeprefix("PA")) if token else None,
-        only=lambda message: _fits(message, filters),
+        only=lambda message: _matches_filters(message, filters),
     )
 
     def uri(**more: str | int) -> str:
@@ -111,7 +111,7 @@ def page_of(messages: TwilioMessages, query: Mapping[str, str]) -> dict[str, Any
     }
 
 
-def _fits(message: TwilioMessage, filters: Mapping[str, str]) -> bool:
+def _matches_filters(message: TwilioMessage, filters: Mapping[str, str]) -> bool:
     sent = f"{message.created_at:%Y-%m-%dT%H:%M:%SZ}"
     on, before, after = (filters.get(f"DateSent{sign}", "") for sign in ("", "<", ">"))
     # Times and days are compared as far as they are given.

@@ -67,20 +67,20 @@ async def push(
     origin = "{0.scheme}://{0.netloc}".format(urlsplit(endpoint))
     headers = request.headers
     if name not in subscriptions:
-        raise _error(HTTPStatus.NOT_FOUND, _BAD_SUBSCRIPTION, "Request did not validate invalid token")
+        raise _build_error(HTTPStatus.NOT_FOUND, _BAD_SUBSCRIPTION, "Request did not validate invalid token")
     browser = subscriptions.get(name)
     if browser is None:
-        raise _error(HTTPStatus.GONE, _GONE, "No such subscription")
+        raise _build_error(HTTPStatus.GONE, _GONE, "No such subscription")
     key = _check_vapid(headers.get("authorization", ""), origin)
     if browser.application_server_key not in {None, key}:
-        raise _error(HTTPStatus.FORBIDDEN, _UNIDENTIFIED, "VAPID public key mismatch")
+        raise _build_error(HTTPStatus.FORBIDDEN, _UNIDENTIFIED, "VAPID public key mismatch")
     ttl = _check_headers(headers)
     body = await request.body()
     if len(body) > MAX_BODY_BYTES:
-        raise _error(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, _TOO_LARGE, "Data payload too large")
+        raise _build_error(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, _TOO_LARGE, "Data payload too large")
 
     def take() -> Reply:
-        shown = _decrypted(body, browser)
+        shown = _decrypt_payload(body, browser)
         message_id = secrets.token_urlsafe(16)
         message = {
             "notification": shown,
@@ -100,21 +100,21 @@ async def push(
 def _check_headers(headers: Mapping[str, str]) -> int:
     ttl = headers.get("ttl")
     if ttl is None:
-        raise _error(HTTPStatus.BAD_REQUEST, _NO_TTL, "Missing TTL value")
+        raise _build_error(HTTPStatus.BAD_REQUEST, _NO_TTL, "Missing TTL value")
     if not (ttl.isascii() and ttl.isdigit()):
-        raise _error(HTTPStatus.BAD_REQUEST, _BAD_TTL, "Invalid TTL value")
+        raise _build_error(HTTPStatus.BAD_REQUEST, _BAD_TTL, "Invalid TTL value")
     if headers.get("content-encoding") != "aes128gcm":
-        raise _error(HTTPStatus.BAD_REQUEST, _BAD_ENCRYPTION, "Unknown Content-Encoding")
+        raise _build_error(HTTPStatus.BAD_REQUEST, _BAD_ENCRYPTION, "Unknown Content-Encoding")
     topic = headers.get("topic")
     if topic is not None and not _TOPIC.fullmatch(topic):
         message = "Topic must be no greater than 32 characters of the URL and filename safe Base64 alphabet"
-        raise _error(HTTPStatus.BAD_REQUEST, _BAD_TOPIC, message)
+        raise _build_error(HTTPStatus.BAD_REQUEST, _BAD_TOPIC, message)
     if headers.get("urgency", "normal") not in URGENCIES:
-        raise _error(HTTPStatus.BAD_REQUEST, _UNKNOWN, "Invalid Urgency")
+        raise _build_error(HTTPStatus.BAD_REQUEST, _UNKNOWN, "Invalid Urgency")
     return int(ttl)
 
 
-def _decrypted(body: bytes, browser: Browser) -> Any:  # noqa: ANN401 - whatever JSON the sender chose
+def _decrypt_payload(body: bytes, browser: Browser) -> Any:  # noqa: ANN401 - whatever JSON the sender chose
     """The data for the page. Browsers ignore a message that cannot be decrypted, but here it is an error."""
     try:
         plaintext = http_ece.decrypt(body, private_key=browser.private_key, auth_secret=browser.secret)
@@ -126,7 +126,7 @@ def _decrypted(body: bytes, browser: Browser) -> Any:  # noqa: ANN401 - whatever
         return {"text": plaintext.decode(errors="replace")}
 
 
-def _error(status: int, errno: int, message: str, headers: Mapping[str, str] | None = None) -> ApiError:
+def _build_error(status: int, errno: int, message: str, headers: Mapping[str, str] | None = None) -> ApiError:
     body = {
         "code": int(status),
         "errno": errno,
@@ -140,11 +140,11 @@ def _error(status: int, errno: int, message: str, headers: Mapping[str, str] | N
 def _fault_error(fault: WebPushFault, status: int) -> ApiError:
     numbers = {401: _UNIDENTIFIED, 403: _UNIDENTIFIED, 404: _BAD_SUBSCRIPTION, 410: _GONE, 413: _TOO_LARGE}
     errno = numbers.get(status, _BACK_OFF if status in {429, 503} else _UNKNOWN)
-    return _error(status, errno, phrase(status), wait_header(fault.retry_after))
+    return _build_error(status, errno, phrase(status), wait_header(fault.retry_after))
 
 
-def _misidentified(message: str) -> ApiError:
-    return _error(HTTPStatus.UNAUTHORIZED, _UNIDENTIFIED, message)
+def _build_vapid_error(message: str) -> ApiError:
+    return _build_error(HTTPStatus.UNAUTHORIZED, _UNIDENTIFIED, message)
 
 
 def _check_vapid(authorization: str, origin: str) -> str:
@@ -157,7 +157,7 @@ def _check_vapid(authorization: str, origin: str) -> str:
     found = [_PARAMETER.fullmatch(part) for part in rest.split(",")]
     parameters = {each[1]: each[2] for each in found if each}
     if scheme.lower() != "vapid" or not {"t", "k"} <= set(parameters):
-        raise _misidentified("Missing or malformed VAPID Authorization header")
+        raise _build_vapid_error("Missing or malformed VAPID Authorization header")
     key = str(parameters["k"]).rstrip("=")
     try:
         point = decode_base64url(key)
@@ -171,13 +171,13 @@ def _check_vapid(authorization: str, origin: str) -> str:
             leeway=CLOCK_SKEW,
         )
     except (ValueError, jwt.InvalidTokenError) as error:
-        raise _misidentified(f"Invalid VAPID claims: {error}") from error
+        raise _build_vapid_error(f"Invalid VAPID claims: {error}") from error
     if claims["exp"] > (now() + MAX_LIFETIME + CLOCK_SKEW).timestamp():
-        raise _misidentified("Invalid VAPID claims: exp is more than 24 hours away")
+        raise _build_vapid_error("Invalid VAPID claims: exp is more than 24 hours away")
     if not _SUBJECT.fullmatch(str(claims["sub"])):
-        raise _misidentified("Invalid VAPID claims: sub is neither mailto: nor https:")
+        raise _build_vapid_error("Invalid VAPID claims: sub is neither mailto: nor https:")
     return key
 
 
-webpush_routes = provider_api("/webpush", [push], lambda status, text: _error(status, _UNKNOWN, text))
+webpush_routes = provider_api("/webpush", [push], lambda status, text: _build_error(status, _UNKNOWN, text))
 """The push resources below `/webpush`."""
