@@ -28,28 +28,30 @@ from tidings.gateway.sending.accept.email_options import (
     keep_only_sender,
     resolve_email_options,
 )
-from tidings.gateway.sending.accept.exposed_secrets import exposed_secret_warnings
+from tidings.gateway.sending.accept.exposure_warnings import exposed_secret_warnings
 from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
 from tidings.gateway.sending.accept.inline_content import check_content, content_for
 from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.reading import ToFollowers
+from tidings.gateway.sending.accept.recipient_warnings import (
+    attribute_warnings,
+    shared_address_warnings,
+    unstated_address_warnings,
+)
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.replacements import resolve_replacement
 from tidings.gateway.sending.accept.senders import SenderChecks
-from tidings.gateway.sending.accept.shared_addresses import shared_address_warnings
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.sending.accept.timing import (
     late_fallback_warnings,
     resolve_send_time,
     with_template_expiry,
 )
-from tidings.gateway.sending.accept.unstated_addresses import unstated_address_warnings
 from tidings.gateway.sending.accept.variable_times import warn_of_misleading_times
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
     UNKNOWN_ACTOR,
-    attribute_warnings,
     channel_warnings,
     content_warnings,
 )

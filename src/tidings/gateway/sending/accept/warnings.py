@@ -6,14 +6,13 @@ from typing import Final
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reached
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.readings import describe_unreadable
 from tidings.contracts.recipients import Recipient
 from tidings.contracts.results import Reaction
 from tidings.contracts.unsubscribe_tag import tag_warnings
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
-from tidings.gateway.sending.accept.exposed_addresses import exposed_address_warnings
+from tidings.gateway.sending.accept.exposure_warnings import exposed_address_warnings
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.sensitive_content import sensitive_content_warnings
 
@@ -69,18 +68,6 @@ def unknown_category_warning(category: str, field: str) -> RequestWarning:
         f"the name, or add the category with PUT /v1/categories/{category}"
     )
     return RequestWarning(code="unknown_category", field=field, message=message)
-
-
-def attribute_warnings(recipients: Sequence[ResolvedRecipient]) -> list[RequestWarning]:
-    """Warnings for the first recipient in `to` who gives imported attributes a text of another kind."""
-    for one in recipients:
-        if one.named.unreadable:
-            field = "$.to.attributes" if one.index is None else f"$.to[{one.index}].attributes"
-            messages = [describe_unreadable(name, kind) for name, kind in one.named.unreadable.items()]
-            return [
-                RequestWarning(code="unreadable_attribute", field=field, message=text) for text in messages
-            ]
-    return []
 
 
 async def channel_warnings(

@@ -1,4 +1,4 @@
-"""Warns if a request repeats a recipient's address in a field that outlasts an erasure."""
+"""Warns if a request repeats an address or a secret value in a field that does not protect it."""
 
 import re
 from collections.abc import Iterator
@@ -6,16 +6,19 @@ from typing import Final
 
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import Recipient, To
+from tidings.contracts.secrets import value_at
 from tidings.contracts.warnings import RequestWarning
 
 MAX_CHECKED: Final = 100
 """How many entries of a list are checked."""
+MIN_SECRET_CHARS: Final = 6
+"""A shorter value would often be part of an id by chance."""
 _PHONE: Final = re.compile(r"\+(?:[ ()-]*+\d){8,15}")
 _NOT_DIGITS: Final = re.compile(r"\D")
 
 
 def exposed_address_warnings(request: NewNotification) -> Iterator[RequestWarning]:
-    """A warning for each such field that contains an email address or an international number from `to`."""
+    """A warning for each field that outlasts an erasure and contains an address or a number from `to`."""
     if request.to is None:
         return
     entries = request.to[:MAX_CHECKED] if isinstance(request.to, list) else [request.to]
@@ -38,3 +41,23 @@ def _addresses_in(to: To) -> Iterator[str]:
             yield address
         elif _PHONE.fullmatch(address):
             yield _NOT_DIGITS.sub("", address)
+
+
+def exposed_secret_warnings(request: NewNotification, paths: list[list[str]]) -> list[RequestWarning]:
+    """A warning for each visible field that contains one of the secret variables at `paths`."""
+    values = [str(value_at(request.variables, path)) for path in paths]
+    secrets = [value for value in values if len(value) >= MIN_SECRET_CHARS]
+    visible = {
+        "request_id": [request.request_id or ""],
+        "replace_key": [request.replace_key or ""],
+        "metadata": list(request.metadata.values()),
+    }
+    return [
+        RequestWarning(
+            code="secret_exposed",
+            field=f"$.{name}",
+            message=f"`{name}` contains a secret value, which colleagues can read there. Use another value",
+        )
+        for name, texts in visible.items()
+        if any(secret in text for secret in secrets for text in texts)
+    ]

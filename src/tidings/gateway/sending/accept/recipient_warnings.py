@@ -1,0 +1,73 @@
+"""Warnings about what the user service did with the entries of `to`."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel
+from tidings.contracts.readings import describe_unreadable
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
+
+_TAKEOVER: Final = (
+    "The new `external_id` takes over the guest at this address, with their history, inbox and devices. "
+    "Add `confirmed` to such requests: true if the account's owner has confirmed the address, otherwise false"
+)
+_NOT_STORED: Final = (
+    "The notification goes to this address, but the account keeps its confirmed one. To store the new "
+    "address, set `confirmed` to true. If its owner has not confirmed it yet, set `confirmed` to false"
+)
+
+
+def unstated_address_warnings(recipients: Sequence[ResolvedRecipient]) -> Iterator[RequestWarning]:
+    """Warn once of addresses without `confirmed` that take over a guest, and once of those not stored."""
+    if taking := [one for one in recipients if one.named.takes_over_guest]:
+        yield _warning_for(taking, "guest_taken_over", _TAKEOVER)
+    if keeping := [one for one in recipients if one.named.keeps_address]:
+        yield _warning_for(keeping, "address_not_stored", _NOT_STORED)
+
+
+def _warning_for(recipients: Sequence[ResolvedRecipient], code: str, message: str) -> RequestWarning:
+    if len(recipients) > 1:
+        message += f". This applies to {len(recipients):,} entries"
+    index = recipients[0].index
+    path = "$.to" if index is None else f"$.to[{index}]"
+    return RequestWarning(code=code, field=f"{path}.confirmed", message=message)
+
+
+def shared_address_warnings(
+    channels: Sequence[Channel], recipients: Sequence[ResolvedRecipient]
+) -> list[RequestWarning]:
+    """Warn once if addresses that several users share choose the recipients on another channel.
+
+    A message to an address that the request names needs no warning.
+    """
+    doubtful = [one for one in recipients if one.named.shares_address and _not_addressed(channels, one)]
+    if not doubtful:
+        return []
+    first = doubtful[0]
+    message = (
+        "Several users have this address or phone number, so the notification by "
+        f"{' and '.join(_not_addressed(channels, first))} may reach the wrong one. Name the user with "
+        '{"external_id": …}'
+    )
+    if len(doubtful) > 1:
+        message += f". This applies to {len(doubtful):,} entries"
+    field = "$.to" if first.index is None else f"$.to[{first.index}]"
+    return [RequestWarning(code="shared_address", field=field, message=message)]
+
+
+def _not_addressed(channels: Sequence[Channel], recipient: ResolvedRecipient) -> list[Channel]:
+    return [channel for channel in channels if not CHANNELS[channel].address_of(recipient.named)]
+
+
+def attribute_warnings(recipients: Sequence[ResolvedRecipient]) -> list[RequestWarning]:
+    """Warnings for the first recipient in `to` who gives imported attributes a text of another kind."""
+    for one in recipients:
+        if one.named.unreadable:
+            field = "$.to.attributes" if one.index is None else f"$.to[{one.index}].attributes"
+            messages = [describe_unreadable(name, kind) for name, kind in one.named.unreadable.items()]
+            return [
+                RequestWarning(code="unreadable_attribute", field=field, message=text) for text in messages
+            ]
+    return []
