@@ -7,7 +7,7 @@ from architecture.sources import LAB, PACKAGE, functions, sources
 SERVICE_FILES = sorted(set(sources(PACKAGE)) - set(sources(LAB, PACKAGE / "cli")))
 FINITE = {
     "delivery/routing/batch_accumulator.py: _release_batches",
-    "kit/concurrency/batching.py: _drain",
+    "kit/concurrency/batching.py: _drain_queue",
     "kit/broker/handler_runner.py: _run_handler",
     "kit/postgres/urls.py: poll_for_new_primary",
 }
