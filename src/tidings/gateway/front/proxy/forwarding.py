@@ -110,7 +110,7 @@ async def buffer_body(request: Request[Any, Any, Any], policy: ForwardingPolicy)
 
 
 def decode_body(kind: type[T], body: bytes) -> T | None:
-    """Decode a body as its service will. None if it is invalid, because the service names the errors."""
+    """Decode a body as its service will. Returns None if it is invalid, which the service then reports."""
     try:
         return read_as(kind, decode_json(body))
     except (ValueError, RecursionError, Unprocessable):

@@ -130,7 +130,8 @@ class NotificationSearch:
     def _all_scans_sql(self, index: _Index) -> str:
         """SQL that scans `index`, and another one for the states that it leaves out."""
         wanted = self._wanted.status or (_BOUNCED if self._wanted.bounced else Status)
-        statuses = list(dict.fromkeys(wanted))  # each value gets its own scan
+        # Each value gets its own scan, so a repeated status would list its notifications twice.
+        statuses = list(dict.fromkeys(wanted))
         scans = []
         if index.only == _SETTLING:
             fresh = [status for status in statuses if status in _FRESH]

@@ -1,4 +1,4 @@
-"""Warnings about what the user service did with the entries of `to`."""
+"""Warnings about the recipients in `to`: takeovers, shared addresses and unreadable attributes."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -20,7 +20,7 @@ _NOT_STORED: Final = (
 
 
 def unstated_address_warnings(recipients: Sequence[ResolvedRecipient]) -> Iterator[RequestWarning]:
-    """Warn once of addresses without `confirmed` that take over a guest, and once of those not stored."""
+    """One warning for addresses without `confirmed` that take over a guest, and one for unstored ones."""
     if taking := [one for one in recipients if one.named.takes_over_guest]:
         yield _warning_for(taking, "guest_taken_over", _TAKEOVER)
     if keeping := [one for one in recipients if one.named.keeps_address]:
