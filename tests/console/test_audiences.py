@@ -120,8 +120,8 @@ async def test_conditions_about_domains_and_broadcasts(page, check, stack):
     await page.get_by_text(f"Did not get the broadcast {name}, ").wait_for()
 
 
-async def test_category_of_a_list_is_only_sent_if_it_is_used(page, stack):
-    """A list without one can then be saved beside release 1.0."""
+async def test_category_of_a_list_is_set_and_removed(page, stack):
+    """Each save sends the category that the form shows."""
     name = f"list-{uuid4().hex[:8]}"
     (await stack.http.put(f"{stack.gateway}/v1/audiences/{name}", json={"name": name})).raise_for_status()
     for category in ("", "marketing", ""):
@@ -131,5 +131,5 @@ async def test_category_of_a_list_is_only_sent_if_it_is_used(page, stack):
         await page.get_by_text("Saved.").wait_for()
     query = {"service": "users", "subject": name, "action": "audience.replaced"}
     log = (await stack.http.get(f"{stack.gateway}/v1/audit-log", params=query)).json()
-    sent = [one["detail"].get("category", "left out") for one in reversed(log["entries"])]
-    assert sent == ["left out", "marketing", None]
+    sent = [one["detail"]["category"] for one in reversed(log["entries"])]
+    assert sent == [None, "marketing", None]

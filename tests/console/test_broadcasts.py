@@ -8,7 +8,6 @@ from playwright.async_api import expect
 
 from console.conftest import open_context, start_session
 from support.polling import eventually
-from support.servers import PATIENCE
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.broadcasts import BroadcastNotification, BroadcastStatus, NewBroadcast
@@ -20,10 +19,7 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.scopes import Role
 from tidings.contracts.templates import NewTemplate, TemplateContent
 from tidings.contracts.users import NewUser
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0
-from tidings.kit.diagnosis.reports import ProcessReport, process_reports
 from tidings.kit.ids import now
-from tidings.kit.redis.cache import open_redis
 
 WELCOME = {"name": "all", "link": "https://example.com/start"}
 
@@ -123,51 +119,6 @@ async def test_the_category_of_a_list_is_preselected(page, check, audience):
     await page.get_by_role("button", name="Save", exact=True).click()
     await page.get_by_text("Saved.").wait_for()
     await expect(page.get_by_label("Category")).to_have_value("")
-
-
-@pytest.fixture
-async def _upgrade(stack):
-    """A process of release 1.0 reports that it is running."""
-    earlier = ProcessReport(service="email", process="host:1", at=now(), data_format=FORMAT_OF_1_0)
-
-    async def has_status(path, body, status):
-        return (await stack.http.post(f"{stack.gateway}/v1/{path}", json=body)).status_code == status
-
-    notification = {"channel": "email", "template_id": "welcome", "variables": WELCOME}
-    skipping = {"request_id": "x", "audience": "everyone", "notification": notification, "skip_one_off": True}
-    async with open_redis(stack.options["cache"], seconds=PATIENCE) as redis:
-        await process_reports(redis).put(earlier.name, earlier, seconds=3_600)
-        try:
-            await eventually(lambda: has_status("broadcasts/dry-run", skipping, 503))
-            yield
-        finally:
-            await process_reports(redis).withdraw(earlier.name)
-    await eventually(lambda: has_status("users/erase", {"external_id": uuid4().hex}, 200))
-
-
-@pytest.mark.usefixtures("_upgrade")
-async def test_lists_and_broadcasts_work_during_an_upgrade(page, audience):
-    """Drafts cannot be saved, nor one-off recipients left out. The form says so, and keeps its text."""
-    await page.goto(f"/audiences/{audience}")
-    await page.get_by_role("button", name="Save", exact=True).click()
-    await page.get_by_text("Saved.").wait_for()
-    await page.goto(f"/broadcasts/new?audience={audience}&source=own")
-    await page.get_by_role("button", name="Continue").click()
-    await page.get_by_label("Subject").fill("Spring sale")
-    await page.get_by_label("Text", exact=True).fill("It starts on Monday.")
-    await page.get_by_text("Tidings is being upgraded, and can only save drafts afterwards").wait_for()
-    await page.get_by_role("button", name="Continue").click()
-    await page.get_by_label("Send it exactly as typed").check()
-    await page.get_by_text("Everything else is sent as you write it").wait_for()
-    await page.get_by_role("button", name="Continue").click()
-    await page.get_by_role("button", name="Check before sending").click()
-    await page.get_by_text("cannot leave out one-off recipients yet").wait_for()
-    await page.get_by_label("Include one-off recipients").check()
-    await page.get_by_role("button", name="Continue").click()
-    await expect(page.get_by_label("Subject")).to_have_value("Spring sale")
-    await page.get_by_role("button", name="Continue").click()
-    await page.get_by_role("button", name="Check before sending").click()
-    await page.get_by_role("button", name="Send to at most 2 users").wait_for()
 
 
 @pytest.mark.parametrize("signs_out", [True, False])

@@ -5,7 +5,7 @@ import tracemalloc
 
 import pytest
 
-from client.remote import Reply, problem
+from client.remote import problem
 from intake.conftest import NO_SENDERS, Intake, accepted, new_email
 from tidings.intake.requests import read_email
 
@@ -29,11 +29,9 @@ async def test_limits_of_size(intake: Intake, files: int, size: int, text: int, 
     assert (raised.value.smtp_code, words in raised.value.smtp_error) == (552, True)
 
 
-@pytest.mark.parametrize("code", ["invalid_request", "idempotency_key_reused"])
-async def test_options_that_the_previous_release_lacks(intake: Intake, code: str) -> None:
-    """If a gateway rejects the new options, or knows the key without them, it gets the earlier form."""
-    fault = {"field": "$.defaults.email.from_name", "message": "Unknown field"}
-    refusal = Reply({"title": "Error", "status": 422, "code": code, "detail": "No", "errors": [fault]}, 422)
+async def test_repeated_email_with_options_that_release_0_1_lacked(intake: Intake) -> None:
+    """If the gateway knows the key without the newer options, it gets the earlier form."""
+    refusal = problem(422, "idempotency_key_reused")
     email = new_email(List_Unsubscribe="<https://shop.example.com/leave>", Idempotency_Key="order-17")
     await intake.talk(lambda smtp: smtp.send_message(email), NO_SENDERS, refusal, accepted())
     first, second = (one.body for one in intake.remote.asked if one.body)
@@ -42,8 +40,8 @@ async def test_options_that_the_previous_release_lacks(intake: Intake, code: str
     assert first["notifications"] == second["notifications"]
 
 
-async def test_repeated_email_with_a_text_file_from_the_previous_release(intake: Intake) -> None:
-    """The previous release kept SMTP's line ends. Its emails are recognised with and without a key."""
+async def test_repeated_email_with_a_text_file_from_release_0_1(intake: Intake) -> None:
+    """That release kept SMTP's line ends. Its emails are recognised with and without a key."""
     head = b"From: a@example.com\r\nMessage-ID: <1@example.com>\r\nContent-Type: text/plain; name=a\r\n"
     as_lines = await intake.send(head + b"\r\na\r\n")
     with_crlf = await intake.send(head + b"Content-Transfer-Encoding: base64\r\n\r\nYQ0K\r\n")

@@ -1,6 +1,7 @@
 """An application's database with outbox tables, and relays that send to a real gateway."""
 
 import json
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
@@ -37,15 +38,15 @@ def welcome(**changed: object) -> dict[str, Any]:
 class Front:
     """A proxy in front of the gateway. It can respond to batches itself, and act before their responses.
 
-    `batches` lists the requests that it has passed on. With `rename`, the gateway gets another name for a
-    field, and its response has the first name again.
+    `batches` lists the requests that it has passed on. With `drops_times`, the gateway gets them without
+    `written_at`, as relays before 1.0 sent them.
     """
 
     app: Any
     refusal: tuple[int, dict[str, Any]] | None = None
     before_response: Callable[[], Awaitable[object]] | None = None
     batches: list[list[dict[str, Any]]] = field(default_factory=list)
-    rename: tuple[bytes, bytes] = (b"", b"")
+    drops_times: bool = False
 
     async def __call__(self, scope, receive, send) -> None:
         """Pass a request on."""
@@ -59,7 +60,7 @@ class Front:
             if is_batch and message["type"] == "http.response.start" and self.before_response:
                 act, self.before_response = self.before_response, None
                 await act()
-            await send(message | {"body": message.get("body", b"").replace(*reversed(self.rename))})
+            await send(message)
 
         await self.app(scope, self._recorded(receive) if is_batch else receive, respond)
 
@@ -72,7 +73,8 @@ class Front:
             if body := message.get("body"):
                 with suppress(RecursionError):
                     self.batches.append(json.loads(body)["notifications"])
-                message["body"] = body.replace(*self.rename)
+                if self.drops_times:
+                    message["body"] = re.sub(rb'"written_at":"[^"]*",', b"", body)
             return message
 
         return receive_whole

@@ -18,8 +18,6 @@ from tidings.outbox import rules
 from tidings.outbox.client import RelayClient
 
 OWN = "2020-01-31T09:00:00+01:00"
-OLDER_GATEWAY = (b"written_at", b"written_on")
-"""The gateway does not know this name, so it responds as a release without the field does."""
 
 
 @pytest.mark.parametrize("created_at", ["now()", "now() + '5h'", "'infinity'", "'-infinity'"])
@@ -59,32 +57,14 @@ async def test_invalid_own_time(outbox):
     assert await outbox.state(row) == ("rejected", "invalid_request")
 
 
-async def test_gateway_without_the_field(outbox, installation):
-    """If the gateway does not know `written_at`, a row is sent without it, or waits if it has its own."""
-    installation.front.rename = OLDER_GATEWAY
-    rows = [await outbox.add(welcome(**own)) for own in ({}, {"written_at": OWN}, {"colour": "red"})]
-    await outbox.run("send")
-    assert [(await outbox.state(row))[0] for row in rows] == ["accepted", "sending", "rejected"]
-    assert "colour" in (await outbox.row(rows[2]))["problem"]["detail"]
-
-
-async def test_gateway_without_followers(outbox, installation):
-    """A row for `{"followers": true}` waits for a gateway that knows it. A wrong use is still rejected."""
-    installation.front.rename = (b"followers", b"followerz")
-    followers = {"followers": True}
-    rows = [await outbox.add(welcome(to=to, topic="issue:1")) for to in (followers, [followers])]
-    await outbox.run("send")
-    assert [(await outbox.state(row))[0] for row in rows] == ["sending", "rejected"]
-
-
-@pytest.mark.parametrize("rename", [OLDER_GATEWAY, (b"", b"")], ids=["without", "with another time"])
-async def test_repeated_row(outbox, installation, rename):
+@pytest.mark.parametrize("drops_times", [True, False], ids=["without", "with another time"])
+async def test_repeated_row(outbox, installation, drops_times):
     """A row is the same request whatever `written_at` it had before, so it is replayed without a look-up."""
     row = await outbox.add()
     backup = await outbox.row(row) | {"created_at": (now() - timedelta(minutes=1)).isoformat()}
-    installation.front.rename = rename
+    installation.front.drops_times = drops_times
     await outbox.run("send")
-    installation.front.rename = (b"", b"")
+    installation.front.drops_times = False
     await outbox.value("truncate {}")
     await outbox.value("insert into {} select * from jsonb_populate_record(null::{}, $1)", backup)
     replayed = []

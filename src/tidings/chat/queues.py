@@ -41,8 +41,8 @@ end
 # is overdue by the time of one request was cancelled, has expired, or is stuck in the broker: it joins again
 # if it returns. While a destination fails and no retry keeps its position, its messages wait a tenth of their
 # age, so that they do not all return after each hold. That is 30 s at most, because it delays the queue
-# afterwards. A message that expires before its send time keeps no position. Release 0.1 stores waits without
-# a limit.
+# afterwards. A message that expires before its send time keeps no position. Waits that release 0.1 has
+# stored have no limit.
 _ASK = """
 local overdue = redis.call('ZRANGEBYSCORE', due, '-inf', now - own.seconds, 'LIMIT', 0, 1000)
 for _, id in ipairs(overdue) do leave(id) end

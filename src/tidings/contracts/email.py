@@ -80,7 +80,7 @@ class EmailContent(Incoming, frozen=True, kw_only=True):
     may_be_empty: ClassVar[frozenset[str]] = frozenset()
 
     def __post_init__(self) -> None:
-        if self.markdown is None:  # Release 1.0 rejects the field in a request, even if it is null.
+        if self.markdown is None:  # A version with null must equal one without the field.
             structs.force_setattr(self, "markdown", UNSET)
 
     def fields(self) -> dict[str, str]:
@@ -127,7 +127,7 @@ class EmailForm(Outgoing, frozen=True, kw_only=True):
     """An email that is ready to render: MJML translated, CSS inlined, preheader and text in place.
 
     `text_made`: the text was generated from the HTML, because none was given. `text_late`: the text depends
-    on the values, so it is generated from each rendered HTML. Only release 0.1 then uses `text`.
+    on the values, so it is generated from each rendered HTML.
     `ignored`: messages about the parts of the source that could not be compiled. `from_markdown`: the HTML
     was generated from Markdown, and has its line numbers.
     """

@@ -282,8 +282,7 @@ class AddressOptOut(SubscriptionChange, frozen=True, kw_only=True):
 class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
     """Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
-    Only builds before 1.0 fill `accepted`, with the receipts of that kind. Release 1.0 skips `by_address`
-    and `opt_outs`, as its webhooks skip those events.
+    Only builds before 1.0 fill `accepted`, with the receipts of that kind.
     """
 
     schema: Literal[1, 2, 3] = 1

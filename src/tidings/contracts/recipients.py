@@ -69,7 +69,7 @@ class WantedRecipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
     `id_is_enough`: a new user needs neither an address nor a device, because the channel uses their id.
     `written_at`: when the caller wrote `to`. The stored user keeps the details that were set later.
-    `sandbox`: the caller has a test key, which merges no users. Release 1.0 rejects this field.
+    `sandbox`: the caller has a test key, which merges no users.
     """
 
     # An error in the whole query would also fail the recipients of other callers.

@@ -21,6 +21,7 @@ from tidings.contracts.email import (
     NewAttachment,
 )
 from tidings.contracts.keys import ApiKey
+from tidings.intake.earlier_forms import earlier_form
 from tidings.intake.headers import (
     CONFIDENTIAL_HEADER,
     DEFAULT_CATEGORY,
@@ -37,7 +38,6 @@ from tidings.intake.mime.addresses import Mailbox, mailboxes
 from tidings.intake.mime.charsets import decoded
 from tidings.intake.mime.content import File, content_of, text_file
 from tidings.intake.mime.parts import EmailTooLarge, Part, read_part
-from tidings.intake.upgrades import earlier_form
 from tidings.kit.mail.headers import on_one_line
 
 NO_SUBJECT = "(no subject)"

@@ -12,11 +12,11 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
 from tidings.contracts.batches import BatchItem
 from tidings.contracts.keys import ApiKey
+from tidings.intake.earlier_forms import REUSED, send_in_either_form
 from tidings.intake.mime.parts import UnreadableEmail
 from tidings.intake.readable_secrets import ReadableSecrets
 from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
-from tidings.intake.upgrades import REUSED, send_in_either_form
 from tidings.kit.concurrency.fair_queuing import FairSemaphore, TrafficClass, current_traffic_class
 from tidings.kit.telemetry.logs import add_log_ids, continue_trace, log_request_warning
 from tidings.kit.telemetry.tracing.spans import SpanKind, remote_span

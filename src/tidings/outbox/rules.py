@@ -37,7 +37,6 @@ _NOT_ABOUT_THE_ROW: Final = (
     HTTPStatus.TOO_MANY_REQUESTS,
 )
 _ARRIVED: Final = (Status.SENT, Status.DELIVERED)
-_NEWER_FIELDS: Final = ("$.written_at", "$.to.followers", "$.replace_key")
 _NEVER_CHANGE: Final = (Status.BOUNCED, Status.SUPPRESSED, Status.EXPIRED)
 
 
@@ -117,13 +116,6 @@ def written_at(created_at: float | None, clock: float, asked: float, answered: f
     return min(created_at, clock) - lead
 
 
-def waits_for_upgrade(item: BatchItem) -> bool:
-    """Whether a new gateway refuses a feature during an upgrade, or an earlier one does not know it."""
-    code, errors = (item.problem.code, item.problem.errors) if item.problem else (None, [])
-    unknown = {one.field for one in errors if "unknown field" in one.message}
-    return code == "upgrade_in_progress" or not unknown.isdisjoint(_NEWER_FIELDS)
-
-
 def accepted(
     claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None
 ) -> AttemptResult:
@@ -157,9 +149,7 @@ def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) 
 def attempt_result(claim: ClaimedRow, item: BatchItem) -> AttemptResult:
     """The result for a row, from its item in the response to a batch."""
     if (problem := item.problem) is not None:
-        passing = (
-            problem.status in _NOT_ABOUT_THE_ROW or problem.code == STILL_RUNNING or waits_for_upgrade(item)
-        )
+        passing = problem.status in _NOT_ABOUT_THE_ROW or problem.code == STILL_RUNNING
         is_outage = problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR
         return postponed(claim, problem) if passing or is_outage else rejected(claim, problem)
     assert item.id is not None  # noqa: S101 - an item has an id or a problem

@@ -35,17 +35,12 @@ _ROWS = CallKind(
 
 
 class Request(NamedTuple):
-    """A row's request. `written_at` is JSON, and is not in `body`, because a gateway may not know it.
-
-    `needs_time`: the application has written it, or the row has a `replace_key`. Otherwise the relay may
-    leave it out.
-    """
+    """A row's request. `written_at` is JSON, and is not in `body`, because the relay may set it."""
 
     claim: ClaimedRow
     body: bytes
     dedupe_key: str | None
     written_at: str | None
-    needs_time: bool
 
     @property
     def whole(self) -> bytes:
@@ -179,8 +174,7 @@ class _Attempt:
                 if (row["age_matters"] or has_key) and not written_at:
                     written_at = f'"{self._client.on_gateway_clock(claim.written_at).isoformat()}"'
                 body = row["body"].encode()
-                needs_time = bool(row["written_at"]) or has_key
-                requests.append(Request(claim, body, row["dedupe_key"], written_at, needs_time))
+                requests.append(Request(claim, body, row["dedupe_key"], written_at))
         await self._record_results(results)
         return requests
 
@@ -199,13 +193,9 @@ class _Attempt:
             else:
                 await self._record_results([rules.rejected(claims[0], problem)])
             return
-        results = {}
-        again = []
-        for one, item in zip(batch, items, strict=True):
-            if one.written_at and not one.needs_time and rules.waits_for_upgrade(item):
-                again.append(one._replace(written_at=None))
-            else:
-                results[one.claim] = rules.attempt_result(one.claim, item)
+        results = {
+            claim: rules.attempt_result(claim, item) for claim, item in zip(claims, items, strict=True)
+        }
         reused = [claim for claim, result in results.items() if result.reason == rules.KEY_REUSED]
         await self._record_results([result for claim, result in results.items() if claim not in reused])
         # These rows were edited after a failover made them `waiting` again, or have the id of another row.
@@ -214,8 +204,6 @@ class _Attempt:
         for item in items:
             if item.problem and item.problem.limit not in {None, "recipient"}:
                 raise RemoteUnavailable(item.problem.detail)  # further rows would be refused too
-        if again:
-            await self._send_batch(again)
 
     async def _record_results(self, results: Sequence[AttemptResult]) -> None:
         await self._store.record(results)

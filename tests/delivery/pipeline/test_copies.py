@@ -15,7 +15,6 @@ from delivery.handler import delivery_of, open_handler
 from delivery.outside import emails_to, misbehave, provider_of, publish, resend, sendgrid, smtp
 from support.answering import answering, http
 from support.polling import eventually
-from support.servers import PATIENCE
 from support.serving import service_process
 from support.world import WELCOME, fresh_address
 from tidings.client.internal.links import with_inert_links
@@ -29,9 +28,7 @@ from tidings.email.app import open_app
 from tidings.email.receipts.references import read_reference
 from tidings.email.return_path import ReturnPath
 from tidings.kit.broker.port import Acknowledge, Delay
-from tidings.kit.diagnosis.reports import ProcessReport, process_reports
 from tidings.kit.ids import now
-from tidings.kit.redis.cache import open_redis
 from upgrades.conftest import process_of_release
 
 
@@ -225,18 +222,6 @@ async def test_copy_that_is_sent_apart_is_retried_alone(*, handler, simulator, n
     assert isinstance(await handler.deliver(newsletter), Delay)
     assert await handler.deliver(newsletter, attempt=2) == Acknowledge()
     assert await arrived() == [1, 1, 1]
-
-
-async def test_copies_go_together_during_an_upgrade(*, settings, own_valkey, reports, newsletter, arrived):
-    """While the previous release runs, copies are sent as it sends them, and so have no steps."""
-    async with open_redis(own_valkey.url, seconds=PATIENCE) as redis:
-        earlier = ProcessReport(service="email", process="host:1", at=now())
-        await process_reports(redis).put(earlier.name, earlier, seconds=3_600)
-
-    async with open_handler(msgspec.structs.replace(settings, cache_url=own_valkey.url)) as handler:
-        assert await handler.deliver(newsletter) == Acknowledge()
-    assert await arrived() == [1, 1, 1]
-    assert [one.target for one in await steps(reports, newsletter, 1)] == [None]
 
 
 @pytest.mark.parametrize(("kind", "fault"), [("smtp", {"smtp_code": 451}), ("sendgrid", {"status": 500})])

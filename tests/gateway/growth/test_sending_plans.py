@@ -108,7 +108,7 @@ async def test_replay_preview_of_new_dead_letters(database):
 async def test_retry_of_hard_bounces(database):
     """A retry looks only once for the other obstacles of a hard bounce."""
     await add_rows(database, BROADCAST, of_kind(REFUSED, 100))
-    retrier = BroadcastRetrier(database, None, RecipientFinder(None, None))
+    retrier = BroadcastRetrier(database, None, RecipientFinder(None))
     work = await most_work(database, retrier.count(BROADCAST))
     assert work.pages < 50 * 100
 

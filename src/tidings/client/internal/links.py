@@ -87,7 +87,7 @@ class RecipientLink(msgspec.Struct, frozen=True):
 class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
     """The content of a token, without names, because text messages are paid by their length.
 
-    Links in emails name their claims instead, because release 0.1 only finds the notification in that form.
+    Links in emails name their claims instead.
     """
 
     user: bytes

@@ -7,9 +7,8 @@ from uuid import UUID
 
 import structlog
 from cachetools import TTLCache
-from msgspec.structs import replace
 
-from tidings.client.http import BUG, REPEATS, Params, RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.client.http import BUG, REPEATS, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.recipients import (
     MAX_IN_GUEST_QUERY,
     MAX_RECIPIENTS,
@@ -93,12 +92,10 @@ class RecipientsClient:
         ):
             first = await self._request_recipients(wanted[:half], attempts=attempts)
             return [*first, *await self._request_recipients(wanted[half:], attempts=attempts)]
-        query, params = _build_request(wanted, dry_run=dry_run)
+        query = RecipientQuery(recipients=wanted, dry_run=dry_run)
         try:
             # Users that were stored by an attempt without a response are found by the next attempt.
-            answer = await self._http.call(
-                "POST", "/recipients?skip_locked=1", body=query, params=params, attempts=attempts
-            )
+            answer = await self._http.call("POST", "/recipients?skip_locked=1", body=query, attempts=attempts)
         except RemoteProblem as error:
             status = error.problem.status
             is_too_large = status in {HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
@@ -142,7 +139,6 @@ class RecipientsClient:
 
         Raises:
             RemoteUnavailable: the user service is not responding.
-            RemoteProblem: it runs release 1.0.
         """
         return await self._guests.submit(user_ids)
 
@@ -157,17 +153,10 @@ class RecipientsClient:
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
         """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder."""
-        query, params = _build_request([wanted])
-        params = {**params, "for_token": "true"}
+        query = RecipientQuery(recipients=[wanted])
+        params = {"for_token": "true"}
         found = await self._http.repeatable(FoundRecipients, "POST", "/recipients", body=query, params=params)
         return found.recipients[0]
-
-
-def _build_request(wanted: list[WantedRecipient], *, dry_run: bool = False) -> tuple[RecipientQuery, Params]:
-    """The body and the parameters. `sandbox` becomes a parameter, which release 1.0 does not reject."""
-    indexes = [str(index) for index, one in enumerate(wanted) if one.sandbox]
-    recipients = [replace(one, sandbox=False) if one.sandbox else one for one in wanted]
-    return RecipientQuery(recipients=recipients, dry_run=dry_run), {"sandbox": indexes} if indexes else {}
 
 
 def _count_registrations(wanted: WantedRecipient) -> int:

@@ -177,11 +177,8 @@ class _AudiencePage:
         """Store the audience, or show what is wrong with it."""
         if not all(row.is_complete for row in draft.rows):
             return await self.show(draft, faults={"filter": "Complete each condition, or remove it"})
-        # A request with `category`, even with null, has to wait for the end of an upgrade from release 1.0.
-        had_category = self._audience and self._audience.category
-        category = draft.category or (None if had_category else msgspec.UNSET)
         try:
-            new = NewAudience(name=draft.name, filter=draft.filter, category=category)
+            new = NewAudience(name=draft.name, filter=draft.filter, category=draft.category or None)
             saved = await submit(self._context.tidings.audiences.put(audience_id, new), only=INVALID)
         except ValueError as error:
             return await self.show(draft, faults={"filter": str(error)})

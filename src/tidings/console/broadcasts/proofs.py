@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from tidings.console.broadcasts.placeholders import placeholders_in
 from tidings.console.broadcasts.recipient_fields import RecipientField, label_of
-from tidings.console.broadcasts.saving import DURING_UPGRADE, NO_ACCESS
+from tidings.console.broadcasts.saving import NO_ACCESS
 from tidings.console.broadcasts.written import OWN, TEXT, WrittenText
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import Rejection, submit
@@ -77,8 +77,6 @@ async def proofread(
 
 async def text_faults(written: WrittenText, rejection: Rejection) -> dict[str, str]:
     """The first error of each form field, from a response of the template service."""
-    if rejection.code in DURING_UPGRADE:
-        return {"": "Tidings is being upgraded, and can only show and send this text afterwards"}
     faults = dict[str, str]()
     if any(_is_unfilled(error.field) for error in rejection.errors):
         faults = await asyncio.to_thread(dict, _find_unfilled_variables(written))

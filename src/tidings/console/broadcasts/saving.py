@@ -10,7 +10,7 @@ from uuid import UUID
 from tidings.console.broadcasts.written import MAX_TITLE, OWN, written_in
 from tidings.console.layout.forms import Form, kept_fields
 from tidings.console.layout.request_context import RequestContext
-from tidings.console.layout.submitting import UPGRADING, Rejection, submit
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.broadcast_drafts import (
     BroadcastDraft,
     BroadcastDraftChange,
@@ -25,8 +25,6 @@ UNKNOWN: Final = "unknown_broadcast_draft"
 EDITOR: Final = "editor"
 """The field that identifies an open form. Its own earlier request is never a conflict."""
 _UNSAVED: Final = ("do", "step", "draft", "revision", "sure", "seen", "one_part", "user")
-DURING_UPGRADE: Final = {UPGRADING, "no_such_path", "method_not_allowed"}
-"""The errors about drafts while release 1.0 still runs. Its services do not know their paths."""
 
 
 class Obstacle(StrEnum):
@@ -35,7 +33,6 @@ class Obstacle(StrEnum):
     CHANGED = "changed"
     SENT = "sent"
     DELETED = "deleted"
-    UPGRADE = "upgrade"
     REJECTED = "rejected"
 
 
@@ -108,8 +105,6 @@ def _apply_save_result(state: DraftState, saved: BroadcastDraftSummary | Rejecti
         return state_of(saved)
     if saved.code == UNKNOWN:
         return replace(state, obstacle=Obstacle.DELETED)
-    if saved.code in DURING_UPGRADE:
-        return replace(state, obstacle=Obstacle.UPGRADE)
     return replace(state, obstacle=Obstacle.REJECTED, detail=saved.first_error)
 
 

@@ -8,17 +8,13 @@ from tidings.console.broadcasts.proofs import proofread, text_faults
 from tidings.console.broadcasts.saving import NO_ACCESS
 from tidings.console.broadcasts.typed import STEPS, TypedBroadcast, locate_field
 from tidings.console.layout.request_context import RequestContext
-from tidings.console.layout.submitting import UPGRADING, Rejection, optional, submit
+from tidings.console.layout.submitting import Rejection, optional, submit
 from tidings.contracts.broadcast_drafts import DraftPublication
 from tidings.contracts.broadcasts import BroadcastPlan, NewBroadcastTest
 from tidings.contracts.scopes import Scope
 
 REQUIRED: Final = "required_category"
 """The error if recipients cannot turn off the category. The person then has to confirm the category."""
-CANNOT_SKIP: Final = (
-    "Tidings is being upgraded, and cannot leave out one-off recipients yet. Continue after the upgrade, or "
-    "include them. A list has no one-off recipients"
-)
 _AS_TYPED: Final = (
     "To send it now, without the layout and the fields of recipients, choose “Send it exactly as typed”"
 )
@@ -125,8 +121,4 @@ async def _plan_broadcast(context: RequestContext, typed: TypedBroadcast) -> Ste
         plan = await submit(client.plan(typed.request(confirm_required=True)), unless=NO_ACCESS)
     if not isinstance(plan, Rejection):
         return StepView("check", plan=plan, required=required)
-    # A gateway of release 1.0 does not know the field.
-    is_upgrading = plan.code == UPGRADING or "skip_one_off" in plan.faults()
-    if is_upgrading and not typed.form.text("include_one_off"):
-        return StepView("who", {"": CANNOT_SKIP})
     return rejected_step(plan, typed.content)

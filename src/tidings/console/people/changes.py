@@ -126,10 +126,8 @@ async def _preferences_page(
     user_id: UUID, context: RequestContext, *, form: Form | None = None, **values: object
 ) -> Response[str]:
     known = await read_person(context, user_id, all_categories=True)
-    # Release 1.0 knows no obstacles, and rejects the parameter.
     choices = await or_none(
-        context.tidings.users.choices(user_id, include_obstacles=True),
-        only={"erased_user", "unknown_parameter"},
+        context.tidings.users.choices(user_id, include_obstacles=True), only={"erased_user"}
     )
     held = msgspec.to_builtins(known.user.preferences.quiet_hours)
     hours = [*(held if form is None else preference_rows.hours_in(form)), preference_rows.NEW_HOURS]

@@ -5,7 +5,6 @@ from typing import Any, Final
 
 from litestar import Response
 from litestar.params import FromPath, FromQuery
-from msgspec import UNSET
 
 from tidings.console.layout.forms import Form, is_outdated, state_of, without_id
 from tidings.console.layout.pages import POLICY, address_of, redirect
@@ -96,14 +95,13 @@ async def _store_sender(
     sender_id: str, form: Form, context: RequestContext, *, sender: Sender | None = None
 ) -> Response[Any]:
     typed = {name: form.text(name).strip() for name in FIELDS}
-    # A user service of release 1.0 rejects `postal_address`, even as null.
     new = NewSender(
         name=typed["name"],
         address=typed["address"],
         reply_to=typed["reply_to"] or None,
         logo_url=typed["logo_url"] or None,
         color=typed["color"] or None,
-        postal_address=typed["postal_address"] or (None if sender and sender.postal_address else UNSET),
+        postal_address=typed["postal_address"] or None,
         **{name: getattr(sender, name) for name in KEPT if sender},
     )
     saved = await submit(context.tidings.senders.put(sender_id, new), only=INVALID)

@@ -11,7 +11,6 @@ from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath
 from litestar.response import Redirect
-from msgspec import UNSET, structs
 
 from tidings.client.api.authoring import WithEtag
 from tidings.console.layout.pages import redirect
@@ -23,7 +22,7 @@ from tidings.console.templates.fields import Fields, UnreadableFields, content_o
 from tidings.console.templates.previews import listed, person_of
 from tidings.console.templates.typed import typed_fields
 from tidings.contracts.base import is_slug
-from tidings.contracts.templates import Template, TemplateContent
+from tidings.contracts.templates import Template
 from tidings.kit.http.routes import Routes
 
 _DIGEST_BYTES: Final = 6
@@ -66,17 +65,6 @@ def merge(mark: str, mine: Fields, theirs: Fields) -> Merge:
         both=[name for name in changed if name in by_them & by_me],
         fields=merged,
     )
-
-
-def draft_of(fields: Fields, mark: str) -> TemplateContent:
-    """The content to save. It only removes an expiry that the form started with.
-
-    A template service of release 1.0 rejects `expires_after`, even as null.
-    """
-    content = content_of(fields)
-    if content.expires_after or "expires_after" in _parse_mark(mark):
-        return content
-    return structs.replace(content, expires_after=UNSET)
 
 
 def _parse_mark(mark: str) -> Mapping[str, str]:
@@ -171,7 +159,7 @@ async def _save_draft(
     """Save the draft, and return the values for the page."""
     try:
         call = context.tidings.authoring.save_draft(
-            template_id, draft_of(fields, mark), published_by=context.session.person, if_match=tag or None
+            template_id, content_of(fields), published_by=context.session.person, if_match=tag or None
         )
     except UnreadableFields as error:
         return {"faults": listed(error.faults), "tag": tag, "mark": mark}

@@ -137,8 +137,7 @@ def as_typed(content: TemplateContent, locale: str) -> RenderRequest:
     """Render the typed template with only the languages that a reader of this one can get."""
     wanted = {content.default_locale, *with_parents(locale)}
     local = {code: one for code, one in content.content.items() if code in wanted}
-    expiry = content.expires_after or msgspec.UNSET  # a template service of release 1.0 rejects null
-    source = msgspec.structs.replace(content, content=local, expires_after=expiry)
+    source = msgspec.structs.replace(content, content=local)
     return RenderRequest(source=source, locale=locale or None)
 
 

@@ -56,7 +56,7 @@ class HaltedBroadcasts:
     async def _load_request_ids(self) -> None:
         """Load the halted broadcasts from the gateway. If that fails, the previous list stays."""
         if self._gateway is not None:
-            with suppress(RemoteUnavailable, RemoteProblem):  # a gateway of release 1.0 lacks the route
+            with suppress(RemoteUnavailable, RemoteProblem):
                 response = await self._gateway.call("GET", CLAIMS_PATH + HALTED_PATH)
                 self.request_ids = response.read(set[str])
         self._is_loaded.set()

@@ -39,7 +39,7 @@ class CauseFinder:
         await suppress(cause=cause)
 
     async def _find_cause(self, receipt: AnyReceipt) -> SuppressionCause:
-        # The webhooks of release 1.0 mark a drop only by its complainant.
+        # Receipts that release 1.0 has queued mark a drop only by its complainant.
         if receipt.is_drop or receipt.complainant:
             return SuppressionCause(is_drop=True)
         if receipt.kind is not ReceiptKind.COMPLAINT or receipt.notification_id is None:
@@ -54,7 +54,7 @@ class CauseFinder:
         raise RemoteUnavailable("The gateway has not stored the category of the notification yet")
 
     async def _read_category(self, notification_id: UUID) -> SentCategory | None:
-        """The gateway's response; None if the notification is deleted, or release 1.0 responds."""
+        """The gateway's response; None if the notification is deleted."""
         if self.gateway is None:
             return None
         try:

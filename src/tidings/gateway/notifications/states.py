@@ -49,7 +49,7 @@ WAITING: Final = [status for status in Status if not status.settled]
 UNTOUCHED: Final = "status = 'scheduled' and dispatch_at = send_at"
 """SQL for whether no sweeper has taken a notification yet, so that no worker can have it.
 
-The sweeper changes `dispatch_at` before it publishes a notification, also in release 0.1.
+The sweeper changes `dispatch_at` before it publishes a notification.
 """
 HELD: Final = f"digest_key is not null and {UNTOUCHED}"
 """SQL for whether a notification waits for a digest. Two indexes have this condition (indexes.sql)."""

@@ -30,10 +30,7 @@ class TrafficClass(NamedTuple):
     source: str = ""
 
     def headers(self) -> dict[str, str]:
-        """The HTTP header that gives a call to another service the same priority and source for fair queuing.
-
-        Services that still run release 0.1 ignore it.
-        """
+        """The HTTP header that gives a call to another service the same priority and source in its queue."""
         return {TRAFFIC_CLASS_HEADER: f"{self.rank} {quote(self.source)}"} if self.source else {}
 
     @classmethod

@@ -47,7 +47,7 @@ class Health(msgspec.Struct, frozen=True, kw_only=True):
 
 
 FORMAT_HEADER = "Tidings-Data-Format"
-"""Shows the release of a service that has no Redis for its reports."""
+"""Shows the release of a service without Redis. Gateways of release 1.1 need it from the SMTP intake."""
 
 routes = Routes(tags=["health"], security=[{}])
 

@@ -46,7 +46,7 @@ class InstallationGuard:
         self.owner = owner
         self.installation_id: str | None = None
         self.expects_id = True
-        """False while a worker's user service is of release 1.0, which has no id."""
+        """False while a worker's user service responds without an id."""
         self.conflicts: dict[SharedService, str] = {}
         """A description for each server that belongs to another installation."""
         self.admitted: set[SharedService] = set()

@@ -273,9 +273,6 @@ def _build_address_key_sql(channel: Channel) -> str:
     return "users.id::text" if column is None else _DIGEST.format(address=column)
 
 
-Live = FromQuery[bool]
-"""This is not in the body, where release 1.0 would reject it."""
-
 routes = Routes(guards=[requires("audiences:read"), only_services], include_in_schema=False)
 
 
@@ -288,7 +285,7 @@ async def read_slice(
     data: JSONBody[AudienceSliceQuery],
     slices: NamedDependency[AudienceSlices],
     *,
-    live: Live = False,
+    live: FromQuery[bool] = False,
 ) -> AudienceSlice:
     """Returns the next users of an audience, by id. Broadcasts use this."""
     return await slices.slice(audience_id, data, live=live)
@@ -300,7 +297,7 @@ async def read_reach(
     data: JSONBody[AudienceReachQuery],
     slices: NamedDependency[AudienceSlices],
     *,
-    live: Live = False,
+    live: FromQuery[bool] = False,
 ) -> AudienceReach:
     """Returns how many of the next users can get a notification. Broadcasts use this."""
     return await slices.reach(audience_id, data, live=live)
@@ -312,7 +309,7 @@ async def read_summary(
     channel: FromQuery[Channel],
     slices: NamedDependency[AudienceSlices],
     *,
-    live: Live = False,
+    live: FromQuery[bool] = False,
     local_time: FromQuery[bool] = False,
 ) -> AudienceSummary:
     """Returns the facts about an audience that a broadcast warns of."""

@@ -57,8 +57,7 @@ async def find_recipients(
     """Find the users for these recipients. New users are stored, and changed details are updated.
 
     The contacts of unchanged users are cached while the gateway commits, so that workers need not ask.
-    `for_token` and `skip_locked` are in the query, where release 0.1 reads the one and ignores the other.
-    `sandbox` lists the indexes of the recipients of test keys, and release 1.0 ignores it.
+    Gateways of release 1.1 list the indexes of the recipients of test keys in `sandbox`, not in the body.
     """
     of_test_keys = set(sandbox or ())
     wanted = [

@@ -10,11 +10,7 @@ import pytest
 from gateway.access.credentials.conftest import bearer, status_and_code
 from gateway.conftest import API_KEY, TEST_API_KEY
 from support.polling import eventually
-from support.servers import PATIENCE
-from tidings.kit.diagnosis.releases import FORMAT_OF_1_0
-from tidings.kit.diagnosis.reports import ProcessReport, process_reports
 from tidings.kit.ids import now
-from tidings.kit.redis.cache import open_redis
 
 KEYS = "/v1/api-keys"
 CANNOT_GRANT = (403, "cannot_grant")
@@ -324,23 +320,3 @@ async def test_last_two_managing_keys_cannot_both_step_down(fresh):
         change(fresh, first, role="viewer"), change(fresh, second, second["key"], role="viewer")
     )
     assert sorted(response.status_code for response in responses) == [200, 409]
-
-
-async def test_changes_wait_for_release_1_0(open_gateway, valkey_url, new_key):
-    """A gateway of release 1.0 would let tokens keep a removed scope."""
-    key = await new_key()
-    earlier = ProcessReport(service="gateway", process="host:1", at=now(), data_format=FORMAT_OF_1_0)
-    async with (
-        open_redis(valkey_url, seconds=PATIENCE) as redis,
-        open_gateway(cache_url=valkey_url) as gateway,
-    ):
-
-        async def responds(status):
-            return (await change(gateway, key, name="billing")).status_code == status
-
-        await process_reports(redis).put(earlier.name, earlier, seconds=3_600)
-        try:
-            await eventually(partial(responds, 503))
-        finally:
-            await process_reports(redis).withdraw(earlier.name)
-        await eventually(partial(responds, 200))

@@ -69,10 +69,7 @@ async def test_gateway_killed_while_posting(
         await process.end(signal.SIGKILL)
     hook.opened.set()
     async with open_app(settings), watching(settings.database_url) as database:
-        await database.execute(
-            "update callback_endpoints "
-            "set leased_until = leased_until - interval '10 s', rest_until = rest_until - interval '10 s'"
-        )
+        await database.execute("update callback_endpoints set leased_until = leased_until - interval '10 s'")
         await hook.wait_for(INITIAL_LIMIT + 20)
     assert len(set(hook.ids[INITIAL_LIMIT:])) == 20
 

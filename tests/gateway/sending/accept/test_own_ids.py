@@ -4,8 +4,6 @@ import json
 from uuid import uuid4
 
 import pytest
-from aiohttp import web
-from aiohttp.test_utils import RawTestServer
 
 from support.ports import free_port
 from support.world import fresh_address
@@ -114,22 +112,3 @@ async def test_address_that_is_an_own_id_gets_a_warning(gateway, world, new_body
     assert await send(to=[both, login]) == (False, [("address_is_external_id", "$.to[1]")])
     assert await send(to=login, topic="issue:17") == (False, [("address_is_external_id", "$.to")])
     assert await send(to=[{"external_id": login}, both, fresh_address()]) == (True, [])
-
-
-async def test_user_service_of_an_earlier_release(open_gateway, world, new_body):
-    """A user service that rejects `names` still finds the recipients."""
-
-    async def earlier(request):
-        body = await request.read()
-        if b'"names"' in body:
-            return web.Response(status=422)
-        response = await world.users.http.request(request.method, request.path, content=body)
-        return web.Response(body=response.content, status=response.status_code)
-
-    async with (
-        RawTestServer(earlier) as server,
-        open_gateway(users_url=str(server.make_url(""))) as gateway,
-    ):
-        for to in (fresh_address(), [fresh_address()]):
-            response = await gateway.post(PATH, json=new_body(user_id=None, to=to))
-            assert response.status_code == 202, response.text

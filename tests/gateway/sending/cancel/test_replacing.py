@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import re
 from datetime import timedelta, timezone
 from uuid import UUID, uuid4
 
@@ -11,7 +10,6 @@ import pytest
 from gateway.conftest import TEST_API_KEY
 from gateway.keys import add_key
 from gateway.sending.cancel.conftest import Caller, in_a_while, report
-from support.commands import run_command
 from support.locks import end_waiting, until_waiting
 from support.polling import eventually
 from support.ports import free_port
@@ -658,21 +656,6 @@ async def test_dry_run(booking):
     assert any("would cancel: 1" in step.get("detail", "") for step in back["steps"])
     assert (late["would"], codes(late)) == ("not_send", ["newer_request_exists"])
     assert await booking.waiting() == {second["id"]}
-
-
-async def test_rollback_counts_waiting_reminders(booking, settings):
-    """Before a rollback, the operator learns how many reminders wait. Replaced ones do not count."""
-
-    async def count():
-        environment = {"TIDINGS_GATEWAY_DATABASE_URL": settings.database_url}
-        _, shown = await run_command("migrate", "gateway", "--prepare-rollback", env=environment)
-        return int(re.search(r"waiting notifications with a `replace_key`: (\d+)", shown)[1])
-
-    await booking.post(booking.body(19))
-    before = await count()
-    await booking.post(booking.body(20))
-    await booking.post(booking.body(20, user_id=None, to=fresh_address()))
-    assert await count() == before + 1
 
 
 async def test_repeat_of_cancelled_notification_warns(caller):

@@ -424,7 +424,7 @@ async def test_healthy_redis_needs_no_gateway(system):
 
 @pytest.mark.parametrize("is_set", [False, True])
 async def test_only_give_up_waits_without_a_gateway_that_knows_claims(system, is_set):
-    """Like a gateway of release 1.0, the template service lacks the route."""
+    """The gateway's address is missing, or leads to the template service, which lacks the route."""
     async with system.worker_without_redis(
         gateway_url=system.world.templates.url if is_set else None
     ) as worker:

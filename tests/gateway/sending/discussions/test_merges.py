@@ -64,8 +64,7 @@ async def test_cancel_covers_all_ids(discussion, by):
     assert await discussion.states(held) == ["cancelled"]
 
 
-@pytest.mark.parametrize("status", [503, 404], ids=["outage", "release 1.0"])
-async def test_search_and_cancel_without_the_list_of_merges(discussion, open_gateway, status):
+async def test_search_and_cancel_without_the_list_of_merges(discussion, open_gateway):
     """They still work if the user service cannot list merges, and use those that are known."""
     kept = await discussion.person()
     merged = await discussion.person()
@@ -73,7 +72,7 @@ async def test_search_and_cancel_without_the_list_of_merges(discussion, open_gat
     await discussion.call("POST", f"users/{kept}/merge", {"from": merged})
     async with running_server() as remotes:
         users = remotes.fresh()
-        users.replies(problem(status, "error"))
+        users.replies(problem(503, "error"))
         async with open_gateway(users_url=users.url) as gateway:
             alone = replace(discussion, gateway=gateway)
             assert await alone.find(user_id=kept) == [held]

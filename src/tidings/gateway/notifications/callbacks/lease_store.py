@@ -202,11 +202,10 @@ async def _stop_endpoint(
 
 # The plans are kept, so they must not depend on how small the table was. The statements share their settings,
 # which saves six round trips. The commit does not wait for the disk: if a power failure takes results, their
-# events are posted again. Release 0.1 holds the lock while it leases single events.
+# events are posted again.
 _BEGIN_ROUND = f"""
 {planner_sql(PLAN_ONCE | BY_KEY | IN_INDEX_ORDER)};
-set local synchronous_commit = off;
-select pg_advisory_xact_lock_shared(hashtext(current_schema() || '.callbacks'))
+set local synchronous_commit = off
 """
 _FIRST_DUE = """(
     select due_at from callback_deliveries
@@ -218,9 +217,8 @@ from callback_endpoints e cross join lateral {_FIRST_DUE} d where e.status = 'ac
 """
 _LOCK = "select id, failures from callback_endpoints where id = any($1::uuid[]) order by id for update"
 # Waiting for a free endpoint could deadlock, because the round has already locked its own.
-# Release 0.1 knows no leases, but leaves an endpoint alone until `rest_until`.
 _LEASE = f"""
-update callback_endpoints set leased_by = $1, leased_until = now() + $3, rest_until = now() + $3
+update callback_endpoints set leased_by = $1, leased_until = now() + $3
 where id = any(array(
     select id from callback_endpoints e
     where leased_by = $1 or status = 'active' and (leased_until > now() or rest_until > $2) is not true

@@ -67,7 +67,7 @@ class RemovalStore(SqlStore):
 
 
 _COLUMNS = "id, user_ids, topic, actor, removed_at"
-# Only gateways of release 0.1 read `only_tests`.
+# The column `only_tests` is unused, but has no default.
 _ADD = f"insert into removals ({_COLUMNS}, look_again_at, only_tests) values ($1, $2, $3, $4, $5, $6, false)"
 _TAKE = f"""
 update removals set look_again_at = $1 + least(greatest($1 - removed_at, $2::interval), $3::interval)

@@ -1,6 +1,5 @@
-"""Requests in the form of release 0.1, whose gateways run beside new ones during an upgrade."""
+"""Earlier forms of a request, by which the repeat of an email that an earlier release sent is recognised."""
 
-import re
 from collections.abc import Mapping
 
 from msgspec import UNSET, structs
@@ -15,22 +14,20 @@ from tidings.kit.mail.headers import UNSUBSCRIBE_HEADERS, is_structured
 
 REUSED = "idempotency_key_reused"
 _MAX_SHOWN = 100
-_OPTION = re.compile(r"\$(?:\.defaults|\.notifications\[\d+\])?\.email\b")
 
 
 async def send_in_either_form(
     api: Tidings, batch: NewBatch, with_crlf: Mapping[int, bytes], *, has_key: bool
 ) -> BatchAnswer:
-    """Send a batch, and again in earlier forms if the gateway does not know its email options.
+    """Send a batch, and again in earlier forms if the gateway has stored its key with another request.
 
     If the program has chosen a key (`has_key`), an earlier intake may have sent such a form with the key.
     """
     try:
         return await api.notifications.send_batch(batch)
     except RemoteProblem as error:
-        is_unknown = error.code == "invalid_request" and any(_OPTION.match(one.field) for one in error.errors)
         is_repeated = has_key and error.code == REUSED
-        if not (is_unknown or is_repeated) or batch.defaults is None or batch.defaults.email is None:
+        if not is_repeated or batch.defaults is None or batch.defaults.email is None:
             raise
         email = _without_encoded_names(batch.defaults.email)
         if email == batch.defaults.email:
@@ -42,7 +39,7 @@ async def send_in_either_form(
 
 
 def _without_encoded_names(email: EmailOptions) -> EmailOptions:
-    """Earlier intakes drop a header for programs, such as `List-Id`, if it has an accent."""
+    """Earlier intakes dropped a header for programs, such as `List-Id`, if it had an accent."""
     kept = {
         name: one for name, one in email.headers.items() if not (is_structured(name) and "=?utf-8?" in one)
     }
@@ -50,9 +47,9 @@ def _without_encoded_names(email: EmailOptions) -> EmailOptions:
 
 
 def earlier_form(email: EmailOptions, with_crlf: Mapping[int, bytes]) -> EmailOptions:
-    """The options without those that release 0.1 rejects, or did not send.
+    """The options without those that release 0.1 did not send.
 
-    That release sends text files with the line ends of SMTP. `with_crlf` contains these by their position.
+    That release sent text files with the line ends of SMTP. `with_crlf` contains these by their position.
     """
     unknown = {*UNSUBSCRIBE_HEADERS, *map(str.lower, (UNUSABLE_HEADER, FROM_HEADER, SUBJECTS_HEADER))}
     return structs.replace(
