@@ -19,8 +19,11 @@ from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
 from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.sending.accept.brands import brand_in, example_brand_warnings
-from tidings.gateway.sending.accept.variable_times import warn_of_misleading_times
+from tidings.gateway.sending.accept.template_warnings import (
+    brand_in,
+    example_brand_warnings,
+    warn_of_misleading_times,
+)
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.unset_variables import unset_variable_warnings
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
