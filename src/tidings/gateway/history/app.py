@@ -1,5 +1,7 @@
 """Puts tracking, the search, live events, explanations and all counts together."""
 
+from dataclasses import dataclass
+
 import asyncpg
 
 from tidings.client.internal.templates import TemplatesClient
@@ -30,7 +32,14 @@ from tidings.kit.jobs import Job
 from tidings.kit.listener import listener_job
 
 
-def build_history(connections: Connections, access: AccessParts, notifications: NotificationParts) -> Parts:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HistoryParts(Parts):
+    user_ids: UserIdResolver
+
+
+def build_history(
+    connections: Connections, access: AccessParts, notifications: NotificationParts
+) -> HistoryParts:
     """Build the status consumer, event streams, search and statistics of the gateway."""
     settings = connections.settings
     database = connections.database
@@ -41,11 +50,13 @@ def build_history(connections: Connections, access: AccessParts, notifications: 
     feed = EventFeed(events, max_streams=settings.limit_event_streams)
     providers = ProviderReader(connections.services())
     users = UsersClient(connections.services(max(READ_TIMEOUT, settings.look_up_seconds))["users"])
-    return Parts(
+    user_ids = UserIdResolver(users, SearchStore(database), access.merged_users)
+    return HistoryParts(
+        user_ids=user_ids,
         provides=[
             EngagementRecorder(TrackingStore(notifications.states), settings.service_secrets),
             SearchStore(database),
-            UserIdResolver(users, SearchStore(database), access.merged_users),
+            user_ids,
             ExpectedSubjects(database, TemplatesClient(connections.services()["templates"])),
             TemplatesClient(connections.services()["templates"]),
             events,

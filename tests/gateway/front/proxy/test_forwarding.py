@@ -81,6 +81,23 @@ async def test_unknown_path_with_an_encoded_slash(gateway: httpx.AsyncClient, pa
     assert (answer.status_code, answer.json()["instance"]) == (404, unquote(path))
 
 
+@pytest.mark.parametrize("path", ["/v1/users/erase/", "/v1/users//erase", "/v1/%75sers/%65rase"])
+async def test_steps_run_for_each_spelling_of_a_path(gateway: httpx.AsyncClient, path: str) -> None:
+    """The gateway recognises every path that the service takes for the route."""
+    answer = await gateway.post(path, json={"external_id": "someone", "after": str(uuid4())})
+    assert (answer.status_code, answer.json()["code"]) == (422, "unknown_notification")
+    assert answer.json()["errors"][0]["message"].startswith("No notification has the id")
+
+
+@pytest.mark.parametrize("name", ["export", "inbox", "topics"])
+async def test_external_id_that_names_another_route(gateway: httpx.AsyncClient, name: str) -> None:
+    """It is an id like any other, and gets none of that route's steps."""
+    path = f"/v1/users/external/{name}"
+    stored = await gateway.put(path, json={"name": "Ada"})
+    assert (await gateway.get(path)).json() == stored.json()
+    assert (await gateway.delete(path)).status_code == 204
+
+
 @pytest.mark.parametrize("method", ["GET", "DELETE"])
 async def test_unexpected_body_is_left_out(gateway: httpx.AsyncClient, method: str) -> None:
     """The service must not read it as the beginning of the next request."""

@@ -1,19 +1,15 @@
 """Corrects the warnings about a stored template by its category, which the template service cannot see."""
 
-import re
 from http import HTTPStatus
-from typing import Any, Final
 
 import msgspec
-from litestar import Request
 from litestar.response.base import ASGIResponse
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.gateway.front.proxy.calls import Call
 from tidings.gateway.sending.accept.warnings import unknown_category_warning
-
-_STORES: Final = re.compile(r"(POST|PUT) /v1/templates(/[^/]+(/(draft|publish|rollback|duplicate))?)?/?")
 
 
 class TemplateCategories:
@@ -28,10 +24,8 @@ class TemplateCategories:
     def __init__(self, users: UsersClient) -> None:
         self._users = users
 
-    async def warn(self, request: Request[Any, Any, Any], response: ASGIResponse) -> ASGIResponse:
-        """The response, with corrected warnings if it contains a stored template."""
-        is_stored = response.status_code in {HTTPStatus.OK, HTTPStatus.CREATED}
-        if not is_stored or not _STORES.fullmatch(f"{request.method} {request.scope['path']}"):
+    async def correct_warnings(self, _call: Call[None], response: ASGIResponse) -> ASGIResponse:
+        if response.status_code not in {HTTPStatus.OK, HTTPStatus.CREATED}:
             return response
         try:
             template = msgspec.json.decode(response.body, type=dict[str, msgspec.Raw])

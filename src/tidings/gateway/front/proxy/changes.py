@@ -4,38 +4,29 @@ The user service cannot do this, because it has no access to domains, templates,
 """
 
 from collections.abc import Mapping
-from typing import Final
 from uuid import UUID
-
-from litestar import Request
-from litestar.datastructures import State
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.base import is_slug
-from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import NewSender, SendingDomains
 from tidings.contracts.users import Categories, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.outages import requiring_service
-from tidings.gateway.front.proxy.forwarding import decode_body
+from tidings.gateway.front.proxy.calls import Call
 from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
-from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import ascii_domain, normal_email
-from tidings.kit.security.auth import Principal
-
-MAX_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "audiences": MAX_BODY_BYTES}
-"""Limits for the bodies that the gateway reads itself. All other bodies are streamed."""
 
 
 class ForwardedChangeValidator:
     """Validates changes to senders, categories and audiences before they go to the user service.
 
     It rejects unknown domains, unfit digest templates, and deletions of what API keys or broadcasts need.
+    The user service finds all other errors.
     """
 
     def __init__(
@@ -52,38 +43,15 @@ class ForwardedChangeValidator:
         self._needs = needs
         self._receivers = receivers
 
-    async def check(self, name: str, request: Request[Principal, None, State]) -> None:
-        """Check a request to a path below `/v1/{name}`. The user service finds all other errors.
+    async def copy_receivers(self, call: Call[object]) -> None:
+        """Start to copy the recipients of the broadcasts that a filter names to the user service."""
+        await self._receivers.start_copying(_broadcasts_in(call.body), call.caller)
 
-        Raises:
-            Unprocessable: `unknown_domain`, or `invalid_request` for a digest's template.
-            Conflict: `sender_in_use`, `category_in_use` or `audience_in_use`.
-            Unavailable: the email service or the database is not responding.
-        """
-        changed_id = str(request.path_params.get("rest", "")).strip("/")
-        is_preview = (request.method, name, changed_id) == ("POST", "audiences", "preview")
-        if not request.user.may(Scope.USERS_READ if is_preview else Scope.USERS_WRITE):
+    async def check_domain(self, call: Call[NewSender]) -> None:
+        """Reject a sender unless the email service can send from its domain."""
+        domain = call.body and _domain_of(call.body)
+        if not domain:
             return
-        if is_preview or (request.method, name) == ("PUT", "audiences"):
-            await self._receivers.start_copying(_broadcasts_in(await request.body()), request.user)
-        match request.method, name:
-            case "PUT", "senders":
-                domain = _domain_in(await request.body())
-                if domain is not None:
-                    await self._check_domain(domain)
-            case "PUT", "categories":
-                await self._check_digest(await request.body())
-            # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
-            case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
-                await self._refuse_used_sender(changed_id)
-                await self._needs.check_sender_unused(changed_id)
-            case "DELETE", "audiences" if is_slug(changed_id):
-                await self._needs.check_audience_unused(changed_id)
-            case "DELETE", "categories" if is_slug(changed_id):
-                await self._refuse_used_category(changed_id)
-
-    async def _check_domain(self, domain: str) -> None:
-        """Raise unless the email service can send from a sender's domain."""
         if self._email is None:
             message = (
                 "The gateway does not know the address of the email service. Set TIDINGS_GATEWAY_EMAIL_URL"
@@ -99,13 +67,13 @@ class ForwardedChangeValidator:
             )
             raise invalid_field("$.address", message, code="unknown_domain")
 
-    async def _check_digest(self, body: bytes) -> None:
+    async def check_digest(self, call: Call[NewCategory]) -> None:
         """Reject a request to save a category whose digest template needs variables that digests lack.
 
         A missing template passes, because it may be created later. So does one that cannot be read now. The
         command `tidings doctor` checks those.
         """
-        category = decode_body(NewCategory, body)
+        category = call.body
         if category is None or not category.digest:
             return
         try:
@@ -115,11 +83,18 @@ class ForwardedChangeValidator:
         if template and (fault := unfit_for_digests(template)):
             raise invalid_field("$.digest.template_id", f"{fault}. {REMEDY}")
 
-    async def _refuse_used_sender(self, sender_id: str) -> None:
-        """Reject the deletion of a sender to which API keys are limited.
+    async def refuse_used_sender(self, call: Call[None]) -> None:
+        """Reject the deletion of a sender that API keys or broadcasts need.
 
         If only categories use the sender, the user service rejects the request.
         """
+        sender_id = call.ids["id"]
+        # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
+        if is_slug(sender_id) and not call.caller.senders:
+            await self._refuse_sender_of_keys(sender_id)
+            await self._needs.check_sender_unused(sender_id)
+
+    async def _refuse_sender_of_keys(self, sender_id: str) -> None:
         names = await self._api_keys.list_keys_with_sender(sender_id)
         if not names:
             return
@@ -141,9 +116,15 @@ class ForwardedChangeValidator:
             return []  # the API keys are reason enough
         return [category.id for category in found.categories if category.sender == sender_id]
 
-    async def _refuse_used_category(self, category_id: str) -> None:
+    async def refuse_used_audience(self, call: Call[None]) -> None:
+        """Reject the deletion of an audience that broadcasts need."""
+        if is_slug(call.ids["id"]):
+            await self._needs.check_audience_unused(call.ids["id"])
+
+    async def refuse_used_category(self, call: Call[None]) -> None:
         """Reject the deletion of a category that API keys use for emails over SMTP."""
-        names = await self._api_keys.list_keys_with_category(category_id)
+        category_id = call.ids["id"]
+        names = await self._api_keys.list_keys_with_category(category_id) if is_slug(category_id) else []
         if names:
             message = (
                 f"Emails over SMTP with these API keys have the category {category_id}: {', '.join(names)}. "
@@ -152,9 +133,9 @@ class ForwardedChangeValidator:
             raise Conflict(message, code="category_in_use")
 
 
-def _broadcasts_in(body: bytes) -> list[UUID]:
+def _broadcasts_in(body: object) -> list[UUID]:
     """The broadcasts that the filter in a request names. The user service rejects invalid filters."""
-    parts = [decode_body(object, body)]
+    parts = [body]
     named: set[UUID | None] = set()
     while parts:
         match parts.pop():
@@ -169,11 +150,8 @@ def _broadcasts_in(body: bytes) -> list[UUID]:
     return [one for one in named if one is not None]
 
 
-def _domain_in(body: bytes) -> str | None:
-    """The domain of the address in a request, in lower case and in ASCII; None if the request is invalid."""
-    sender = decode_body(NewSender, body)
-    if sender is None:
-        return None
+def _domain_of(sender: NewSender) -> str | None:
+    """The domain of a sender's address, in lower case and in ASCII; None if the address is invalid."""
     try:
         return ascii_domain(normal_email(sender.address).rpartition("@")[2])
     except ValueError:

@@ -1,21 +1,21 @@
-"""Looks up the notification in `after` of an erasure, because the user service cannot see notifications."""
+"""The gateway's steps around `POST /v1/users/erase`, because the user service cannot see notifications.
+
+Only the user service erases. `upkeep/retention/erasures.py` later hears of every erasure, however it was
+requested. It ends the wait for `after`, and cancels and redacts the person's notifications.
+"""
 
 from contextlib import suppress
-from dataclasses import replace
 from http import HTTPStatus
 from typing import Final
 from uuid import UUID
 
 import msgspec
-from litestar import Request
-from litestar.datastructures import State
 from litestar.response.base import ASGIResponse
 
 from tidings.contracts.codes import Status
-from tidings.contracts.scopes import Scope
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER, ErasureResult, NewErasure
 from tidings.contracts.warnings import WARNING_HEADER, RequestWarning, warning_headers
-from tidings.gateway.front.proxy.forwarding import ForwardingPolicy, buffer_body, decode_body
+from tidings.gateway.front.proxy.calls import Call
 from tidings.kit.errors import Unavailable, invalid_field
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
@@ -52,38 +52,28 @@ _STOPPED = RequestWarning(
 class LastNotifications(SqlStore):
     """Finds the notifications for which an erasure waits."""
 
-    async def add_to_policy(
-        self, request: Request[Principal, None, State], policy: ForwardingPolicy
-    ) -> ForwardingPolicy:
-        """The policy that forwards an erasure with these notifications. Other requests keep their policy.
+    async def name_awaited(self, call: Call[NewErasure]) -> None:
+        """Tell the user service in a header which notifications `after` stands for.
 
         Raises:
             Unprocessable: `unknown_notification`.
-            ContentTooLarge: the body is too large.
         """
-        if not _is_erasure(request) or not request.user.may(Scope.USERS_WRITE):
-            return policy
-        policy = await buffer_body(request, policy)
-        headers = dict(policy.headers)
-        erasure = decode_body(NewErasure, policy.body or b"")
-        if erasure and erasure.after:
-            awaited = await self._find_awaited(erasure.after, request.user)
-            headers[LAST_NOTIFICATIONS_HEADER] = msgspec.json.encode(awaited).decode()
-        return replace(policy, headers=headers)
+        if call.body and call.body.after:
+            awaited = await self._find_awaited(call.body.after, call.caller)
+            call.headers[LAST_NOTIFICATIONS_HEADER] = msgspec.json.encode(awaited).decode()
 
-    async def warn_of_stopped(
-        self, request: Request[Principal, None, State], policy: ForwardingPolicy, response: ASGIResponse
-    ) -> None:
-        """Add a warning to the response if an erasure stops a due notification, apart from `after`."""
-        if not _is_erasure(request) or response.status_code != HTTPStatus.OK:
-            return
-        awaited = msgspec.json.decode(policy.headers.get(LAST_NOTIFICATIONS_HEADER, "[]"), type=list[UUID])
+    async def warn_of_stopped(self, call: Call[NewErasure], response: ASGIResponse) -> ASGIResponse:
+        """Add a warning to the response if the erasure stops a due notification, apart from `after`."""
+        if response.status_code != HTTPStatus.OK:
+            return response
+        awaited = msgspec.json.decode(call.headers.get(LAST_NOTIFICATIONS_HEADER, "[]"), type=list[UUID])
         user_ids = [str(one) for one in msgspec.json.decode(response.body, type=ErasureResult).erased]
         with suppress(Unavailable):  # the erasure is done, and a retry would not list its users
-            if await self._database.fetchval(_IS_ANY_DUE, user_ids, request.user.sandbox, awaited):
+            if await self._database.fetchval(_IS_ANY_DUE, user_ids, call.caller.sandbox, awaited):
                 listed = response.headers.get(WARNING_HEADER, "[]")
                 others = msgspec.json.decode(listed, type=list[RequestWarning])
                 response.headers.update(warning_headers([_STOPPED, *others]))
+        return response
 
     async def _find_awaited(self, after: UUID, caller: Principal) -> list[UUID]:
         """All notifications of the same request as `after`; none if they are all finished."""
@@ -96,7 +86,3 @@ class LastNotifications(SqlStore):
             raise invalid_field("$.after", message, code="unknown_notification")
         is_finished = all(Status(row["status"]).settled for row in rows)
         return [] if is_finished else [row["id"] for row in rows]
-
-
-def _is_erasure(request: Request[Principal, None, State]) -> bool:
-    return (request.method, request.scope["path"]) == ("POST", "/v1/users/erase")

@@ -1,14 +1,11 @@
 """The export of a user's data: from the user service, with the gateway's data and the inbox."""
 
-import re
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 from uuid import UUID
 
 import msgspec
-from litestar import Request
-from litestar.datastructures import State
 from litestar.response.base import ASGIResponse
 from litestar.response.streaming import ASGIStreamingResponse
 
@@ -22,6 +19,7 @@ from tidings.contracts.secrets import hidden
 from tidings.contracts.users.people import ExportedContent, WaitingBroadcast
 from tidings.contracts.warnings import WARNING_HEADER
 from tidings.gateway.access.outages import requiring_service
+from tidings.gateway.front.proxy.calls import Call
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
@@ -29,12 +27,10 @@ from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.store import ScheduleStore
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import Database
-from tidings.kit.security.auth import Principal
 
 PAGE = 200
 CONTENTS_AT_ONCE = 20
 """Each can have 2 MiB."""
-_EXPORT = re.compile(r"/v1/users/.+/export/*", re.DOTALL)
 _Fields = dict[str, msgspec.Raw]
 
 
@@ -54,39 +50,28 @@ class UserExports:
     database: Database
     inboxes: InboxesClient | None
     merges: MergeFeed
+    planner: SchedulePlanner
 
-    async def complete(
-        self, request: Request[Principal, None, State], response: ASGIResponse, planner: SchedulePlanner
-    ) -> ASGIResponse:
+    async def complete(self, call: Call[None], response: ASGIResponse) -> ASGIResponse:
         """Add the gateway's data and the inbox to a user's data export, if the caller may read them.
 
-        Responses other than an export do not change. The notifications are read while they are sent, page by
-        page.
+        The notifications are read while they are sent, page by page.
         """
-        is_export = request.method == "GET" and _EXPORT.fullmatch(request.scope["path"])
-        if (
-            not is_export
-            or response.status_code != HTTPStatus.OK
-            or not request.user.may("notifications:read")
-        ):
+        if response.status_code != HTTPStatus.OK or not call.caller.may("notifications:read"):
             return response
         export = msgspec.json.decode(response.body, type=_Fields)
-        if "exported_at" not in export:  # the user whose external id is "export"
-            return response
         with requiring_service("users", to="find the data of merged users"):
             await self.merges.catch_up()
         headers = {"Cache-Control": "no-store"}
         if warnings := response.headers.get(WARNING_HEADER):
             headers[WARNING_HEADER] = warnings
         return ASGIStreamingResponse(
-            iterator=await self._build_export(export, planner, only_tests=request.user.sandbox),
+            iterator=await self._build_export(export, only_tests=call.caller.sandbox),
             media_type="application/json",
             headers=headers,
         )
 
-    async def _build_export(
-        self, export: _Fields, planner: SchedulePlanner, *, only_tests: bool
-    ) -> AsyncIterator[bytes]:
+    async def _build_export(self, export: _Fields, *, only_tests: bool) -> AsyncIterator[bytes]:
         user_id = msgspec.json.decode(export["user"], type=_User).id
         pages = _read_notification_pages(SearchStore(self.database), str(user_id), only_tests=only_tests)
         first = await anext(pages)  # a database that is down is a 503, and not half an export
@@ -94,10 +79,10 @@ class UserExports:
         paired = None
         if "paired" in export:
             others = msgspec.json.decode(export.pop("paired"), type=list[_Fields])
-            paired = [await self._build_export(one, planner, only_tests=only_tests) for one in others]
+            paired = [await self._build_export(one, only_tests=only_tests) for one in others]
         parts: dict[str, object] = {
             **export,
-            "schedules": [await planner.without_secrets(one) for one in schedules],
+            "schedules": [await self.planner.without_secrets(one) for one in schedules],
             "broadcasts": await _waiting_broadcasts(self.database, user_id, only_tests=only_tests),
         }
         if self.inboxes is not None:

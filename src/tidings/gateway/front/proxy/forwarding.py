@@ -2,9 +2,9 @@
 
 from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import aiohttp
 import msgspec
@@ -14,12 +14,10 @@ from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
 from yarl import URL
 
-from tidings.kit.errors import ContentTooLarge, Problem, ProblemError, TooSlow, Unavailable, Unprocessable
+from tidings.kit.errors import Problem, ProblemError, TooSlow, Unavailable
 from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.duplex import DuplexResponse
-from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import PROBLEM_JSON
-from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.telemetry.logs import trace_headers
 
 WITH_BODY = frozenset({"POST", "PUT", "PATCH"})
@@ -28,8 +26,6 @@ BODY_HEADERS = ("content-type", "content-length")
 AUTOMATIC_HEADERS = ("Accept", "Accept-Encoding", "Content-Type", "User-Agent")
 """Headers that aiohttp would add."""
 WITHOUT_BODY = frozenset({HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED})
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,25 +92,6 @@ def missing_service_error(name: str) -> Unavailable:
     variable = f"TIDINGS_GATEWAY_{name.upper()}_URL"
     message = f"The gateway does not know the address of the {name} service. Set {variable}"
     return Unavailable(message, code="channel_unavailable", retry_after=60)
-
-
-async def buffer_body(request: Request[Any, Any, Any], policy: ForwardingPolicy) -> ForwardingPolicy:
-    """Read the body into the policy, up to the usual limit. A route that also streams imports has none."""
-    body = bytearray()
-    async for part in request.stream():
-        body += part
-        if len(body) > MAX_BODY_BYTES:
-            message = f"The body is larger than {MAX_BODY_BYTES // 1024**2} MiB"
-            raise ContentTooLarge(message, code="body_too_large")
-    return replace(policy, body=bytes(body))
-
-
-def decode_body(kind: type[T], body: bytes) -> T | None:
-    """Decode a body as its service will. Returns None if it is invalid, which the service then reports."""
-    try:
-        return read_as(kind, decode_json(body))
-    except (ValueError, RecursionError, Unprocessable):
-        return None
 
 
 def query_of(request: Request[Any, Any, Any]) -> str:
