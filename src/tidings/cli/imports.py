@@ -14,43 +14,32 @@ from tidings.cli.confirmations import confirm
 from tidings.cli.errors import CannotContinue
 from tidings.cli.options import EnumChoice, json_option
 from tidings.cli.output import counted, exit_unless, out, print_result, table
+from tidings.cli.remedies import with_options
 from tidings.cli.target import with_client
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.client.imports import Imported, TableOptions, with_name_warning
+from tidings.client.imports import (
+    UNSUPPORTED_SPREADSHEET,
+    Imported,
+    TableOptions,
+    problem_of,
+    with_name_warning,
+)
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import is_slug, slug_of
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportColumn, ImportFault, ImportMeaning
+from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
 from tidings.kit.formats.spreadsheets import table_text
 
 PROGRESS_SECONDS = 1.0
 
 MAX_SHOWN = 20
 MAX_SHOWN_OF_KIND = 3
-NO_HEADER = "The file has no header"
 WITHOUT_CATEGORY = (
     "The new list {} has no category. If it is a newsletter, import the file with --category <id>, so that "
     "its broadcasts skip the people who have left it."
 )
-
-_MEANINGS = r"attribute|confirmed|external_id|ignore|(?:un)?subscribed|subscription status|category\.\S*\w"
-_OPTIONS = {
-    r"\?other_columns=(\w+)(?: to the URL)?": r"--other-columns \1",
-    r"\?sheet=": "--sheet",
-    r"Content-Type: text/csv; charset=": "--encoding ",
-    r"text/csv; charset=": "--encoding ",
-    rf"add column=(.+?=(?:{_MEANINGS}))": r"add --column '\1'",
-    r"\b(means|category)=(?=[\w<])": r"--\1 ",
-    r"confirmed=true": "--confirmed",
-    r"confirmed=false": "--unconfirmed",
-    r"date_order=": "--date-order ",
-    r"decimal_mark=": "--decimal-mark ",
-    r"empty_cells=": "--empty-cells ",
-    r"phone_country=": "--phone-country ",
-    r"Send an \.xlsx file with Content-Type: \S+ Save other kinds": "Its format is not supported. Save it",
-    rf"({NO_HEADER}.*)": r"\1. Or say what a column contains, such as --column 1=external_id",
-}
 
 
 @click.group(commands=[confirm])
@@ -187,10 +176,17 @@ async def _is_missing(client: Tidings, audience: str) -> bool:
 
 
 def _describe_rejection(error: RemoteProblem) -> str:
-    for fault in error.problem.errors:
-        if fault.field != "$":
-            return f"--{fault.field.removeprefix('$.').replace('_', '-')}: {as_options(fault.message)}"
-    return as_options(error.problem.detail)
+    if not error.problem.errors:
+        return error.problem.detail
+    fault = error.problem.errors[0]
+    if fault.field != "$":
+        return f"--{fault.field.removeprefix('$.').replace('_', '-')}: {fault.message}"
+    if fault.code == ImportProblem.UNSUPPORTED_SPREADSHEET:
+        return UNSUPPORTED_SPREADSHEET
+    message = with_options(error.problem.detail, fault.remedies)
+    if fault.code == ImportProblem.NO_HEADER:
+        return f"{message}. Or say what a column contains, such as --column 1=external_id"
+    return message
 
 
 async def _dry_run(client: Tidings, content: bytes, options: TableOptions) -> Imported:
@@ -209,7 +205,7 @@ async def _import_table(client: Tidings, content: bytes, options: TableOptions) 
     try:
         return await _follow_import(client, content, options)
     except RemoteProblem as error:
-        if options["columns"] or NO_HEADER not in error.problem.detail:
+        if options["columns"] or ImportProblem.NO_HEADER not in map(problem_of, error.problem.errors):
             raise
         outline = await client.users.outline_import(
             content, sheet=options.get("sheet"), encoding=options.get("encoding")
@@ -248,13 +244,6 @@ def _write_rejected_lines(path: Path, result: Imported) -> None:
     click.echo(f"{counted(len(result.rejected) - 1, 'line')} to correct written to {path}", err=True)
 
 
-def as_options(message: str) -> str:
-    """A message of the API, with the command's options instead of the API's parameters."""
-    for pattern, words in _OPTIONS.items():
-        message = re.sub(pattern, words, message)
-    return message
-
-
 def show_result(result: Imported, *, dry_run: bool) -> None:
     """Print the columns of a dry run, the first problems, the effects and the counts."""
     if result.columns:
@@ -264,7 +253,7 @@ def show_result(result: Imported, *, dry_run: bool) -> None:
     _show_faults(result.errors[:-1] if ended else result.errors, "error", "red")
     _show_faults([ended] if ended else [], "error", "red")
     for sentence in result.effects:
-        out(as_options(sentence))
+        out(with_options(sentence, [ADD_CATEGORY]))
     counts = [f"{result.created:,} added", f"{result.updated:,} updated", f"{result.failed:,} rejected"]
     others = {"opted out": result.opted_out, "suppressed": result.suppressed}
     counts += [f"{count:,} {words}" for words, count in others.items() if count]
@@ -293,6 +282,6 @@ def _show_faults(
     faults: Sequence[ImportFault], noun: str, style: str, *, most: int = MAX_SHOWN, which: str = ""
 ) -> None:
     for fault in faults[:most]:
-        out(f"Line {fault.line}, {noun}: {as_options(fault.message)}", style=style)
+        out(f"Line {fault.line}, {noun}: {with_options(fault.message, fault.remedies)}", style=style)
     if more := len(faults[most:]):
         out(f"And {counted(more, f'more {noun}')}{which}. To see all, add --json", style=style)

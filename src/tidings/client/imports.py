@@ -12,7 +12,8 @@ from tidings.client.http import Params, RemoteUnavailable, ServiceHttp, sendable
 from tidings.client.paging import query
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportOutline
-from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment, ImportMeaning
+from tidings.contracts.users.imports import ADD_CATEGORY, Adjustment, ImportMeaning, ImportProblem
+from tidings.kit.errors import FieldFault, Remedy, suggest
 from tidings.kit.formats.text_files import UTF_8, read_mark
 
 REPEATS = 3
@@ -22,6 +23,10 @@ IMPORTED_AT_ONCE = 1_000
 OUTLINED_BYTES = 2 * 1024 * 1024
 SILENCE = 60.0
 """Seconds without progress after which an import counts as interrupted."""
+UNSUPPORTED_SPREADSHEET = (
+    "This is a spreadsheet file, but its format is not supported. Save it as .xlsx or “CSV UTF-8”"
+)
+"""Replaces the API's advice about the Content-Type, which this client chooses itself."""
 
 _EVENTS = msgspec.json.Decoder(ImportEvent)
 _JSON_BEGINNING = 1024
@@ -83,7 +88,7 @@ class Imported(ImportCounts, frozen=True, kw_only=True):
     @property
     def ended_by(self) -> ImportFault | None:
         """The error that ended the import before the end of the file."""
-        return next((one for one in self.errors[-1:] if one.message.endswith(NOT_IMPORTED)), None)
+        return next((one for one in self.errors[-1:] if problem_of(one) == ImportProblem.ENDED_EARLY), None)
 
     @property
     def adjusted(self) -> list[tuple[int, str, str]]:
@@ -117,6 +122,15 @@ class TableOptions(TypedDict, total=False):
     dry_run: bool
 
 
+def problem_of(fault: FieldFault | ImportFault) -> str | None:
+    """The code of a fault. Release 1.1 sends none, so two of its sentences are recognised."""
+    if fault.code:
+        return fault.code
+    if fault.message.endswith("This line and the following ones were not imported. Send them again"):
+        return ImportProblem.ENDED_EARLY
+    return ImportProblem.NO_HEADER if "The file has no header" in fault.message else None
+
+
 def with_name_warning(result: Imported, file_name: str, means: ImportMeaning | None) -> Imported:
     """The result, with a warning if the name of Mailchimp's export contradicts what the file `means`.
 
@@ -124,20 +138,23 @@ def with_name_warning(result: Imported, file_name: str, means: ImportMeaning | N
     """
     status = re.split(r"[\W_]", file_name.lower().replace("non-", "non"))[0]
     adds_users = means in {None, ImportMeaning.SUBSCRIBERS}
+    remedies: tuple[Remedy, ...]
     if status == "nonsubscribed" and adds_users:
+        remedies = (suggest("means", ImportMeaning.UNSUBSCRIBES), ADD_CATEGORY)
         message = (
             "By its name, this file has Mailchimp's non-subscribed contacts, who have never agreed to "
-            "marketing. They are read as users who get your emails. To opt them out, add means=unsubscribes "
-            "and category=<id>"
+            f"marketing. They are read as users who get your emails. To opt them out, {remedies[0]} and "
+            f"{ADD_CATEGORY}"
         )
     elif status == "subscribed" and not adds_users:
+        remedies = (suggest("means", ImportMeaning.SUBSCRIBERS),)
         message = (
             f"By its name, this file has subscribers, but all its lines count as {means}. No import undoes "
-            "that. If they should get your emails, import it with means=subscribers"
+            f"that. If they should get your emails, {remedies[0]}"
         )
     else:
         return result
-    warning = ImportFault(line=1, field="$", message=message)
+    warning = ImportFault(line=1, field="$", message=message, remedies=remedies)
     return msgspec.structs.replace(result, warnings=[warning, *result.warnings])
 
 

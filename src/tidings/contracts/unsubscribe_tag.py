@@ -12,9 +12,10 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent, MessageContent
 from tidings.contracts.inline_parts import as_inline
 from tidings.contracts.warnings import RequestWarning
+from tidings.kit.errors import suggest
 
 TAG: Final = "{{ unsubscribe_url }}"
-FILL: Final = "set `content.fill_unsubscribe_url`"
+_FILL: Final = suggest("content.fill_unsubscribe_url", "true", "set `content.fill_unsubscribe_url`")
 """The advice in a warning about a tag that the request does not ask to fill in."""
 LINK_CHARS: Final = 150
 """The length of a long link. Only the worker knows the real one."""
@@ -76,12 +77,13 @@ def tag_warnings(content: InlineContent) -> Iterator[RequestWarning]:
         tags = list(_find_tags(text))
         if misspelt := next((tag for tag in tags if tag != TAG), None):
             message = f"`{misspelt}` does not become a working link. Write exactly `{TAG}`"
-            message += "" if content.fill_unsubscribe_url else f", and {FILL}"
+            message += "" if content.fill_unsubscribe_url else f", and {_FILL}"
         elif tags and not content.fill_unsubscribe_url:
-            message = f"`{TAG}` is sent unchanged. To replace it with the recipient's link, {FILL}"
+            message = f"`{TAG}` is sent unchanged. To replace it with the recipient's link, {_FILL}"
         else:
             continue
-        yield RequestWarning(code="unfilled_unsubscribe_url", field=field, message=message)
+        remedies = () if content.fill_unsubscribe_url else (_FILL,)
+        yield RequestWarning(code="unfilled_unsubscribe_url", field=field, message=message, remedies=remedies)
     if content.fill_unsubscribe_url:
         yield from _length_warnings(content)
 

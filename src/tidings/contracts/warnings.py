@@ -7,13 +7,14 @@ from typing import Final
 import msgspec
 
 from tidings.contracts.base import Outgoing
+from tidings.kit.errors import Remedy
 
 WARNING_HEADER: Final = "Tidings-Warning"
 MAX_WARNING_BYTES: Final = 2_000
 """Some proxies allow only 4 KiB for all headers of a response."""
 
 
-class RequestWarning(Outgoing, frozen=True, kw_only=True):
+class RequestWarning(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """Something in a request that works but is probably a mistake.
 
     `code` never changes, but later releases can add codes. `field` is a JSONPath into the request.
@@ -22,6 +23,7 @@ class RequestWarning(Outgoing, frozen=True, kw_only=True):
     code: str
     field: str
     message: str
+    remedies: tuple[Remedy, ...] = ()
 
 
 def warning_headers(warnings: Iterable[RequestWarning]) -> dict[str, str]:

@@ -1,16 +1,56 @@
 """Errors for callers, rendered as RFC 9457 `application/problem+json`."""
 
+import re
 from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 
 import msgspec
 
 
-class FieldFault(msgspec.Struct, frozen=True, kw_only=True):
+class Remedy(msgspec.Struct, frozen=True, kw_only=True):
+    """A change to the request that a message suggests, in the words `text`.
+
+    A program can show its own option or control in the place of these words.
+    """
+
+    parameter: str
+    value: str
+    text: str
+
+    def __str__(self) -> str:
+        return self.text
+
+
+def suggest(parameter: str, value: str, text: str = "") -> Remedy:
+    """A remedy to write into a message. Its usual words are `add parameter=value`."""
+    return Remedy(parameter=parameter, value=value, text=text or f"add {parameter}={value}")
+
+
+def split_at_remedies(message: str, remedies: Sequence[Remedy]) -> list[str | Remedy]:
+    """The parts of a message, with each remedy in the place of its words."""
+    by_text = {one.text: one for one in remedies}
+    if not by_text:
+        return [message]
+    longest_first = sorted(by_text, key=len, reverse=True)
+    parts = re.split(f"({'|'.join(map(re.escape, longest_first))})", message)
+    return [by_text.get(part, part) for part in parts if part]
+
+
+class FieldFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """An invalid field of a request. `field` is a JSONPath such as `$.variables.name`."""
 
     field: str
     message: str
+    code: str | None = None
+    remedies: tuple[Remedy, ...] = ()
+
+
+class FixableValueError(ValueError):
+    """A value is not valid, and the message for the caller suggests `remedies`."""
+
+    def __init__(self, message: str, *remedies: Remedy) -> None:
+        super().__init__(message)
+        self.remedies = remedies
 
 
 class Problem(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

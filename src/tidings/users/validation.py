@@ -11,7 +11,7 @@ from tidings.contracts.base import LONGEST_TAG, is_slug
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import Identification, NewUser, UserPatch
-from tidings.kit.errors import FieldFault, invalid_field, invalid_fields
+from tidings.kit.errors import FieldFault, FixableValueError, invalid_field, invalid_fields
 from tidings.kit.formats.language_tags import known_tag
 from tidings.kit.formats.wall_clock import UNKNOWN_ZONE, zone_named
 from tidings.users.phone_numbers import PhoneNumbers
@@ -99,6 +99,8 @@ def fit(struct: Fields, forms: Mapping[str, Callable[[str], str | None]]) -> tup
         if isinstance(value, str):
             try:
                 changes[name] = form(value)
+            except FixableValueError as error:
+                faults.append(FieldFault(field=f"$.{name}", message=str(error), remedies=error.remedies))
             except ValueError as error:
                 faults.append(FieldFault(field=f"$.{name}", message=str(error)))
     return msgspec.structs.replace(struct, **changes), faults

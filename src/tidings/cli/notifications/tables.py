@@ -6,10 +6,10 @@ from itertools import groupby
 import click
 
 from tidings.cli.output import counted, moment, out, table
+from tidings.cli.remedies import with_options
 from tidings.contracts.codes import Reason, Status, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Explanation, Would
 from tidings.contracts.notifications import Accepted, LeftOut, Notification, TimelineEvent
-from tidings.contracts.unsubscribe_tag import FILL
 from tidings.contracts.warnings import RequestWarning
 
 _WOULD = {
@@ -59,11 +59,7 @@ def show_remarks(accepted: Accepted) -> None:
 def show_warnings(warnings: Sequence[RequestWarning]) -> None:
     """Print warnings to stderr, where scripts do not take them for the result."""
     for one in warnings:
-        message = one.message.replace(FILL, "add --fill-unsubscribe-url")
-        message = message.replace("set `skip_one_off`", "add --skip-one-off")
-        message = message.replace("set `to_current_address`", "add --to-current-address")
-        message = message.replace("`again` and `to_current_address`", "--again --to-current-address")
-        message = message.replace("filter by `reason`", "add --reason")
+        message = with_options(one.message, one.remedies)
         click.secho(f"Warning: {message} ({one.code})", fg="yellow", err=True)
 
 

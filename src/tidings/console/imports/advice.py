@@ -1,73 +1,101 @@
 """The API's advice about a file, with the controls of the page instead of parameters."""
 
-import re
 from typing import Final, NamedTuple
 
+from tidings.client.imports import UNSUPPORTED_SPREADSHEET
 from tidings.console.imports.meanings import MEANINGS
-from tidings.contracts.users.imports import NOT_IMPORTED
-
-_KEY: Final = re.compile(r"add column=(attributes\.[^=]+)=")
-_ADVICE: Final = {
-    r"([Rr])ename it to attributes\.\S+": r"\1ead it as an attribute",
-    r"([Rr])ename it to": r"\1ead it as",
-    r"The file has no header.*": "No column has a known name. Choose what they contain under “Read as”",
-    r"add column=[^=]+=external_id": "read it as the external id",
-    r"add column=[^=]+=confirmed": "read it as “Address is confirmed”",
-    r"add column=[^=]+=attribute": "read it as an attribute",
-    r"add column=[^=]+=category\.([\w.-]*\w)": r"read it as “Wants \1”",
-    r"add column=[^=]+=ignore": "choose “Do not import” for it",
-    r"add column=[^=]+=(\w*subscri\w+(?: status)?)": r"read it as \1",
-    r"Name one, such as with column=\S+": "Choose one under “Read as”",
-    r"Send users as .* If this JSON file": "Save users as CSV. If this JSON file",
-    r"Add (?=means=)": "Choose ",
-    r"add (?=means=)": "choose ",
-    r"import it with (?=means=)": "choose ",
-    # This is about another file, so it must not lead to the control for this one.
-    r"import that file with means=unsubscribes": "import that file afterwards, as people who unsubscribed",
-    r"ignore the column with this cell": "choose “Do not import” for the column with this cell",
-    **{f"means={means}": f"“{words.label}”" for means, words in MEANINGS.items()},
-    r"add category=<id>": "choose the “Category”",
-    r"and category=<id>": "and the “Category”",
-    r"own category=<id>": "own “Category”",
-    r"import with empty_cells=clear": "choose “Clear stored values”",
-    r", or import it with confirmed=false| with confirmed=true, or(?= with)": "",
-    r"Remove one of them": "Choose “Do not import” for one of them",
-    r"give its encoding: .*1252": "choose its encoding",
-    r"([Ii])mport it with date_order=.*": "Choose the order under “Dates”",
-    r"Otherwise, import it with decimal_mark=.*": "You can change that under “Numbers”",
-    r"Import it with decimal_mark=.*": "Choose the decimal mark under “Numbers”",
-    r"give its country, such as phone_country=GB": "choose its country under “Phone country”",
-    r"Send an \.xlsx file with Content-Type: \S+ Save other kinds": "Its format is not supported. Save it",
-    NOT_IMPORTED: "The file is only read up to this line",
-}
-_CONTROLS: Final = {
-    **{f"“{words.label}”": f"means-{means}" for means, words in MEANINGS.items()},
-    "“Category”": "category",
-    "“Clear stored values”": "empty_cells",
-    "“Dates”": "date_order",
-    "“Numbers”": "decimal_mark",
-    "“Phone country”": "phone_country",
-    "choose its encoding": "encoding",
-    **dict.fromkeys(("“Read as”", "“Do not import”", "Read it as", "read it as"), "columns"),
-}
-"""The words that lead to a control, with its id."""
-_CONTROL: Final = re.compile(f"({'|'.join(_CONTROLS)})")
+from tidings.console.imports.words import ATTRIBUTES, label_of_correction
+from tidings.contracts.users import ImportFault, ImportMeaning
+from tidings.contracts.users.imports import AS_NOTHING, NOT_IMPORTED, ImportProblem
+from tidings.kit.errors import FieldFault, Remedy, split_at_remedies
 
 
-class MessagePart(NamedTuple):
-    """A part of a message. `control` is the id of the control that it names, or empty."""
+class Link(NamedTuple):
+    """Words that lead to the control with this id."""
 
     text: str
     control: str
 
 
-def find_keys(message: str) -> list[str]:
-    """The keys in a column of JSON that a message asks to correct, such as `attributes.newsletter`."""
-    return _KEY.findall(message)
+Advice = list[str | Link]
+
+_READ_AS: Final = Link("“Read as”", "columns")
+_DO_NOT_IMPORT: Final = Link("“Do not import”", "columns")
+_CONTROLS: Final[dict[str, Advice]] = {
+    "category": ["choose the ", Link("“Category”", "category")],
+    "charset": [Link("choose its encoding", "encoding")],
+    "empty_cells": ["choose ", Link("“Clear stored values”", "empty_cells")],
+    "phone_country": ["choose its country under ", Link("“Phone country”", "phone_country")],
+}
+"""The words for the parameters whose value does not matter here."""
+USERS_IN_JSON: Final[Advice] = [
+    "Save users as CSV. If this JSON file is a provider's list, choose ",
+    Link(f"“{MEANINGS[ImportMeaning.UNSUBSCRIBES].label}”", "means-unsubscribes"),
+    ", ",
+    Link(f"“{MEANINGS[ImportMeaning.BOUNCES].label}”", "means-bounces"),
+    " or ",
+    Link(f"“{MEANINGS[ImportMeaning.COMPLAINTS].label}”", "means-complaints"),
+]
 
 
-def reword(message: str) -> list[MessagePart]:
-    """A message of the API, for a person who uses the page."""
-    for pattern, words in _ADVICE.items():
-        message = re.sub(pattern, words, message)
-    return [MessagePart(text, _CONTROLS.get(text, "")) for text in _CONTROL.split(message) if text]
+def find_keys(warning: ImportFault) -> list[str]:
+    """The keys in a column of JSON that a warning asks to correct, such as `attributes.newsletter`."""
+    columns = [one.value.rpartition("=")[0] for one in warning.remedies if one.parameter == "column"]
+    return [one for one in columns if one.startswith(ATTRIBUTES)]
+
+
+def advise(fault: FieldFault | ImportFault) -> Advice:
+    """A fault of the API, for a person who uses the page."""
+    advice = with_controls(fault.message, *fault.remedies)
+    match fault.code:
+        case ImportProblem.ENDED_EARLY:
+            cause = with_controls(fault.message.removesuffix(f". {NOT_IMPORTED}"), *fault.remedies)
+            return [*cause, ". The file is only read up to this line"]
+        case ImportProblem.NO_HEADER:
+            return ["No column has a known name. Choose what they contain under ", _READ_AS]
+        case ImportProblem.UNSUPPORTED_SPREADSHEET:
+            return [UNSUPPORTED_SPREADSHEET]
+        case ImportProblem.UNCLEAR_COLUMN:
+            return [
+                *advice,
+                ". You can do that here: under ",
+                _READ_AS,
+                ", choose a meaning or ",
+                _DO_NOT_IMPORT,
+            ]
+        case ImportProblem.SECOND_FILE_NEEDED:  # the controls on this page are for the first file
+            return [part.text if isinstance(part, Link) else part for part in advice]
+        case _:
+            return advice
+
+
+def with_controls(message: str, *remedies: Remedy) -> Advice:
+    """A message of the API, with a control in the place of each remedy."""
+    advice: Advice = []
+    for part in split_at_remedies(message, remedies):
+        advice += [part] if isinstance(part, str) else _name_control(part)
+    return advice
+
+
+def _name_control(remedy: Remedy) -> Advice:
+    match remedy.parameter, remedy.value:
+        case "means", means if means in MEANINGS:
+            return ["choose ", Link(f"“{MEANINGS[ImportMeaning(means)].label}”", f"means-{means}")]
+        case "column", correction:
+            return _name_correction(correction)
+        case "confirmed", _:
+            return [Link("read a column as", "columns"), f" “{label_of_correction('confirmed')}”"]
+        case "date_order", order:
+            return [f"choose “{order.replace('_', ' ').capitalize()}” under ", Link("“Dates”", "date_order")]
+        case "decimal_mark", mark:
+            return [f"choose the decimal {mark} under ", Link("“Numbers”", "decimal_mark")]
+        case parameter, _:
+            return _CONTROLS.get(parameter, [remedy.text])
+
+
+def _name_correction(correction: str) -> Advice:
+    column, _, meaning = correction.rpartition("=")
+    subject = f"column {column.removeprefix('#')}" if column.startswith("#") else "it"
+    if meaning == AS_NOTHING:
+        return ["choose ", _DO_NOT_IMPORT, f" for {subject}"]
+    return [Link(f"read {subject} as", "columns"), f" “{label_of_correction(meaning)}”"]

@@ -15,7 +15,7 @@ from litestar.response import Stream
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.imports import Imported, is_workbook, with_name_warning
-from tidings.console.imports.advice import find_keys, reword
+from tidings.console.imports.advice import USERS_IN_JSON, Advice, advise, find_keys, with_controls
 from tidings.console.imports.meanings import MEANINGS
 from tidings.console.imports.upload import ENCODINGS, Upload, phone_countries
 from tidings.console.imports.words import corrections_of_keys, offered_corrections, shown_columns
@@ -28,6 +28,7 @@ from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportMeaning, ImportOutline
+from tidings.contracts.users.imports import ADD_CATEGORY
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.formats.spreadsheets import table_text
 from tidings.kit.http.routes import Routes
@@ -83,7 +84,7 @@ def _empty_page(context: RequestContext, chosen: dict[str, str], *, fault: str =
         chosen=chosen,
         meanings=MEANINGS,
         most=MAX_MIB,
-        fault=reword(fault),
+        fault=[fault] if fault else None,
     )
 
 
@@ -134,12 +135,9 @@ class _ImportPage:
                         shown_at = monotonic()
                         yield self._render_progress(step)
         except RemoteProblem as error:
-            is_about_file = error.code == "unreadable_import" and error.errors
-            words = error.errors[0].message if is_about_file else error.problem.detail
-            ended = error.problem.status == HTTPStatus.UNAUTHORIZED
-            yield self._render_import_page(fault="Your session has ended. Sign in again" if ended else words)
+            yield self._render_import_page(fault=_describe_rejection(error))
         except RemoteUnavailable:
-            yield self._render_import_page(fault=INTERRUPTED if self._storing else TOO_SLOW)
+            yield self._render_import_page(fault=[INTERRUPTED if self._storing else TOO_SLOW])
 
     async def _inspect_upload(self) -> None:
         upload = self._upload
@@ -187,10 +185,12 @@ class _ImportPage:
             "imports/progress.html", counts=counts, total=total, storing=self._storing
         )
 
-    def _render_import_page(self, result: Imported | None = None, *, fault: str = "") -> Response[str]:
+    def _render_import_page(
+        self, result: Imported | None = None, *, fault: Advice | None = None
+    ) -> Response[str]:
         upload = self._upload
         read = result.columns if result else list[ImportColumn]()
-        doubted = {key: "" for one in (result.warnings if result else ()) for key in find_keys(one.message)}
+        doubted = {key: "" for one in (result.warnings if result else ()) for key in find_keys(one)}
         is_done = self._storing and result is not None
         is_sample = bool(self._is_sampling and result and result.lines == SAMPLE and result.ended_by)
         return self._context.render_form(
@@ -217,7 +217,7 @@ class _ImportPage:
             keys=doubted | upload.keys,
             result=result and _describe_result(result, upload.name, is_sample=is_sample),
             done=is_done,
-            fault=reword(fault),
+            fault=fault,
         )
 
 
@@ -228,6 +228,16 @@ def _suggest_corrections(outline: ImportOutline) -> list[str]:
     if "external_id" in names and "confirmed" in names:
         corrections[names.index("confirmed")] = "confirmed"
     return corrections
+
+
+def _describe_rejection(error: RemoteProblem) -> Advice:
+    if error.problem.status == HTTPStatus.UNAUTHORIZED:
+        return ["Your session has ended. Sign in again"]
+    if error.code == "unsupported_media_type":
+        return USERS_IN_JSON
+    if error.code == "unreadable_import" and error.errors:
+        return advise(error.errors[0])
+    return [error.problem.detail]
 
 
 def _describe_result(result: Imported, file: str, *, is_sample: bool) -> dict[str, Any]:
@@ -244,11 +254,11 @@ def _describe_result(result: Imported, file: str, *, is_sample: bool) -> dict[st
         "dropped_phones": result.dropped_phones,
         "adjusted": result.adjusted,
         "is_sample": is_sample,
-        "ended": ended and not is_sample and reword(f"Line {ended.line:,}: {ended.message}"),
-        "errors": [{"line": one.line, "message": reword(one.message)} for one in errors[:MAX_SHOWN]],
+        "ended": ended and not is_sample and [f"Line {ended.line:,}: ", *advise(ended)],
+        "errors": [{"line": one.line, "message": advise(one)} for one in errors[:MAX_SHOWN]],
         "more_errors": len(errors[MAX_SHOWN:]),
-        "effects": [reword(one) for one in result.effects],
-        "warnings": [reword(one.message) for one in warnings[:MAX_SHOWN]],
+        "effects": [with_controls(one, ADD_CATEGORY) for one in result.effects],
+        "warnings": [advise(one) for one in warnings[:MAX_SHOWN]],
         "more_warnings": len(warnings[MAX_SHOWN:]),
         "rejected": "" if is_sample else b64encode(rejected.encode()).decode(),
         "rejected_name": f"{PurePath(file).stem}-rejected.csv",

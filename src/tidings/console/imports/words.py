@@ -9,7 +9,7 @@ from tidings.contracts.readings import ColumnKind
 from tidings.contracts.users import ImportColumn, ImportMeaning, ImportOutline
 from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING
 
-_ATTRIBUTES: Final = "attributes."
+ATTRIBUTES: Final = "attributes."
 _FIELDS: Final = {
     **{kind.name: kind.noun.capitalize() for kind in SINGLE_KINDS},
     "name": "Name",
@@ -50,8 +50,15 @@ def offered_corrections(means: ImportMeaning, categories: Collection[str]) -> Ma
     """The corrections that the page offers, in groups. `categories` contains the ids of the optional ones."""
     if means is not ImportMeaning.SUBSCRIBERS:
         return _OF_LISTS
-    wanted = {f"{AS_CATEGORY}{one}": f"Wants {one}" for one in categories}
+    wanted = {AS_CATEGORY + one: label_of_correction(AS_CATEGORY + one) for one in categories}
     return {**_OF_USERS, "Consent to one category": wanted} if wanted else _OF_USERS
+
+
+def label_of_correction(meaning: str) -> str:
+    """A correction as the page offers it."""
+    if meaning.startswith(AS_CATEGORY):
+        return f"Wants {meaning.removeprefix(AS_CATEGORY)}"
+    return next((group[meaning] for group in _OF_USERS.values() if meaning in group), meaning)
 
 
 def corrections_of_keys(categories: Collection[str]) -> Mapping[str, Mapping[str, str]]:
@@ -79,8 +86,8 @@ def shown_columns(
 def _describe_column(column: ImportColumn) -> str:
     words = [f"Consent: {column.consent}"] if column.consent else []
     for field in column.fields:
-        if field.startswith(_ATTRIBUTES):
-            name = field.removeprefix(_ATTRIBUTES)
+        if field.startswith(ATTRIBUTES):
+            name = field.removeprefix(ATTRIBUTES)
             words.append(f"{'attribute' if words else 'Attribute'} {name}{_describe_column_kind(column)}")
         else:
             words.append(_FIELDS.get(field, field.capitalize()))

@@ -7,6 +7,7 @@ from msgspec import UNSET, UnsetType
 
 from tidings.contracts.base import Outgoing
 from tidings.contracts.readings import ColumnKind, DateOrder, DecimalMark
+from tidings.kit.errors import Remedy, suggest
 
 AS_ATTRIBUTE: Final = "attribute"
 AS_NOTHING: Final = "ignore"
@@ -15,7 +16,19 @@ AS_CATEGORY: Final = "category."
 ADDED_COLUMNS: Final = ("Rejected line", "Rejected because")
 """The last columns of the rejected rows. Imports ignore them, so that a corrected file can be sent."""
 NOT_IMPORTED: Final = "This line and the following ones were not imported. Send them again"
-"""The end of the error with which an import ends early."""
+"""The end of the error with which an import ends early. Clients of release 1.1 look for these words."""
+ADD_CATEGORY: Final = suggest("category", "<id>")
+"""Asks for the category of a file. It is the only remedy in `effects`, which are plain sentences."""
+
+
+class ImportProblem(StrEnum):
+    """The `code` of a fault to which the command or the console responds in its own way."""
+
+    ENDED_EARLY = "ended_early"
+    NO_HEADER = "no_header"
+    UNCLEAR_COLUMN = "unclear_column"
+    UNSUPPORTED_SPREADSHEET = "unsupported_spreadsheet"
+    SECOND_FILE_NEEDED = "second_file_needed"
 
 
 class ImportMeaning(StrEnum):
@@ -72,7 +85,7 @@ class ImportCounts(Outgoing, frozen=True, kw_only=True):
     failed: int = 0
 
 
-class ImportFault(Outgoing, frozen=True, kw_only=True):
+class ImportFault(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """An error or a warning about a line. `line` counts from 1. `field` is a JSONPath, or `$` for all.
 
     A warning has a `kind` if the summary counts it in `adjustments`.
@@ -82,6 +95,8 @@ class ImportFault(Outgoing, frozen=True, kw_only=True):
     field: str
     message: str
     kind: str | UnsetType = UNSET
+    code: str | None = None
+    remedies: tuple[Remedy, ...] = ()
 
 
 class ImportSummary(ImportCounts, frozen=True, kw_only=True):

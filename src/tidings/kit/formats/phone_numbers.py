@@ -13,7 +13,6 @@ LONGEST: Final = 50
 """More characters than people write in a number."""
 SANDBOX_PREFIX: Final = "+1500555000"
 """Numbers of simulated recipients. No phone can have them, and Twilio uses the same ones for tests."""
-NO_COUNTRY_CODE: Final = "The number has no country code. Write it like this: +447900900123"
 
 _DOUBLE_ZERO: Final = re.compile(r"^(\(?)00(?=[1-9])")
 _INTERNATIONAL: Final = re.compile(r"\(?(\+|00[1-9][\d\s()./-]{6,}$)")
@@ -40,6 +39,10 @@ _MAINLANDS: Final = {
 }
 
 
+class NoCountryCode(ValueError):
+    """A phone number lacks its country code, and no country is given."""
+
+
 def normal_phone(text: str, country: str | None = None) -> str:
     """A mobile phone number in the form `+447900900123`.
 
@@ -58,7 +61,9 @@ def normal_phone(text: str, country: str | None = None) -> str:
         number = phonenumbers.parse(text[:LONGEST], country)
     except NumberParseException as error:
         if error.error_type == NumberParseException.INVALID_COUNTRY_CODE and not text.strip().startswith("+"):
-            raise ValueError(NO_COUNTRY_CODE) from error
+            raise NoCountryCode(
+                "The number has no country code. Write it like this: +447900900123"
+            ) from error
         raise ValueError("This is not a phone number. An example is +447900900123") from error
     has_extension = bool(number.extension)
     number = _canonical_mobile_number(number)

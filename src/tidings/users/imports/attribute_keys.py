@@ -6,8 +6,15 @@ from contextlib import suppress
 import msgspec
 
 from tidings.contracts.users import ImportFault
-from tidings.contracts.users.imports import AS_CATEGORY, AS_NOTHING, Adjustment
-from tidings.users.imports.batches import MAX_WARNINGS, note
+from tidings.contracts.users.imports import (
+    AS_ATTRIBUTE,
+    AS_CATEGORY,
+    AS_NOTHING,
+    Adjustment,
+)
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise, at_line, read_as
+from tidings.users.imports.batches import MAX_WARNINGS
 from tidings.users.imports.consent import cell_warning, is_choice
 from tidings.users.imports.exports import is_listmonk
 from tidings.users.imports.headers import Corrections
@@ -67,12 +74,12 @@ class AttributeKeys:
     ) -> list[ImportFault]:
         """A warning for each key whose value a column replaces. `texts` has the columns' attributes."""
         return [
-            note(Adjustment.DROPPED_CELLS, line, self._describe_loss(key, value), f"$.{ATTRIBUTE}{key}")
+            at_line(line, self._describe_loss(key, value), Adjustment.DROPPED_CELLS)
             for key, value in attributes.items()
             if key in texts and value not in (None, "", texts[key])
         ]
 
-    def _describe_loss(self, key: str, value: object) -> str:
+    def _describe_loss(self, key: str, value: object) -> FieldFault:
         header = self._table.header
         column, fields = next(
             (name, fields.splitlines())
@@ -81,11 +88,12 @@ class AttributeKeys:
         )
         # Only the column `status` would lose its opt-outs if it were ignored.
         meaning = next(filter(is_consent, fields), None) and ColumnPart.STATUS
-        advice = f"add column={column}={meaning or AS_NOTHING}"
-        return (
+        remedy = read_as(column, meaning or AS_NOTHING)
+        message = (
             f"The column {column!r} replaces {str(value)[:100]!r} of the key {key!r} in attributes. To keep "
-            f"the key's value, {advice}"
+            f"the key's value, {remedy}"
         )
+        return advise(message, remedy, field=f"$.{ATTRIBUTE}{key}")
 
     def _read_choices(self, attributes: Mapping[str, object]) -> Iterator[tuple[str, str]]:
         for key, value in attributes.items():
@@ -122,15 +130,17 @@ class AttributeKeys:
         return known and (known if known in CONSENT else "")
 
     def _warn_about_key(self, key: str, problem: str) -> None:
-        column = f"column={ATTRIBUTE}{key[:100]}"
+        column = ATTRIBUTE + key[:100]
+        refuses = read_as(column, "unsubscribed")
+        agrees = read_as(column, "subscribed")
+        keep = read_as(column, AS_ATTRIBUTE)
         message = (
             f"The key {key[:100]!r} in attributes {problem}. If yes in it means that the user wants no "
-            f"messages, add {column}=unsubscribed. If it means that the user wants messages, add "
-            f"{column}=subscribed. Otherwise add {column}=attribute"
+            f"messages, {refuses}. If it means that the user wants messages, {agrees}. Otherwise {keep}"
         )
-        self._warn_once(key, message)
+        self._warn_once(key, advise(message, refuses, agrees, keep))
 
-    def _warn_once(self, key: str, message: str) -> None:
+    def _warn_once(self, key: str, warning: FieldFault) -> None:
         if key not in self._warned and len(self._warned) < MAX_WARNINGS:
             self._warned.add(key)
-            self._table.warn(message)
+            self._table.warn(warning)

@@ -10,11 +10,12 @@ from uuid import UUID
 import msgspec
 
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportSummary
-from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment
+from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment, ImportProblem
 from tidings.kit.concurrency.fair_queuing import time_sliced
 from tidings.kit.errors import FieldFault, NotFound, Unavailable
 from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import new_id
+from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.lines import Unreadable, UnreadableImport
 
 BATCH_ROWS = 500
@@ -129,7 +130,7 @@ async def import_rows(
         try:
             stored = await store(kept, import_id) if kept else Stored(created=0, updated=0)
         except (Unavailable, NotFound) as error:
-            yield _build_abort_event(batch[0].line, error.detail)
+            yield _build_abort_event(batch[0].line, advise(error.detail))
             break
         counts = ImportCounts(
             lines=counts.lines + len(batch),
@@ -138,14 +139,14 @@ async def import_rows(
             failed=counts.failed + len(batch) - len(good),
         )
         counted.update(name for row in kept for name in row.counted)
-        guessed = (_to_import_fault(row, guess) for row in good for guess in row.guesses)
+        guessed = (at_line(row.line, guess) for row in good for guess in row.guesses)
         guesses += islice(guessed, MAX_GUESSES - len(guesses))
         for event in _report_batch(batch, stored, report):
             yield event
         if batch:
             yield ImportEvent(progress=counts)
         if end:
-            yield _build_abort_event(end.line, str(end))
+            yield _build_abort_event(end.line, end.fault)
         elif not counts.lines:
             message = "The file has no lines with data, so nothing was imported"
             yield ImportEvent(warning=ImportFault(line=1, field="$", message=message))
@@ -176,14 +177,10 @@ def _report_batch(batch: Sequence[ReadRow], stored: Stored, report: Report) -> I
     while report.warnings:
         yield ImportEvent(warning=report.warnings.pop(0))
     for row in batch:
-        yield from (ImportEvent(error=_to_import_fault(row, fault)) for fault in row.faults)
-        yield from (ImportEvent(warning=_to_import_fault(row, one)) for one in row.guesses)
+        yield from (ImportEvent(error=at_line(row.line, fault)) for fault in row.faults)
+        yield from (ImportEvent(warning=at_line(row.line, one)) for one in row.guesses)
         if report.rejected:
             yield from (ImportEvent(rejected=cells) for cells in report.rejected.pop(row.line, ()))
-
-
-def _to_import_fault(row: ReadRow, fault: FieldFault) -> ImportFault:
-    return ImportFault(line=row.line, field=fault.field, message=fault.message)
 
 
 async def _split_into_batches(
@@ -212,5 +209,6 @@ async def _split_into_batches(
         yield batch, None
 
 
-def _build_abort_event(line: int, text: str) -> ImportEvent:
-    return ImportEvent(error=ImportFault(line=line, field="$", message=f"{text}. {NOT_IMPORTED}"))
+def _build_abort_event(line: int, cause: FieldFault) -> ImportEvent:
+    fault = advise(f"{cause.message}. {NOT_IMPORTED}", *cause.remedies, code=ImportProblem.ENDED_EARLY)
+    return ImportEvent(error=at_line(line, fault))

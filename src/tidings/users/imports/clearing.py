@@ -8,7 +8,9 @@ from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME, EmptyCells
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
+from tidings.kit.errors import FieldFault, suggest
 from tidings.kit.postgres.database import Connection
+from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.batches import note
 from tidings.users.imports.empty_cells import Clearing
 from tidings.users.imports.gaps import StoredUser
@@ -87,20 +89,26 @@ class EmptyCellRule:
             for detail in _find_stored_values(emptied, user, [person, *given[user["id"]]]):
                 name = detail.removeprefix(ATTRIBUTE)
                 if reason := self._reason_to_keep(detail, is_replacing=row.line in replacing):
-                    message = f"{name} is empty in this line, but the stored value stays. {reason}"
-                    notes.append(note(Adjustment.KEPT_VALUES, row.line, message, f"$.{detail}"))
+                    message = f"{name} is empty in this line, but the stored value stays. {reason.message}"
+                    kept = advise(message, *reason.remedies, field=f"$.{detail}")
+                    notes.append(at_line(row.line, kept, Adjustment.KEPT_VALUES))
                 else:
                     message = f"{name} is empty in this line, so the stored value is cleared"
                     notes.append(note(Adjustment.CLEARED_VALUES, row.line, message, f"$.{detail}"))
                     clearings.setdefault(row.line, Clearing(user["id"], [])).details.append(detail)
         return clearings, notes
 
-    def _reason_to_keep(self, detail: str, *, is_replacing: bool) -> str | None:
+    def _reason_to_keep(self, detail: str, *, is_replacing: bool) -> FieldFault | None:
         if detail in SINGLE_FIELDS:
-            return "An import never removes an address or a phone number. To remove it, change the user"
+            return advise(
+                "An import never removes an address or a phone number. To remove it, change the user"
+            )
         if not is_replacing:
-            return "The line only fills the gaps of an account. Only a line with its external_id can clear it"
-        return "To clear it, import with empty_cells=clear" if self._wanted is EmptyCells.KEEP else None
+            return advise(
+                "The line only fills the gaps of an account. Only a line with its external_id can clear it"
+            )
+        clear = suggest("empty_cells", EmptyCells.CLEAR)
+        return advise(f"To clear it, {clear}", clear) if self._wanted is EmptyCells.KEEP else None
 
 
 def _find_stored_values(emptied: Collection[str], user: StoredUser, given: Sequence[NewUser]) -> list[str]:

@@ -9,6 +9,9 @@ from enum import StrEnum
 from functools import cached_property
 
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME
+from tidings.contracts.users.imports import ImportProblem
+from tidings.kit.errors import FieldFault, suggest
+from tidings.users.imports.advice import advise, join_faults, read_as
 from tidings.users.imports.cells import split
 from tidings.users.imports.confirmations import CONFIRMED, may_state_confirmation
 from tidings.users.imports.lines import MAX_LINE, Line, UnreadableImport, chained
@@ -19,7 +22,7 @@ from tidings.users.imports.names import (
     PHONE_NAMES,
     TEXTS,
     ColumnPart,
-    about_consent,
+    ask_about_consent,
     attribute_named,
     field_of,
     is_about_texts,
@@ -79,7 +82,7 @@ class ColumnNames:
     fields: list[str | None]
     separator: str
     line: int
-    warnings: Sequence[str] = ()
+    warnings: Sequence[FieldFault] = ()
     unknown: Sequence[int] = ()
     phones: Sequence[int] = ()
     above: Sequence[Line] = ()
@@ -104,7 +107,7 @@ class NoHeader(UnreadableImport):
     """None of the first lines has a known column. `seen` contains those lines."""
 
     def __init__(self, seen: Sequence[Line], words: str) -> None:
-        super().__init__(seen[0].number, words)
+        super().__init__(seen[0].number, advise(words, code=ImportProblem.NO_HEADER))
         self.seen = seen
 
 
@@ -154,12 +157,12 @@ def suggestions(cells: Sequence[str], examples: Sequence[Collection[str]]) -> di
     return {}
 
 
-def name_warning(name: str, *, drops_phone: bool = False) -> str | None:
+def name_warning(name: str, *, drops_phone: bool = False) -> FieldFault | None:
     """The warning for an unknown column; None if its name does not look like consent."""
     if not may_refuse(name) and not resembles_consent(name):
         return None
     effect = ", so phone numbers are not used" if drops_phone else ""
-    return f"The column {name!r} is not read as consent{effect}. {about_consent(name)}"
+    return ask_about_consent(name, f"The column {name!r} is not read as consent{effect}")
 
 
 async def first_header(
@@ -294,50 +297,56 @@ def _with_one_name(line: int, cells: Sequence[str], fields: list[str | None]) ->
         whole = cells[fields.index("name")]
         piece = cells[fields.index(parts[0])]
         message = f"The columns {whole!r} and {piece!r} both contain the name. Remove one of them"
-        raise UnreadableImport(line, message)
+        raise UnreadableImport(line, advise(message, code=ImportProblem.UNCLEAR_COLUMN))
     return fields
 
 
 def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, has_address: bool) -> None:
     if refusing := [cell for cell in unknown if may_refuse(cell)]:
-        message = f"The column {refusing[0]!r} may contain opt-outs. {about_consent(refusing[0])}"
-        raise UnreadableImport(line, message)
+        message = f"The column {refusing[0]!r} may contain opt-outs"
+        raise UnreadableImport(line, ask_about_consent(refusing[0], message))
     if not has_address and (address := next(filter(may_be_address, unknown), None)):
         message = (
             f"The column {address!r} may contain the email address. If so, rename it to 'email'. "
             f"To store its text, rename it to {attribute_named(address)}"
         )
-        raise UnreadableImport(line, message)
+        raise UnreadableImport(line, advise(message, code=ImportProblem.UNCLEAR_COLUMN))
     if unknown and others is OtherColumns.REFUSE:
-        kept = ", ".join(map(attribute_named, unknown[:MAX_NAMED]))
-        message = (
-            f"Unknown column: {', '.join(map(repr, unknown[:MAX_NAMED]))}. "
-            f"{''.join(map(_suggest_meaning, unknown[:MAX_NAMED]))}To store such columns "
-            f"as attributes ({kept}), add ?other_columns=attributes to the URL. To leave them "
-            f"out, add ?other_columns=ignore. {_describe_known_columns()}"
-        )
-        raise UnreadableImport(line, message)
+        raise UnreadableImport(line, _describe_unknown(unknown[:MAX_NAMED]))
 
 
-def _suggest_meaning(column: str) -> str:
-    """A sentence for an unknown column that may identify or confirm accounts; empty for other columns."""
+def _describe_unknown(columns: Sequence[str]) -> FieldFault:
+    keep = suggest("other_columns", OtherColumns.ATTRIBUTES, "add ?other_columns=attributes to the URL")
+    ignore = suggest("other_columns", OtherColumns.IGNORE, "add ?other_columns=ignore")
+    message = (
+        f"To store such columns as attributes ({', '.join(map(attribute_named, columns))}), {keep}. To leave "
+        f"them out, {ignore}. {_describe_known_columns()}"
+    )
+    named = advise(f"Unknown column: {', '.join(map(repr, columns))}")
+    return join_faults([named, *filter(None, map(_suggest_meaning, columns)), advise(message, keep, ignore)])
+
+
+def _suggest_meaning(column: str) -> FieldFault | None:
+    """The advice for an unknown column that may identify or confirm accounts; None for other columns."""
     if may_state_confirmation(column):
-        return (
-            f"If {column!r} says whether a line's addresses are confirmed, add column={column}={CONFIRMED}. "
-        )
+        remedy = read_as(column, CONFIRMED)
+        return advise(f"If {column!r} says whether a line's addresses are confirmed, {remedy}", remedy)
     if _ACCOUNT_ID.fullmatch(column):
-        return f"If {column!r} has the ids of your accounts, add column={column}=external_id. "
-    return ""
+        remedy = read_as(column, "external_id")
+        return advise(f"If {column!r} has the ids of your accounts, {remedy}", remedy)
+    return None
 
 
-def _id_warning(column: str) -> str | None:
+def _id_warning(column: str) -> FieldFault | None:
     """The warning for an attribute that may identify accounts; None for other columns."""
     if not _ACCOUNT_ID.fullmatch(column):
         return None
-    return (
+    remedy = read_as(column, "external_id")
+    message = (
         f"The column {column!r} is only an attribute, so you cannot send to these ids. If it has the ids of "
-        f"your accounts, add column={column}=external_id"
+        f"your accounts, {remedy}"
     )
+    return advise(message, remedy)
 
 
 def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) -> None:
@@ -354,7 +363,7 @@ def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) 
             message = (
                 f"The column {field!r} appears twice, as {known[field]!r} and {cell!r}. Remove one of them"
             )
-            raise UnreadableImport(line, message)
+            raise UnreadableImport(line, advise(message, code=ImportProblem.UNCLEAR_COLUMN))
         known[field] = cell
 
 

@@ -8,6 +8,9 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from tidings.contracts.users.imports import AS_ATTRIBUTE
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise, read_as
 from tidings.users.imports.consent import read_yes_or_no
 from tidings.users.imports.names import field_of, plain
 
@@ -59,12 +62,12 @@ def describe_unread_key(key: str) -> str:
     )
 
 
-def describe_unread_column(name: str) -> str:
+def describe_unread_column(name: str) -> FieldFault:
     """The advice for a column that may be about confirmed addresses, but is one of the other columns."""
-    return (
-        f"The column {name!r} {_UNREAD}. If the column covers all addresses in a line, add "
-        f"column={name}={CONFIRMED}. Otherwise add column={name}=attribute"
-    )
+    confirm = read_as(name, CONFIRMED)
+    keep = read_as(name, AS_ATTRIBUTE)
+    advice = f"If the column covers all addresses in a line, {confirm}. Otherwise {keep}"
+    return advise(f"The column {name!r} {_UNREAD}. {advice}", confirm, keep)
 
 
 def read_confirmation(cell: str) -> bool:

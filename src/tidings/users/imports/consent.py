@@ -9,13 +9,14 @@ from enum import Enum, auto
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY, Adjustment
+from tidings.kit.errors import FieldFault
 from tidings.users.imports.batches import ReadRow, Report, note
 from tidings.users.imports.names import (
     EVERYTHING,
     MAY_REFUSE,
     TEXTS,
     ColumnPart,
-    about_consent,
+    ask_about_consent,
     is_about_other_things,
     plain,
 )
@@ -204,7 +205,7 @@ def may_be_refusal(cell: str) -> bool:
     return word not in _CLEAR_WORDS and _WORDS.get(word) not in {None, _Meaning.AGREED, _Meaning.YES}
 
 
-def cell_warning(column: str, cell: str) -> str | None:
+def cell_warning(column: str, cell: str) -> FieldFault | None:
     """The warning for a cell of an unknown column; None if the cell does not look like consent."""
     if not cell or len(cell) > _LONGEST_CHOICE or "@" in cell or "://" in cell:
         return None
@@ -212,7 +213,7 @@ def cell_warning(column: str, cell: str) -> str | None:
     is_consent = word in _CLEAR_WORDS or MAY_REFUSE.search(word) or _REFUSING_CELL.fullmatch(word)
     if not is_consent or is_about_other_things(column):
         return None
-    return f"The column {column!r} is not read as consent, but contains {cell!r}. {about_consent(column)}"
+    return ask_about_consent(column, f"The column {column!r} is not read as consent, but contains {cell!r}")
 
 
 def count_reasons(report: Report, row: ReadRow, reasons: Sequence[str]) -> None:

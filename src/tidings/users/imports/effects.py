@@ -7,6 +7,7 @@ from uuid import UUID
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ImportMeaning, SuppressionReason
+from tidings.contracts.users.imports import ADD_CATEGORY
 from tidings.users.imports.batches import Store, Stored
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.rows import Row
@@ -116,9 +117,9 @@ class Effects:
             return only_required
         if self._subject.means is ImportMeaning.COMPLAINTS:
             return (
-                f"{nothing} To allow required emails, say which emails they complained about: add "
-                "category=<id>. If you have imported the file already, first remove these addresses from the "
-                "suppression list."
+                f"{nothing} To allow required emails, say which emails they complained about: "
+                f"{ADD_CATEGORY}. If you have imported the file already, first remove these addresses from "
+                "the suppression list."
             )
         return nothing
 

@@ -6,7 +6,8 @@ from dataclasses import replace
 
 from tidings.contracts.users import ImportOutline, OutlinedColumn
 from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING
-from tidings.kit.errors import invalid_field
+from tidings.kit.errors import FieldFault, invalid_field
+from tidings.users.imports.advice import advise, join_faults
 from tidings.users.imports.cells import read_rows
 from tidings.users.imports.columns import (
     HINT,
@@ -86,13 +87,13 @@ async def find_header(
     try:
         read = _read_columns(header, meant, others, confirms_all=confirms_all)
     except UnreadableImport as error:
-        raise UnreadableImport(error.line, ". ".join([*advice, str(error)])) from error
+        raise UnreadableImport(error.line, join_faults([*advice, error.fault])) from error
     return replace(
         read, warnings=[*advice, *read.warnings, *_warn_of_missing_header(read, corrections)]
     ), below
 
 
-def _warn_about_header(header: ColumnNames, meant: Mapping[int, str], subject: Subject) -> list[str]:
+def _warn_about_header(header: ColumnNames, meant: Mapping[int, str], subject: Subject) -> list[FieldFault]:
     """The warnings for a known export, and for columns that are named like a category."""
     doubts = [
         subject.doubt_about(cell, cell) for place, cell in enumerate(header.cells) if place not in meant
@@ -127,12 +128,12 @@ def _read_columns(
     return replace(read, cells=header.cells, fields=fields, warnings=[*read.warnings, *warnings])
 
 
-def _warn_of_missing_header(header: ColumnNames, corrections: Corrections) -> Iterator[str]:
+def _warn_of_missing_header(header: ColumnNames, corrections: Corrections) -> Iterator[FieldFault]:
     """A warning if the header may be a row: a column for ids or addresses has no word as its name."""
     for place, (cell, field) in enumerate(zip(header.cells, header.first_fields, strict=True), 1):
         is_named = field_of(cell) or cell in corrections or cell == _NUMBERED.format(place)
         if field in IDENTIFYING and not is_named and not _WORDS.fullmatch(cell):
-            yield f"Line {header.line} is read as the header. If it is a user, add a header above it"
+            yield advise(f"Line {header.line} is read as the header. If it is a user, add a header above it")
 
 
 async def outline(lines: Lines) -> ImportOutline:

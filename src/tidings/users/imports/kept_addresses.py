@@ -7,18 +7,19 @@ from msgspec.structs import replace
 
 from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
+from tidings.kit.errors import suggest
 from tidings.users.addresses import confirmed_in
-from tidings.users.imports.batches import note
+from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.gaps import StoredUser, former_addresses_in, only_fills_gaps
 from tidings.users.imports.rows import Row
 
 _KEPT_CONFIRMED = (
     "The account {!r} keeps its confirmed {}, and does not take {}. {}. If the address is new and confirmed, "
-    "import the line with confirmed=true, or with yes in its confirmed column"
+    "write yes in the line's confirmed column, or {}"
 )
 _KEPT_AGAINST_LIST = (
     "The account {!r} keeps its {}, and does not take {}, because a mailing list may be outdated. {}. If the "
-    "file has your accounts' current addresses, read a column as confirmed, or import it with confirmed=false"
+    "file has your accounts' current addresses, give it a confirmed column, or {}"
 )
 _REST_IS_STORED = "The rest of the line is stored"
 _STAYS_OFF_LIST = (
@@ -77,11 +78,13 @@ class KeptAddressRule:
         former = former_addresses_in(person, stored)
         for name, one in left_out.items():
             if name not in former and hash((person.external_id, name)) not in self._confirmed:
-                text = _KEPT_CONFIRMED if confirmed_in(stored).get(name) else _KEPT_AGAINST_LIST
+                is_confirmed = confirmed_in(stored).get(name)
+                text = _KEPT_CONFIRMED if is_confirmed else _KEPT_AGAINST_LIST
+                remedy = suggest("confirmed", "true" if is_confirmed else "false")
                 stays_off_list = name == "email" and self._is_mailing_list
                 rest = _STAYS_OFF_LIST if stays_off_list else _REST_IS_STORED
-                message = text.format(person.external_id, name, one, rest)
-                yield note(Adjustment.KEPT_DETAILS, line, message, f"$.{name}")
+                message = text.format(person.external_id, name, one, rest, remedy)
+                yield at_line(line, advise(message, remedy, field=f"$.{name}"), Adjustment.KEPT_DETAILS)
 
     def _keeps_stored(self, person: NewUser, stored: StoredUser, name: str) -> bool:
         if only_fills_gaps(person, stored) or name in former_addresses_in(person, stored):

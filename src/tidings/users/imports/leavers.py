@@ -6,10 +6,11 @@ from dataclasses import replace
 import msgspec
 
 from tidings.contracts.users import ImportFault, ImportMeaning, NewUser, SuppressionReason
-from tidings.contracts.users.imports import AS_CATEGORY, Adjustment
-from tidings.kit.errors import FieldFault
+from tidings.contracts.users.imports import ADD_CATEGORY, AS_CATEGORY, Adjustment, ImportProblem
+from tidings.kit.errors import FieldFault, suggest
 from tidings.kit.formats.phone_numbers import is_phone
-from tidings.users.imports.batches import Report, note
+from tidings.users.imports.advice import advise, at_line, read_as
+from tidings.users.imports.batches import Report
 from tidings.users.imports.columns import (
     IGNORED,
     ColumnNames,
@@ -48,11 +49,11 @@ _REASONS = {
 }
 _CONTRADICTION = (
     "{!r} says that this person is still subscribed, and no import can remove an opt-out. If the file also "
-    "has subscribers, import it with means=subscribers. Otherwise ignore the column with this cell"
+    "has subscribers, {}. Otherwise ignore the column with this cell"
 )
 _GROUPS = (
     "The lines are about several of SendGrid's unsubscribe groups, but all stop {}. To keep the groups "
-    "apart, import a file for each group with its own category=<id>"
+    "apart, import a file for each group, and {}"
 )
 
 
@@ -98,8 +99,9 @@ class LeaverReader:
             if meaning.startswith(AS_CATEGORY):
                 fields[place] = meaning
         if not set(fields).intersection(_NAMING):
-            message = "No column has addresses, phone numbers or ids. Name one, such as with column=#1=email"
-            raise UnreadableImport(header.line, message)
+            remedy = read_as("#1", "email")
+            message = f"No column has addresses, phone numbers or ids. Name one. For example, {remedy}"
+            raise UnreadableImport(header.line, advise(message, remedy))
         unread = [name for name, field in zip(names, fields, strict=True) if name and not field]
         says_why = any(field == REASON or is_consent(field or "") for field in fields)
         doubt = None if says_why else describe_contacts(unread, self._options.subject)
@@ -113,7 +115,7 @@ class LeaverReader:
         try:
             fields = _map_columns(line, list(keys))
         except UnreadableImport as error:
-            return _reject_line(line, str(error))
+            return at_fault(line, [error.fault])
         cells = zip(fields, map(cell_of, keys.values()), strict=True)
         return self._of_cells(line, [(field, cell) for field, cell in cells if field and cell])
 
@@ -132,10 +134,12 @@ class LeaverReader:
             needed = (
                 "an email address, a phone number or an external_id" if is_opt_out else "an email address"
             )
-            return at_fault(line, faults) if faults else _reject_line(line, f"This line needs {needed}")
+            return at_fault(line, faults or [advise(f"This line needs {needed}")])
         choices = [one for one in cells if is_consent(one[0])]
         if is_opt_out and (agreed := states_consent(choices)):
-            return _reject_line(line, _CONTRADICTION.format(agreed[:100]))
+            remedy = suggest("means", ImportMeaning.SUBSCRIBERS)
+            message = _CONTRADICTION.format(agreed[:100], remedy)
+            return at_fault(line, [advise(message, remedy, code=ImportProblem.UNCLEAR_COLUMN)])
         if is_opt_out:
             about = TEXTS if valid.keys() == {"phone"} else EVERYTHING
             choices.append((f"{about}{ColumnPart.UNSUBSCRIBED}", "yes"))
@@ -143,7 +147,7 @@ class LeaverReader:
         consent = clear_consent_in(choices, has_phone="phone" in valid, category=self._category)
         notes = [_warn_of_dropped(line, fault) for fault in faults]
         if reason is not self._reason:
-            notes.append(describe_other_reason(line, reason, f"means={self._options.subject.means}"))
+            notes.append(describe_other_reason(line, reason, f"the file's reason, {self._reason},"))
         if not is_opt_out:
             consent |= Consent(suppressed=reason)
         return Row(
@@ -169,7 +173,8 @@ class LeaverReader:
         self._groups.add(group)
         if len(self._groups) > 1:
             stopped = f"the category {self._category}" if self._category else "every optional email"
-            self._report.warnings.append(ImportFault(line=line, field="$", message=_GROUPS.format(stopped)))
+            warning = advise(_GROUPS.format(stopped, ADD_CATEGORY), ADD_CATEGORY)
+            self._report.warnings.append(at_line(line, warning))
 
 
 def _field_of(name: str) -> str | None:
@@ -193,10 +198,7 @@ def _map_columns(line: int, names: list[str]) -> list[str]:
     return fields
 
 
-def _reject_line(line: int, message: str) -> Row:
-    return at_fault(line, [FieldFault(field="$", message=message)])
-
-
 def _warn_of_dropped(line: int, fault: FieldFault) -> ImportFault:
     kind = Adjustment.DROPPED_PHONES if fault.field == "$.phone" else Adjustment.DROPPED_CELLS
-    return note(kind, line, f"{fault.message}. The line is accepted without this cell", fault.field)
+    message = f"{fault.message}. The line is accepted without this cell"
+    return at_line(line, msgspec.structs.replace(fault, message=message), kind)

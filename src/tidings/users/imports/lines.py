@@ -6,7 +6,10 @@ from collections.abc import AsyncIterator, Sequence
 from io import IncrementalNewlineDecoder
 from typing import NamedTuple
 
+from tidings.contracts.users.imports import ImportProblem
+from tidings.kit.errors import FieldFault, suggest
 from tidings.kit.formats.text_files import UTF_8, read_mark
+from tidings.users.imports.advice import advise
 
 MAX_LINE = 64 * 1024
 """In characters."""
@@ -25,14 +28,18 @@ _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 """The first bytes of .xlsx and .ods files, and of .xls files."""
 _GZIP = b"\x1f\x8b"
 _LONGEST_MARK = 4
+_GIVE_ENCODING = suggest(
+    "charset", "windows-1252", "give its encoding: Content-Type: text/csv; charset=windows-1252"
+)
 _END = re.compile(r"\r\n?|\n")
 
 
 class Unreadable(Exception):
-    """Nothing can be read from this line on. The text says why, and what to do."""
+    """Nothing can be read from this line on. `fault` says why, and what to do."""
 
-    def __init__(self, line: int, words: str) -> None:
-        super().__init__(words)
+    def __init__(self, line: int, fault: FieldFault | str) -> None:
+        self.fault = advise(fault) if isinstance(fault, str) else fault
+        super().__init__(self.fault.message)
         self.line = line
 
 
@@ -114,11 +121,8 @@ async def csv_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]:
     async for line in read_lines(chunks, charset):
         if not proven and not line.text.isascii():
             if not line.is_text:
-                message = (
-                    f"This line is not in {name}. Save the file as “CSV UTF-8”, or give its "
-                    "encoding: Content-Type: text/csv; charset=windows-1252"
-                )
-                raise UnreadableImport(line.number, message)
+                message = f"This line is not in {name}. Save the file as “CSV UTF-8”, or {_GIVE_ENCODING}"
+                raise UnreadableImport(line.number, advise(message, _GIVE_ENCODING))
             proven = True
         yield line
 
@@ -163,7 +167,7 @@ def _choose_decoder(head: bytes, charset: str | None) -> tuple[bytes, Incrementa
             f"This is a spreadsheet file. Send an .xlsx file with Content-Type: {XLSX}. Save other kinds as "
             ".xlsx or “CSV UTF-8”"
         )
-        raise UnreadableImport(1, message)
+        raise UnreadableImport(1, advise(message, code=ImportProblem.UNSUPPORTED_SPREADSHEET))
     if head.startswith(_GZIP):
         raise UnreadableImport(1, "This file is compressed with gzip. Unpack it, and import the file inside")
     mark, marked = read_mark(head)
@@ -172,8 +176,8 @@ def _choose_decoder(head: bytes, charset: str | None) -> tuple[bytes, Incrementa
         b"".decode(encoding)
         made = codecs.getincrementaldecoder(encoding)("surrogateescape")
     except LookupError as error:
-        message = f"The encoding {charset!r} is unknown. An example is text/csv; charset=windows-1252"
-        raise UnreadableImport(1, message) from error
+        message = f"The encoding {charset!r} is unknown. For a file from Windows, {_GIVE_ENCODING}"
+        raise UnreadableImport(1, advise(message, _GIVE_ENCODING)) from error
     return mark, IncrementalNewlineDecoder(made, translate=False)
 
 

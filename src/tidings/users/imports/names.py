@@ -9,7 +9,9 @@ from collections.abc import Mapping
 from enum import StrEnum
 from unicodedata import normalize
 
-from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY
+from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY, ImportProblem
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise
 
 ATTRIBUTE = "attributes."
 
@@ -196,15 +198,16 @@ def resembles_consent(header: str) -> bool:
     return bool(_NEAR_CONSENT.search(letters)) and not is_detail
 
 
-def about_consent(header: str) -> str:
-    """The advice for an unknown column that looks like consent. Its name does not show what yes means."""
+def ask_about_consent(header: str, problem: str) -> FieldFault:
+    """The fault of an unknown column that looks like consent. Its name does not show what yes means."""
     sms = "sms " if is_about_texts(header) else ""
-    return (
+    advice = (
         f"If yes in it means that the user wants no messages, rename it to '{sms}unsubscribed', or "
         f"'{sms}marketing opt out' if they only refuse marketing. If yes means that the user wants messages, "
         f"rename it to '{sms}subscribed'. If its cells are words such as subscribed and unsubscribed, rename "
         f"it to '{sms}subscription status'. To store its text, rename it to {attribute_named(header)}"
     )
+    return advise(f"{problem}. {advice}", code=ImportProblem.UNCLEAR_COLUMN)
 
 
 def may_be_address(header: str) -> bool:

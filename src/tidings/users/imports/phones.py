@@ -3,12 +3,13 @@
 import re
 from contextlib import suppress
 
-from tidings.kit.errors import FieldFault
-from tidings.kit.formats.phone_numbers import NO_COUNTRY_CODE, country_of
+from tidings.kit.errors import FieldFault, FixableValueError, suggest
+from tidings.kit.formats.phone_numbers import NoCountryCode, country_of
 from tidings.users.phone_numbers import PhoneNumbers
 
 _ROUNDED = re.compile(r"[0-9](?:[.,][0-9]+)?E\+[0-9]+")
 _DIGITS = re.compile(r"[1-9][0-9]+")
+_GIVE_COUNTRY = suggest("phone_country", "<country>", "give its country, such as phone_country=GB")
 
 
 class ImportedPhones(PhoneNumbers):
@@ -31,8 +32,8 @@ class ImportedPhones(PhoneNumbers):
         except ValueError as error:
             if with_plus := self._with_plus(text):
                 return with_plus
-            if str(error) == NO_COUNTRY_CODE:
-                raise ValueError(f"{error}, or give its country, such as phone_country=GB") from error
+            if isinstance(error, NoCountryCode):
+                raise FixableValueError(f"{error}, or {_GIVE_COUNTRY}", _GIVE_COUNTRY) from error
             raise
 
     def guesses(self, text: str | None, stored: str | None) -> list[FieldFault]:

@@ -81,9 +81,9 @@ def is_own_unsubscribe(cells: Sequence[tuple[str, str]]) -> bool:
     return words >= {(REASON, "manualsuppression"), (ORIGIN, "recipient")}
 
 
-def describe_other_reason(line: int, reason: SuppressionReason, parameter: str) -> ImportFault:
-    """The warning for a line whose own reason differs from the `parameter` for the whole file."""
-    message = f"This line keeps its own reason, {reason}, because {parameter} is only for lines without one"
+def describe_other_reason(line: int, reason: SuppressionReason, default: str) -> ImportFault:
+    """The warning for a line whose own reason differs from the file's. `default` names the latter."""
+    message = f"This line keeps its own reason, {reason}, because {default} is only for lines without one"
     return note(Adjustment.OTHER_REASONS, line, message, f"$.{REASON}")
 
 

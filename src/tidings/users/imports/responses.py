@@ -12,7 +12,11 @@ from litestar.openapi.spec import Example, OpenAPIMediaType, Operation, RequestB
 from litestar.openapi.spec.enums import OpenAPIType
 
 from tidings.contracts.users import ImportEvent
-from tidings.kit.errors import ContentTooLarge, FieldFault, TooSlow, Unprocessable
+from tidings.kit.errors import (
+    ContentTooLarge,
+    TooSlow,
+    Unprocessable,
+)
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.examples import example_of
 from tidings.users import examples
@@ -80,7 +84,7 @@ async def refusing(upload: Chunks) -> AsyncIterator[None]:
         raise ContentTooLarge(f"{error}, and nothing was stored", code="body_too_large") from error
     except UnreadableImport as error:
         await drain(upload)
-        fault = FieldFault(field="$", message=f"Line {error.line}: {error}")
+        fault = msgspec.structs.replace(error.fault, message=f"Line {error.line}: {error}")
         message = f"The import cannot be read, and nothing was stored. {fault.message}"
         raise Unprocessable(message, code="unreadable_import", errors=[fault]) from error
 

@@ -5,8 +5,9 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from tidings.contracts.users import Category, ImportMeaning
-from tidings.contracts.users.imports import AS_CATEGORY
-from tidings.kit.errors import Unprocessable, invalid_field
+from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, suggest
+from tidings.users.imports.advice import advise, read_as
 from tidings.users.imports.names import CONSENT, ColumnPart, field_of, plain
 
 MAX_LISTED = 20
@@ -78,7 +79,7 @@ class Subject:
             one.id == self.category for one in self._find_categories(column)
         )
 
-    def doubt_about(self, name: str, column: str | None) -> str | None:
+    def doubt_about(self, name: str, column: str | None) -> FieldFault | None:
         """The warning for a column or key that is named like a category, but is not read as one.
 
         `column` is its name in a correction; None if the format has no corrections.
@@ -88,18 +89,20 @@ class Subject:
         if not named or (known and known not in CONSENT):
             return None
         asks_consent = bool(known and known.endswith(f" {ColumnPart.SUBSCRIBED}"))
-        read_as = self.category or ("marketing" if asks_consent else None)
-        if known and any(one.id == read_as for one in named):
+        meant = self.category or ("marketing" if asks_consent else None)
+        if known and any(one.id == meant for one in named):
             return None
         category = named[0]
-        if column:
-            advice = (
-                f"If it says who wants that category, add column={column}={AS_CATEGORY}{category.id}. "
-                f"Otherwise add column={column}=attribute"
-            )
-        else:
-            advice = f"If it says who wants that category, name it subscribed and add category={category.id}"
-        return f"{name[:100]!r} is not read as consent to the category {category.name}. {advice}"
+        doubt = (
+            f"{name[:100]!r} is not read as consent to the category {category.name}. If it says who wants "
+            "that category"
+        )
+        if not column:
+            remedy = suggest("category", category.id)
+            return advise(f"{doubt}, name it subscribed and {remedy}", remedy)
+        as_consent = read_as(column, AS_CATEGORY + category.id)
+        keep = read_as(column, AS_ATTRIBUTE)
+        return advise(f"{doubt}, {as_consent}. Otherwise {keep}", as_consent, keep)
 
     def _find_categories(self, name: str) -> list[Category]:
         return self._by_name.get(plain(name), [])

@@ -9,8 +9,14 @@ import msgspec
 
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportColumn, ImportFault
-from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY, Adjustment
+from tidings.contracts.users.imports import (
+    ADDED_COLUMNS,
+    AS_CATEGORY,
+    Adjustment,
+    ImportProblem,
+)
 from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.batches import BATCH_ROWS, Report, note
 from tidings.users.imports.cells import Cells
 from tidings.users.imports.columns import ColumnNames
@@ -67,8 +73,8 @@ class Table:
 
     async def rows(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
         """The same rows. If columns need a survey, rows wait in a file, and None is a sign of life."""
-        for message in self.header.warnings:
-            self.warn(message)
+        for warning in self.header.warnings:
+            self.warn(warning)
         for line in self.header.skipped:
             message = f"{line.text.strip()[:LONGEST_EXAMPLE]!r} is above the header, so it is not imported"
             self.report.adjust(note(Adjustment.SKIPPED_LINES, line.number, message))
@@ -94,8 +100,8 @@ class Table:
         """Warn about the cells at these indexes that look like consent, and return their indexes."""
         found = set()
         for place, (name, cell) in enumerate(zip(self.header.cells, cells, strict=False)):
-            if place in places and (message := cell_warning(name, cell)):
-                self.warn(message)
+            if place in places and (warning := cell_warning(name, cell)):
+                self.warn(warning)
                 found.add(place)
         return found
 
@@ -126,9 +132,10 @@ class Table:
 
     def _decide_columns(self, surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:
         for _, name, survey in surveys:
-            self.readers[name] = survey.decide(date_order=self.date_order, decimal_mark=self.decimal_mark)
-            if problem := self.readers[name].problem:
-                self.warn(problem, f"$.{ATTRIBUTE}{name}")
+            reader = survey.decide(date_order=self.date_order, decimal_mark=self.decimal_mark)
+            self.readers[name] = reader
+            if reader.problem:
+                self.warn(advise(reader.problem, *reader.remedies, field=f"$.{ATTRIBUTE}{name}"))
         for place, words in statuses.items():
             self._decide_status(place, words)
         for place, cells in ticks.items():
@@ -145,11 +152,12 @@ class Table:
             fields = self.header.fields
             fields[place] = str(fields[place]).replace(ColumnPart.ANY_STATUS, ColumnPart.STATUS, 1)
         elif words:
-            self.warn(
+            message = (
                 f"In the column {self.header.cells[place]!r}, {', '.join(map(repr, sorted(words)[:10]))} may "
                 "describe an account, so these users are not opted out. If the column is about consent, "
                 "rename it to 'subscription status'"
             )
+            self.warn(advise(message, code=ImportProblem.UNCLEAR_COLUMN))
 
     def _list_attribute_columns(self) -> list[tuple[int, str]]:
         return [
@@ -189,11 +197,11 @@ class Table:
         self.report.rejected[row.line] = [*rows, extended(row.refused or row.cells, (str(row.line), reasons))]
         self._has_rejected, self.report.rejected_separator = True, self.header.separator
 
-    def warn(self, message: str, path: str = "$") -> None:
+    def warn(self, warning: FieldFault) -> None:
         """Warn about a column, once."""
-        if message not in self._warned:
-            self._warned.add(message)
-            self.report.warnings.append(ImportFault(line=self.header.line, field=path, message=message))
+        if warning.message not in self._warned:
+            self._warned.add(warning.message)
+            self.report.warnings.append(at_line(self.header.line, warning))
 
 
 def _survey_cells(cells: Mapping[int, str], surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:

@@ -12,6 +12,7 @@ from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.formats.phone_numbers import LONGEST
 from tidings.kit.http.spellings import normalize_input
+from tidings.users.imports.advice import at_line
 from tidings.users.imports.batches import note
 from tidings.users.imports.columns import IDENTIFYING
 from tidings.users.imports.confirmations import (
@@ -66,8 +67,8 @@ def read_user(
         notes.append(note(Adjustment.DROPPED_CELLS, line, message, "$.email"))
     # Such files may contain landlines, and the caller may not know that Tidings reads this column.
     if not needs_phone and [fault.field for fault in faults] == ["$.phone"]:
-        message = f"{faults[0].message}. {WITHOUT_PHONE}"
-        notes.append(note(Adjustment.DROPPED_PHONES, line, message, "$.phone"))
+        warning = msgspec.structs.replace(faults[0], message=f"{faults[0].message}. {WITHOUT_PHONE}")
+        notes.append(at_line(line, warning, Adjustment.DROPPED_PHONES))
         return Row(line, msgspec.structs.replace(fitted, phone=None), notes=notes, consent=consent)
     if faults:
         return at_fault(line, faults)

@@ -8,6 +8,7 @@ import msgspec
 from tidings.contracts.users import ImportFault
 from tidings.kit.errors import FieldFault
 from tidings.users.addresses import FIELDS
+from tidings.users.imports.advice import at_line
 from tidings.users.imports.batches import MAX_WARNINGS, Report
 from tidings.users.imports.columns import OtherColumns, name_warning
 from tidings.users.imports.confirmations import (
@@ -21,7 +22,7 @@ from tidings.users.imports.lines import Line
 from tidings.users.imports.names import (
     ATTRIBUTE,
     CONSENT,
-    about_consent,
+    ask_about_consent,
     field_of,
     is_reason,
     may_refuse,
@@ -74,8 +75,7 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
     if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
         given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
     if unclear := next((key for key in others if field_of(key) is None and may_refuse(key)), None):
-        message = f"{unclear!r} may contain an opt-out. {about_consent(unclear)}"
-        row = at_fault(line, [FieldFault(field="$", message=message)])
+        row = at_fault(line, [ask_about_consent(unclear, f"{unclear!r} may contain an opt-out")])
     elif options.confirmed and doubtful:
         row = at_fault(line, [FieldFault(field="$", message=describe_unread_key(doubtful))])
     else:
@@ -99,7 +99,7 @@ def _warn_about_export(
 ) -> None:
     """Warn if the first line has the keys of a known export."""
     if _FIRST_LINE not in warned and (advice := describe_export(keys, subject)):
-        report.warnings.append(ImportFault(line=line, field="$", message=advice))
+        report.warnings.append(at_line(line, advice))
     warned.add(_FIRST_LINE)
 
 
@@ -115,4 +115,4 @@ def _warn_about_keys(
             warning = name_warning(key) or cell_warning(key, value if isinstance(value, str) else "")
         if warning:
             warned.add(key)
-            report.warnings.append(ImportFault(line=line, field="$", message=warning))
+            report.warnings.append(at_line(line, warning))

@@ -8,8 +8,9 @@ from functools import partial
 import msgspec
 
 from tidings.contracts.users import ImportFault
-from tidings.contracts.users.imports import Adjustment
+from tidings.contracts.users.imports import Adjustment, ImportProblem
 from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.attribute_keys import AttributeKeys
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns
@@ -84,21 +85,21 @@ def _of_cells(
     stated = given.pop(CONFIRMED, "") if CONFIRMED in table.header.fields else None
     faults = find_id_faults(given["external_id"]) if "external_id" in given else []
     if "name" in given and is_always_nothing(given["name"]) and not faults:
-        table.warn(
-            f"{given['name']!r} is stored as a name. If it means no value, empty those cells", "$.name"
-        )
+        message = f"{given['name']!r} is stored as a name. If it means no value, empty those cells"
+        table.warn(advise(message, field="$.name"))
     consent = _NO_CHOICES
     unclear = ""
     try:
         consent, unclear = _consent_of(choices, options, has_phone="phone" in given)
     except ValueError as error:
-        faults.append(FieldFault(field="$", message=str(error)))
+        faults.append(advise(str(error), code=ImportProblem.UNCLEAR_COLUMN))
     notes = shorten(line, given)
-    if unclear and given.pop("phone", ""):
-        notes.append(note(Adjustment.DROPPED_PHONES, line, f"{unclear}. {WITHOUT_PHONE}", "$.phone"))
-    elif unclear:
-        message = f"{unclear}. The line is accepted without this cell"
-        notes.append(note(Adjustment.DROPPED_CELLS, line, message, "$.phone"))
+    if unclear:
+        drops_phone = given.pop("phone", "")
+        effect = WITHOUT_PHONE if drops_phone else "The line is accepted without this cell"
+        kind = Adjustment.DROPPED_PHONES if drops_phone else Adjustment.DROPPED_CELLS
+        warning = advise(f"{unclear}. {effect}", code=ImportProblem.UNCLEAR_COLUMN, field="$.phone")
+        notes.append(at_line(line, warning, kind))
     if not faults and not given.keys() & _NAMING:
         message = unclear or "This line needs an external_id, an email address, a phone number or a name"
         faults.append(FieldFault(field="$", message=message))

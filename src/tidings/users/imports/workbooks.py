@@ -11,8 +11,10 @@ from xml.etree.ElementTree import ParseError
 from zipfile import BadZipFile, ZipFile
 
 from tidings.contracts.users.imports import Adjustment, ImportFault
+from tidings.kit.errors import suggest
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
+from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import MAX_BYTES, MAX_LINE, Chunks, Line, TooLargeImport, UnreadableImport
 from tidings.users.imports.sheets import Sheet
@@ -55,7 +57,8 @@ class SheetNeeded(UnreadableImport):
 
     def __init__(self, sheets: list[str]) -> None:
         names = ", ".join(map(repr, sheets))
-        super().__init__(1, f"The workbook has the sheets {names}. Choose one with ?sheet=")
+        choose = suggest("sheet", "<name>", "add ?sheet=")
+        super().__init__(1, advise(f"The workbook has the sheets {names}. To choose one, {choose}", choose))
         self.sheets = sheets
 
 

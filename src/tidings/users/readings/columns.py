@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import lru_cache, partial
 
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME, ColumnKind, DateOrder, DecimalMark, Reading
+from tidings.kit.errors import Remedy, suggest
 from tidings.users.readings.dates import date_of, date_since_1970
 from tidings.users.readings.numbers import number_of
 from tidings.users.readings.words import boolean_of, is_always_nothing, is_nothing, listed_in, tags_of
@@ -50,6 +51,7 @@ class ColumnReader:
     name: str
     kind: ColumnKind
     problem: str | None = None
+    remedies: tuple[Remedy, ...] = ()
     date_order: DateOrder | None = None
     decimal_mark: DecimalMark | None = None
     literal: bool = False
@@ -186,23 +188,30 @@ class ColumnSurvey:
         if example is None:
             return ColumnReader(name=self._name, kind=ColumnKind.NUMBER, decimal_mark=marks[0], bits=bits)
         doubt = f"In {self._name}, {example!r} can have decimals or thousands"
+        point = suggest("decimal_mark", DecimalMark.POINT)
+        comma = suggest("decimal_mark", DecimalMark.COMMA)
         if "." in example:  # programs write decimals in this way
-            problem = f"{doubt}. It is read with decimals. Otherwise, import it with decimal_mark=comma"
             return ColumnReader(
-                name=self._name, kind=ColumnKind.NUMBER, decimal_mark=DecimalMark.POINT, problem=problem
+                name=self._name,
+                kind=ColumnKind.NUMBER,
+                decimal_mark=DecimalMark.POINT,
+                problem=f"{doubt}. It is read with decimals. Otherwise, {comma}",
+                remedies=(comma,),
             )
-        problem = f"{doubt}, so the column is text. Import it with decimal_mark=point or decimal_mark=comma"
-        return ColumnReader(name=self._name, kind=ColumnKind.TEXT, problem=problem)
+        problem = f"{doubt}, so the column is text. To read numbers, {point} or {comma}"
+        return ColumnReader(name=self._name, kind=ColumnKind.TEXT, problem=problem, remedies=(point, comma))
 
     def _of_dates(self, orders: list[DateOrder]) -> ColumnReader:
         example = self._ambiguous.get(ColumnKind.DATE) if len(orders) > 1 else None
         if example is None:
             return ColumnReader(name=self._name, kind=ColumnKind.DATE, date_order=orders[0])
+        day = suggest("date_order", DateOrder.DAY_FIRST)
+        month = suggest("date_order", DateOrder.MONTH_FIRST)
         problem = (
             f"In {self._name}, {example!r} can begin with the day or the month, so the column is text. "
-            "Import it with date_order=day_first or date_order=month_first"
+            f"To read dates, {day} or {month}"
         )
-        return ColumnReader(name=self._name, kind=ColumnKind.TEXT, problem=problem)
+        return ColumnReader(name=self._name, kind=ColumnKind.TEXT, problem=problem, remedies=(day, month))
 
     def _describe_mixed_kinds(self) -> str | None:
         """The problem of a column in which at least half of the cells have one kind, but not all."""

@@ -28,6 +28,7 @@ from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.unset_variables import unset_variable_warnings
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
 from tidings.gateway.sending.time_zones import BROADCAST_IN_UTC
+from tidings.kit.errors import suggest
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
@@ -137,11 +138,12 @@ def one_off_warnings(new: NewBroadcast, count: int, *, exact: bool) -> Iterator[
     """A warning if a broadcast includes guests whom only sends to their address have stored."""
     if count and not new.skip_one_off:
         recipients = "1 one-off recipient" if count == 1 else f"{count:,} one-off recipients"
+        skip = suggest("skip_one_off", "true", "set `skip_one_off`")
         message = (
             f"The audience includes {'' if exact else 'at least '}{recipients}, who only got a message such "
-            "as a receipt or an invitation, and never subscribed. To leave them out, set `skip_one_off`"
+            f"as a receipt or an invitation, and never subscribed. To leave them out, {skip}"
         )
-        yield RequestWarning(code=ONE_OFF_RECIPIENTS, field="$.audience", message=message)
+        yield RequestWarning(code=ONE_OFF_RECIPIENTS, field="$.audience", message=message, remedies=(skip,))
 
 
 def used_request_id_warning(used_at: datetime) -> RequestWarning:

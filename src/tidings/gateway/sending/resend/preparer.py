@@ -33,7 +33,7 @@ from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.digests import closed_store
 from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT
 from tidings.gateway.sending.digests.contents import build_digests
-from tidings.kit.errors import Conflict, ProblemError, invalid_field
+from tidings.kit.errors import Conflict, ProblemError, Remedy, invalid_field, suggest
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.telemetry.logs import trace_headers
@@ -42,6 +42,9 @@ RESEND_CONFLICTS = (
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
     "The broadcast of the notification rejects it. `removed_from_topic`: No event of the digest is left"
 )
+
+TO_CURRENT = suggest("to_current_address", "true", "set `to_current_address`")
+_AGAIN = suggest("again", "true", "set `again`")
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,17 +91,28 @@ class ResendPreparer:
         return await _choose_address(finder, message, original.address, to_current_address=to_current), claim
 
     async def warn_of_outdated_address(
-        self, message: DeliveryMessage, *, remedy: str
+        self, message: DeliveryMessage, *, is_replay: bool
     ) -> list[RequestWarning]:
         """A warning if a prepared message goes to another address than its user has now."""
         if message.address is None:
             return []
         if not has_other_address(await self._fetch_contact(message), message.channel, message.address):
             return []
+        remedies: tuple[Remedy, ...] = ()
         if message.secrets:
-            remedy = "It contains secret values, so send a new notification from your application"
-        text = f"The notification goes to the original's address, but the user has another one now. {remedy}"
-        return [RequestWarning(code=OUTDATED_ADDRESS, field="$.to_current_address", message=text)]
+            advice = "It contains secret values, so send a new notification from your application"
+        elif is_replay:
+            advice = f"To reach the current address, replay it, {_AGAIN} and {TO_CURRENT}"
+            remedies = (_AGAIN, TO_CURRENT)
+        else:
+            advice = f"To reach the current address, send it again and {TO_CURRENT}"
+            remedies = (TO_CURRENT,)
+        text = f"The notification goes to the original's address, but the user has another one now. {advice}"
+        return [
+            RequestWarning(
+                code=OUTDATED_ADDRESS, field="$.to_current_address", message=text, remedies=remedies
+            )
+        ]
 
     async def with_current_address(self, message: DeliveryMessage) -> DeliveryMessage:
         """Direct a prepared message of a replay job to its user's current address.

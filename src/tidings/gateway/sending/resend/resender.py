@@ -26,7 +26,6 @@ from tidings.kit.errors import Conflict, Gone, invalid_field
 from tidings.kit.security.auth import Principal
 
 _LOCAL_PART = re.compile(r"[^\s<>@]{1,64}(?=@)")
-_REPEAT_TO_CURRENT = "To reach the current address, send it again and set `to_current_address`"
 FAILED = {Status.FAILED, Status.DEAD_LETTERED}
 ARRIVED = {Status.SENT, Status.DELIVERED}
 
@@ -89,7 +88,7 @@ class Resender:
                 fresh=False,
             )
             if options.to_current_address is msgspec.UNSET:
-                warnings = await self.preparer.warn_of_outdated_address(message, remedy=_REPEAT_TO_CURRENT)
+                warnings = await self.preparer.warn_of_outdated_address(message, is_replay=False)
             message = msgspec.structs.replace(message, due_at=None, note=options.reason)
             wanted, copies = build_resend_row(
                 message, stored.owner, stored.message.notification_id, sandbox=caller.sandbox

@@ -29,7 +29,6 @@ from tidings.kit.postgres.database import BACKGROUND_TIMEOUT
 
 DISCARDED = "unknown_dead_letter"
 BROKEN = "internal_error"
-_REPLAY_TO_CURRENT = "To reach the current address, replay it with `again` and `to_current_address`"
 
 REPLAYS = Counter(
     "tidings_dead_letter_replays_total", "Dead letters replayed, or skipped and why", ["outcome"]
@@ -65,7 +64,7 @@ class Replayer:
         message = replay.row.message
         warnings = []
         if terms.to_current_address is None:
-            warnings = await self.preparer.warn_of_outdated_address(message, remedy=_REPLAY_TO_CURRENT)
+            warnings = await self.preparer.warn_of_outdated_address(message, is_replay=True)
         committed = await self.replays.commit(replay, actor=terms.actor)
         if not committed:
             raise concurrent_change_error(letter_id)

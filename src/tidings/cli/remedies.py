@@ -1,0 +1,27 @@
+"""Shows the changes that the API suggests as options of the command."""
+
+from collections.abc import Sequence
+
+from tidings.kit.errors import Remedy, split_at_remedies
+
+
+def with_options(message: str, remedies: Sequence[Remedy]) -> str:
+    """A message of the API, with an option in the place of each remedy."""
+    parts = split_at_remedies(message, remedies)
+    return "".join(part if isinstance(part, str) else f"add {_format_option(part)}" for part in parts)
+
+
+def _format_option(remedy: Remedy) -> str:
+    """An option is named like its parameter, or like the last part of a field such as `filter.reason`."""
+    option = "--" + remedy.parameter.rpartition(".")[2].replace("_", "-")
+    match remedy.parameter, remedy.value:
+        case "charset", encoding:
+            return f"--encoding {encoding}"
+        case "column", correction:
+            return f"--column '{correction}'"
+        case "confirmed", "false":
+            return "--unconfirmed"
+        case _, "true":
+            return option
+        case _:
+            return f"{option} {remedy.value}"

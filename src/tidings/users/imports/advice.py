@@ -1,0 +1,43 @@
+"""Builds the faults of an import, with the codes and remedies by which programs understand them."""
+
+from collections.abc import Sequence
+
+from msgspec import UNSET, UnsetType
+
+from tidings.contracts.users import ImportFault
+from tidings.contracts.users.imports import Adjustment, ImportProblem
+from tidings.kit.errors import FieldFault, Remedy, suggest
+
+
+def advise(
+    message: str, *remedies: Remedy, code: ImportProblem | None = None, field: str = "$"
+) -> FieldFault:
+    """A fault without a line. The message must contain the words of each remedy."""
+    return FieldFault(field=field, message=message, code=code, remedies=remedies)
+
+
+def join_faults(faults: Sequence[FieldFault]) -> FieldFault:
+    """One fault with the sentences and remedies of all, and the code of the last one that has a code."""
+    return FieldFault(
+        field="$",
+        message=". ".join(one.message for one in faults),
+        code=next((one.code for one in reversed(faults) if one.code), None),
+        remedies=tuple(remedy for one in faults for remedy in one.remedies),
+    )
+
+
+def read_as(column: str, meaning: str) -> Remedy:
+    """The remedy that corrects how a column is read."""
+    return suggest("column", f"{column}={meaning}")
+
+
+def at_line(line: int, fault: FieldFault, kind: Adjustment | UnsetType = UNSET) -> ImportFault:
+    """A fault with its line. A warning about an adjustment has a `kind`."""
+    return ImportFault(
+        line=line,
+        field=fault.field,
+        message=fault.message,
+        kind=kind,
+        code=fault.code,
+        remedies=fault.remedies,
+    )
