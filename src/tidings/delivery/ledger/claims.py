@@ -118,6 +118,11 @@ class SendClaim:
         return (self._unconfirmed or self._before) is not None
 
     @property
+    def preferred_provider(self) -> str | None:
+        """The provider that may recognise an earlier unconfirmed send by its key. In a batch, it had none."""
+        return self._before.provider if self._before and not self._before.in_batch else None
+
+    @property
     def may_join_batch(self) -> bool:
         """Whether the message may be sent to the provider in one request together with other messages.
 

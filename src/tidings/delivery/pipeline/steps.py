@@ -1,16 +1,17 @@
-"""The steps of one delivery attempt: read the history, prepare, send, finish."""
+"""The steps of one delivery attempt (`Pipeline.deliver`), and those of each of its sends (`_Sends`)."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Generic
 from uuid import UUID
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from tidings.client.http import RemoteUnavailable
-from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict
+from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.ledger import STOPPED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
@@ -29,6 +30,8 @@ from tidings.delivery.outcome import (
     Held,
     Outcome,
     ProviderAccepted,
+    ProviderResponse,
+    Refused,
     Retry,
     Sent,
     Suppressed,
@@ -77,7 +80,7 @@ class Pipeline(Generic[Content, Target]):
     def __post_init__(self) -> None:
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
-        self._send_limits = {lane: ConcurrencyLimit(limit) for lane, limit in self.slots.items()}
+        self.send_limits = {lane: ConcurrencyLimit(limit) for lane, limit in self.slots.items()}
 
     async def deliver(
         self,
@@ -92,21 +95,9 @@ class Pipeline(Generic[Content, Target]):
 
         `contact` is the result of looking up the recipient.
         """
-        history: History = {}
-        if not kind.is_first:
-            try:
-                found = await self.arbiter.history(message.notification_id)
-            except LedgerUnavailable as error:
-                trace.note(Step.LEDGER, Verdict.WAITS, "it is not responding")
-                return Attempt(retry_for_ledger_outage(error))
-            if not isinstance(found, dict):
-                trace.note(Step.LEDGER, Verdict.STOPPED, _describe_stop(found))
-                return Attempt(found)
-            is_stopped = found.pop(STOPPED, None)
-            history = found
-            _trace_history(trace, history)
-            if is_stopped:
-                return _merge_with_history(message, history, Attempt(STOPPED_IN_DOUBT))
+        history = {} if kind.is_first else await self._read_history(message, trace)
+        if isinstance(history, Attempt):
+            return history
         prepared = await self.preparation.prepare(
             message, trace, at=now(), looked_up=contact, is_begun=bool(history)
         )
@@ -119,26 +110,21 @@ class Pipeline(Generic[Content, Target]):
                     )
             except LedgerUnavailable as error:
                 prepared = retry_for_ledger_outage(error)
-        if isinstance(prepared, PreparedSends):
-            await self.quotes.remember(message)
-            await self.receipts.remember_copies(message, prepared.contact.email)
-            is_single = self.channel.name in prepared.outbound_messages
-            waits = None if is_single else self.waits(message.notification_id, attempt)
-            outcomes = await self._send_to_targets(
-                prepared, trace, history, waits, attempt=attempt, kind=kind
-            )
-            await self.channel.after_attempt(prepared.outbound_messages, outcomes)
-            result = self._summarise_attempt(prepared, outcomes)
-            counted_contact: Contact | None = prepared.contact
-            must_release_caps = all(map(is_unsent, outcomes.values()))
-        else:
-            # A worker may have died after it had counted the message.
-            result = Attempt(prepared)
-            counted_contact = contact if isinstance(contact, Contact) else None
-            must_release_caps = not kind.is_first and not history
-        if must_release_caps:
-            await self.preparation.release_frequency_caps(message, counted_contact)
-        return _merge_with_history(message, history, result) if history else result
+        if not isinstance(prepared, PreparedSends):
+            if not kind.is_first and not history:  # A worker may have died after it had counted the message.
+                counted = contact if isinstance(contact, Contact) else None
+                await self.preparation.release_frequency_caps(message, counted)
+            return _merge_with_history(message, history, Attempt(prepared))
+        await self.quotes.remember(message)
+        await self.receipts.remember_copies(message, prepared.contact.email)
+        is_single = self.channel.name in prepared.outbound_messages
+        waits = None if is_single else self.waits(message.notification_id, attempt)
+        outcomes = await _Sends(self, prepared, trace, history, waits, attempt, kind).send_to_targets()
+        await self.channel.after_attempt(prepared.outbound_messages, outcomes)
+        result = self._summarise_attempt(prepared, outcomes)
+        if all(map(is_unsent, outcomes.values())):
+            await self.preparation.release_frequency_caps(message, prepared.contact)
+        return _merge_with_history(message, history, result)
 
     async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
         """Send to the device `key` again, because its provider reports that an earlier send did not arrive.
@@ -152,8 +138,23 @@ class Pipeline(Generic[Content, Target]):
             return Failed(self.channel.no_target, "The user does not have this device any more")
         resend_key = f"{key}:{after}"
         alone = replace(prepared, outbound_messages={resend_key: prepared.outbound_messages[key]})
-        outcomes = await self._send_to_targets(alone, Trace(), {}, None, attempt=1, kind=DeliveryKind.REPEAT)
+        sends = _Sends(self, alone, Trace(), history={}, waits=None, attempt=1, kind=DeliveryKind.REPEAT)
+        outcomes = await sends.send_to_targets()
         return outcomes[resend_key]
+
+    async def _read_history(self, message: DeliveryMessage, trace: Trace) -> History | Attempt:
+        """Read the earlier sends from the ledger. If nothing may be sent now, return the attempt's result."""
+        try:
+            history = await self.arbiter.history(message.notification_id)
+        except LedgerUnavailable as error:
+            trace.note(Step.LEDGER, Verdict.WAITS, "it is not responding")
+            return Attempt(retry_for_ledger_outage(error))
+        if not isinstance(history, dict):
+            trace.note(Step.LEDGER, Verdict.STOPPED, _describe_stop(history))
+            return Attempt(history)
+        is_stopped = history.pop(STOPPED, None)
+        _trace_history(trace, history)
+        return _merge_with_history(message, history, Attempt(STOPPED_IN_DOUBT)) if is_stopped else history
 
     def _summarise_attempt(
         self, prepared: PreparedSends[Content, Target], outcomes: Mapping[str, Outcome]
@@ -168,171 +169,156 @@ class Pipeline(Generic[Content, Target]):
         others = {key: outcome for key, outcome in targets.items() if key != self.channel.name}
         return Attempt(combine_outcomes(list(outcomes.values())), others)
 
-    async def _send_to_targets(
-        self,
-        prepared: PreparedSends[Content, Target],
-        trace: Trace,
-        history: History,
-        waits: TargetWaits | None,
-        *,
-        attempt: int,
-        kind: DeliveryKind,
-    ) -> dict[str, Outcome]:
+
+class _Sends(Struct, Generic[Content, Target]):
+    """The sends of one attempt: one to each address, device or copy. `waits` is None for a single address."""
+
+    pipeline: Pipeline[Content, Target]
+    prepared: PreparedSends[Content, Target]
+    trace: Trace
+    history: History
+    waits: TargetWaits | None
+    attempt: int
+    kind: DeliveryKind
+
+    async def send_to_targets(self) -> dict[str, Outcome]:
         """Send to each address, device and copy that is due and was not sent before. Returns all outcomes."""
-
-        # The annotations are quoted, because they would be evaluated for each message.
-        def send(
-            key: str, outbound: "OutboundMessage[Content, Target]", own_trace: Trace
-        ) -> "Awaitable[Outcome]":
-            """Send to one address or device, under its own claim in the ledger."""
-            known = history.get(key)
-            before = known if isinstance(known, UnconfirmedSend) else None
-            claim = SendClaim(
-                self.arbiter,
-                outbound,
-                key,
-                attempt=waits.attempt_of(key) if waits else attempt,
-                kind=kind,
-                before=before,
-                when_ambiguous=prepared.when_ambiguous,
-                check=partial(self.preparation.recheck, prepared, outbound.message, key),
-                checked_at=read_at,
-                on_granted=trace.note_claim,
-            )
-            preferred = before.provider if before and not before.in_batch else None
-            sending = self._send_to_target(outbound, claim, own_trace, preferred)
-            return self._send_and_schedule_retry(sending, waits, key, outbound) if waits else sending
-
-        sent = _confirmed_sends(history) if history else {}
-        pending = prepared.outbound_messages
-        read_at = trace.read_at
+        targets = self.prepared.outbound_messages
+        sent = _confirmed_sends(self.history) if self.history else {}
         skipped: Mapping[str, Outcome] = sent
-        if waits and not kind.is_first:
-            not_due = await waits.load()
-            skipped = {**{key: one for key, one in not_due.items() if key in pending}, **sent}
-        if skipped:
-            pending = {key: one for key, one in pending.items() if key not in skipped}
-        if len(pending) == 1:  # as for emails: this needs no further task
-            ((key, outbound),) = pending.items()
-            outcomes = {key: await send(key, outbound, trace), **skipped}
+        if self.waits and not self.kind.is_first:
+            not_due = await self.waits.load()
+            skipped = {**{key: one for key, one in not_due.items() if key in targets}, **sent}
+        due = {key: one for key, one in targets.items() if key not in skipped} if skipped else targets
+        if len(due) == 1:  # as for emails: this needs no further task
+            ((key, outbound),) = due.items()
+            outcomes = {key: await self._send_to_target(key, outbound, self.trace), **skipped}
         else:
-            outcomes = {**await _send_concurrently(send, pending, trace), **skipped}
-        if waits:
-            await waits.save(outcomes)
-        for key, outbound in prepared.outbound_messages.items():
+            outcomes = {**await self._send_concurrently(due), **skipped}
+        if self.waits:
+            await self.waits.save(outcomes)
+        for key, outbound in targets.items():
             outcome = outcomes[key]
             if outbound.copies and isinstance(outcome, Sent):
-                outcomes |= await _send_copies(send, outbound, outcome, sent, trace)
+                outcomes |= await self._send_copies(outbound, outcome, sent)
         return outcomes
 
-    async def _send_and_schedule_retry(
-        self, sending: Awaitable[Outcome], waits: TargetWaits, key: str, to: OutboundMessage[Content, Target]
-    ) -> Outcome:
-        """Await the send to one device or destination, and schedule its own retry if it needs one.
-
-        If the destination gets messages in order, as in a chat, later messages are made to wait for the
-        retry. That happens immediately, without waiting for this message's sends to other destinations.
-        """
-        outcome = await sending
-        if not isinstance(outcome, Retry):
-            return outcome
-        wait = waits.schedule_retry(key, outcome)
-        if self.channel.pacer and not outcome.is_turn and not to.message.sandbox:
-            await self.channel.pacer.keep_position(to, wait.after or 0)
-        return wait
-
     async def _send_to_target(
-        self,
-        outbound: OutboundMessage[Content, Target],
-        claim: SendClaim,
-        trace: Trace,
-        preferred: str | None,
+        self, key: str, outbound: OutboundMessage[Content, Target], trace: Trace
     ) -> Outcome:
-        """Send to one address or device, and tell the channel if the message has certainly not arrived."""
-        outcome = await self._send_through_router(outbound, claim, trace, preferred)
-        if is_unsent(outcome) and not claim.is_in_doubt:
-            await self.channel.after_unsent(outbound, outcome)
-        return outcome
-
-    async def _send_through_router(
-        self,
-        outbound: OutboundMessage[Content, Target],
-        claim: SendClaim,
-        trace: Trace,
-        preferred: str | None,
-    ) -> Outcome:
-        """Send to one address or device through the router, end its claim, and return the outcome."""
-        limit = self._send_limits[outbound.message.priority]
+        """Send to one address, device or copy, under its own claim in the ledger."""
+        claim = self._create_claim(key, outbound)
+        limit = self.pipeline.send_limits[outbound.message.priority]
+        result: ProviderResponse | Held | Outcome
         await limit.enter()
         try:
-            response = await self.router.send(
-                outbound, claim, trace=trace, when_ambiguous=claim.policy, prefer=preferred
+            result = await self.pipeline.router.send(
+                outbound, claim, trace=trace, when_ambiguous=claim.policy, prefer=claim.preferred_provider
             )
         except SendStopped as stopped:
             await claim.release()
-            waits = isinstance(stopped.outcome, Retry)
-            trace.note(
-                Step.CLAIM, Verdict.WAITS if waits else Verdict.STOPPED, _describe_stop(stopped.outcome)
-            )
-            return stopped.outcome
+            result = stopped.outcome
+            verdict = Verdict.WAITS if isinstance(result, Retry) else Verdict.STOPPED
+            trace.note(Step.CLAIM, verdict, _describe_stop(result))
         except BaseException:  # a bug, or this process is stopping
             claim.abandon()
             raise
         finally:
             limit.leave()
-        if not isinstance(response, ProviderAccepted):  # otherwise the ledger has the record
-            response = await claim.finish_unaccepted(response)
-        if isinstance(response, ProviderAccepted):
-            return Sent(response)
-        if isinstance(response, Held):
-            return as_parked_retry(response)
-        if response.owner is ErrorOwner.RECIPIENT:
+        if isinstance(result, (Refused, Held)):  # The ledger already has the record of an accepted send.
+            result = await claim.finish_unaccepted(result)
+        outcome = await self._decide_outcome(outbound, result, claim.policy)
+        if is_unsent(outcome) and not claim.is_in_doubt:
+            await self.pipeline.channel.after_unsent(outbound, outcome)
+        if self.waits and isinstance(outcome, Retry):
+            return await self._schedule_retry(self.waits, key, outbound, outcome)
+        return outcome
+
+    def _create_claim(self, key: str, outbound: OutboundMessage[Content, Target]) -> SendClaim:
+        """Create the claim of a send. The ledger is only asked for it when a provider is ready to send."""
+        known = self.history.get(key)
+        return SendClaim(
+            self.pipeline.arbiter,
+            outbound,
+            key,
+            attempt=self.waits.attempt_of(key) if self.waits else self.attempt,
+            kind=self.kind,
+            before=known if isinstance(known, UnconfirmedSend) else None,
+            when_ambiguous=self.prepared.when_ambiguous,
+            check=partial(self.pipeline.preparation.recheck, self.prepared, outbound.message, key),
+            checked_at=self.trace.read_at,
+            on_granted=self.trace.note_claim,
+        )
+
+    async def _decide_outcome(
+        self,
+        outbound: OutboundMessage[Content, Target],
+        result: ProviderResponse | Held | Outcome,
+        when_ambiguous: WhenAmbiguous,
+    ) -> Outcome:
+        """Turn the result of a send into its outcome, and tell the channel if the recipient was rejected."""
+        if isinstance(result, ProviderAccepted):
+            return Sent(result)
+        if isinstance(result, Held):
+            return as_parked_retry(result)
+        if not isinstance(result, Refused):
+            return result
+        if result.owner is ErrorOwner.RECIPIENT:
             try:
-                await self.channel.recipient_refused(outbound, response)
+                await self.pipeline.channel.recipient_refused(outbound, result)
             except RemoteUnavailable as error:
                 # The provider will reject the address again, and then it can be stored.
                 return retry_for_service_outage("users", error)
-        if outbound.message.provider_under_test and response.owner is not ErrorOwner.THROTTLE:
-            return Failed(REASONS[response.owner], response.detail, response.provider)
+        if outbound.message.provider_under_test and result.owner is not ErrorOwner.THROTTLE:
+            return Failed(REASONS[result.owner], result.detail, result.provider)
         waited = (now() - outbound.message.begins_at).total_seconds()
-        return outcome_of_rejection(response, claim.policy, waited=waited)
+        return outcome_of_rejection(result, when_ambiguous, waited=waited)
 
+    async def _schedule_retry(
+        self, waits: TargetWaits, key: str, outbound: OutboundMessage[Content, Target], retry: Retry
+    ) -> Retry:
+        """Schedule the retry of one device or destination, which has a wait of its own.
 
-async def _send_copies(
-    send: Callable[[str, OutboundMessage[Content, Target], Trace], Awaitable[Outcome]],
-    outbound: OutboundMessage[Content, Target],
-    original: Sent,
-    sent_before: Mapping[str, Sent],
-    trace: Trace,
-) -> dict[str, Outcome]:
-    """Send the copies (cc, bcc) that did not go with the `original` email. Returns their outcomes."""
-    copies = {key: one for key, one in remaining_copies(outbound, original) if key not in sent_before}
-    due = [(key, one) for key, one in copies.items() if isinstance(one, OutboundMessage)]
-    tried: dict[str, Outcome] = {}
-    group_size = 1 if outbound.is_large else MAX_CONCURRENT_COPIES
-    for start in range(0, len(due), group_size):
-        tried |= await _send_concurrently(send, dict(due[start : start + group_size]), trace)
-    return {
-        key: as_copy_outcome(tried[key]) if isinstance(one, OutboundMessage) else one
-        for key, one in copies.items()
-    }
+        If the destination gets messages in order, as in a chat, later messages are made to wait for the
+        retry. That happens immediately, without waiting for this message's sends to other destinations.
+        """
+        scheduled = waits.schedule_retry(key, retry)
+        pacer = self.pipeline.channel.pacer
+        if pacer and not retry.is_turn and not outbound.message.sandbox:
+            await pacer.keep_position(outbound, scheduled.after or 0)
+        return scheduled
 
+    async def _send_copies(
+        self, outbound: OutboundMessage[Content, Target], original: Sent, sent_before: Mapping[str, Sent]
+    ) -> dict[str, Outcome]:
+        """Send the copies (cc, bcc) that did not go with the `original` email. Returns their outcomes."""
+        copies = {key: one for key, one in remaining_copies(outbound, original) if key not in sent_before}
+        due = [(key, one) for key, one in copies.items() if isinstance(one, OutboundMessage)]
+        tried: dict[str, Outcome] = {}
+        group_size = 1 if outbound.is_large else MAX_CONCURRENT_COPIES
+        for start in range(0, len(due), group_size):
+            tried |= await self._send_concurrently(dict(due[start : start + group_size]))
+        return {
+            key: as_copy_outcome(tried[key]) if isinstance(one, OutboundMessage) else one
+            for key, one in copies.items()
+        }
 
-async def _send_concurrently(
-    send: Callable[[str, OutboundMessage[Content, Target], Trace], Awaitable[Outcome]],
-    outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
-    trace: Trace,
-) -> dict[str, Outcome]:
-    """Send to several devices or copies at the same time, and keep their steps apart in the trace."""
-    traces = {key: Trace() for key in outbound_messages}
-    outcomes = await asyncio.gather(*(send(key, outbound_messages[key], own) for key, own in traces.items()))
-    for own in traces.values():
-        trace.take_in(own)
-    return dict(zip(traces, outcomes, strict=True))
+    async def _send_concurrently(
+        self, targets: Mapping[str, OutboundMessage[Content, Target]]
+    ) -> dict[str, Outcome]:
+        """Send to several devices or copies at the same time, and keep their steps apart in the trace."""
+        traces = {key: Trace() for key in targets}
+        sends = (self._send_to_target(key, targets[key], own) for key, own in traces.items())
+        outcomes = await asyncio.gather(*sends)
+        for own in traces.values():
+            self.trace.take_in(own)
+        return dict(zip(traces, outcomes, strict=True))
 
 
 def _merge_with_history(message: DeliveryMessage, history: History, result: Attempt) -> Attempt:
     """Correct the result of an attempt, if earlier attempts have sent the message or may have sent it."""
+    if not history:
+        return result
     sent = _confirmed_sends(history)
     if sent and not isinstance(result.outcome, Sent):
         return stop_remaining_sends(message, sent, history, result.outcome)

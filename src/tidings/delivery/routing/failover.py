@@ -1,4 +1,12 @@
-"""Tries the providers for one message, in the order of its lane, and skips those that are unavailable."""
+"""Tries the providers for one message, in the order of its lane, and skips those that are unavailable.
+
+`send`                 orders the providers, and asks the channel's pacer
+`_send_or_hold`        each round: between two, it waits briefly for a provider to become available
+`_try_each_provider`   each provider: fails over, if that is safe
+`_try_provider`        waits for the bulkhead, the circuit breaker and the budget
+`_call_with_permit`    repeats a request whose response was lost, and reports to the circuit breaker
+`_send_request`        each request: hands it to the `Dispatcher`, and records its metrics
+"""
 
 import random
 from collections.abc import Callable, Mapping, Sequence
@@ -90,7 +98,7 @@ class _RoutedMessage(msgspec.Struct, Generic[Content, Target]):
     passed_on: list[tuple[Route[Content, Target], ScopedCall, Refused]] = []
     """Rejections that only count against their provider if no other one can send the message."""
 
-    def end_passed_on_calls(self, final: ProviderResponse | Held | None) -> None:
+    def end_passed_on_calls(self, final: ProviderResponse | None) -> None:
         """Count the rejections in `passed_on` if the `final` response agrees with them."""
         while self.passed_on:
             route, call, refused = self.passed_on.pop()
@@ -213,38 +221,41 @@ class FailoverRouter(Generic[Content, Target]):
         self, order: Sequence[Route[Content, Target]], routed: _RoutedMessage[Content, Target]
     ) -> ProviderResponse | Held:
         """Try the providers in order. If none is available, wait briefly for one, and then return `Held`."""
+        trace = routed.trace
+        deadline = monotonic() + PROBE_WAIT_SECONDS
         response = None
         try:
-            response = await self._try_until_held(order, routed)
-            return response
+            while True:
+                before = len(trace.decisions)
+                response = await self._try_each_provider(order, routed)
+                if response is not None:
+                    return response
+                names = {refused.provider for refused in routed.refusals}
+                order = [route for route in order if route.provider.name not in names]
+                held = await self._wait_for_provider(order, deadline)
+                if held is not None:
+                    return held
+                # The next round would skip these providers for the same reason.
+                tried = [one for one in trace.decisions[before:] if one.verdict == Verdict.TRIED]
+                trace.decisions[before:] = tried
         finally:
             routed.end_passed_on_calls(response)
 
-    async def _try_until_held(
-        self, order: Sequence[Route[Content, Target]], routed: _RoutedMessage[Content, Target]
-    ) -> ProviderResponse | Held:
-        trace = routed.trace
-        deadline = monotonic() + PROBE_WAIT_SECONDS
-        while True:
-            before = len(trace.decisions)
-            response = await self._try_each_provider(order, routed)
-            if response is not None:
-                return response
-            names = {refused.provider for refused in routed.refusals}
-            order = [route for route in order if route.provider.name not in names]
-            responding = [route for route in order if not self._bulkhead_of(route).is_unresponsive]
-            if not responding:
-                detail = ", ".join(f"{route.provider.name}: {UNRESPONSIVE}" for route in order)
-                return Held(Reason.PROVIDER_UNAVAILABLE, detail, UNRESPONSIVE_HOLD)
-            if self._can_park(order) and order[0].capacity() == inf:
-                return self._park_message(order[0])
-            remaining = deadline - monotonic()
-            if min(route.seconds_until_ready() for route in responding) >= remaining:
-                return self.routes.hold_outcome(responding)
-            await self.routes.wait_for_change(remaining)
-            # The next round would skip these providers for the same reason.
-            tried = [one for one in trace.decisions[before:] if one.verdict == Verdict.TRIED]
-            trace.decisions[before:] = tried
+    async def _wait_for_provider(
+        self, order: Sequence[Route[Content, Target]], deadline: float
+    ) -> Held | None:
+        """Wait for a provider that may be ready before the `deadline`. If there is none, return `Held`."""
+        responding = [route for route in order if not self._bulkhead_of(route).is_unresponsive]
+        if not responding:
+            detail = ", ".join(f"{route.provider.name}: {UNRESPONSIVE}" for route in order)
+            return Held(Reason.PROVIDER_UNAVAILABLE, detail, UNRESPONSIVE_HOLD)
+        if self._can_park(order) and order[0].capacity() == inf:
+            return self._park_message(order[0])
+        remaining = deadline - monotonic()
+        if min(route.seconds_until_ready() for route in responding) >= remaining:
+            return self.routes.hold_outcome(responding)
+        await self.routes.wait_for_change(remaining)
+        return None
 
     async def dry_run(
         self, outbound: OutboundMessage[Content, Target], trace: Trace
