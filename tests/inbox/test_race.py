@@ -6,6 +6,7 @@ from uuid import uuid4
 import msgspec
 import pytest
 
+from support.ledger_claims import claim_send
 from support.polling import eventually
 from support.servers import PATIENCE, open_schema
 from tidings.contracts.codes import Channel, Priority
@@ -29,7 +30,7 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
 
     async def take(delivery):
         # As in a worker, only the claim decides: a published fallback can still be cancelled.
-        if await ledger.claim(delivery.message.id, "email", "smtp") is not Claim.CANCELLED:
+        if await claim_send(ledger, delivery.message.id, "email", "smtp") is not Claim.CANCELLED:
             emailed.add(delivery.message.id)
         return Acknowledge()
 

@@ -11,6 +11,7 @@ from delivery.handler import open_handler
 from delivery.outside import emails_to, misbehave, resend, sendgrid, smtp, times_fired
 from simulator.running import Simulator
 from support.answering import answering, http
+from support.ledger_claims import claim_send
 from support.polling import eventually
 from support.reports import Reports
 from support.world import WELCOME, World
@@ -277,5 +278,5 @@ async def die_while_sending(settings: EmailSettings, message: DeliveryMessage, p
     async with open_redis(settings.cache_url) as redis:
         dead = Ledger(redis)
         await dead.renew_lease()
-        await dead.claim(message.notification_id, "email", provider)
+        await claim_send(dead, message.notification_id, "email", provider)
         await dead.end_lease()

@@ -12,6 +12,7 @@ from delivery.conftest import NewMessage
 from delivery.handler import EmailHandler
 from delivery.outside import emails_to, misbehave
 from simulator.running import Simulator
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.reports import Reports
 from support.servers import ValkeyNode
@@ -78,7 +79,7 @@ async def test_cancel_and_claim_exclude_each_other(redis: Redis) -> None:
         async def claims(ledger: Ledger) -> dict[UUID, object]:
             # Gateways and workers start at opposite ends and go one by one. So they meet on the way, and both
             # win some.
-            return {each: await ledger.claim(each, "email", "smtp") for each in reversed(ids)}
+            return {each: await claim_send(ledger, each, "email", "smtp") for each in reversed(ids)}
 
         mine, theirs, decisions, other_decisions = await asyncio.gather(
             claims(one), claims(other), cancels(), cancels()
@@ -96,7 +97,7 @@ async def test_many_notifications_are_cancelled_in_several_calls(
     """If there are more than fit into one call, each notification still gets its own result."""
     ids = [uuid4() for _ in range(2 * AT_ONCE + 1)]
     sending = set(ids[::2])
-    await asyncio.gather(*(ledger.claim(one, "email", "smtp") for one in sending))
+    await asyncio.gather(*(claim_send(ledger, one, "email", "smtp") for one in sending))
     assert await gateway.bar(ids) == {one: one not in sending for one in ids}
 
 
@@ -104,10 +105,10 @@ async def test_released_claim_can_be_cancelled(ledger: Ledger, gateway: CancelLe
     """A notification can be cancelled after a release, but not after a send, even without a response."""
     released, sent, unsure = uuid4(), uuid4(), uuid4()
     for one in (released, sent, unsure):
-        await ledger.claim(one, "email", "smtp")
-    await ledger.release(released, "email")
+        await claim_send(ledger, one, "email", "smtp")
+    await release_send(ledger, released, "email")
     await ledger.record(sent, "email", TAKEN)
-    await ledger.release(unsure, "email", unconfirmed=UnconfirmedSend("smtp", 1))
+    await release_send(ledger, unsure, "email", unconfirmed=UnconfirmedSend("smtp", 1))
     assert await gateway.bar([released, sent, unsure]) == {released: True, sent: False, unsure: False}
     assert await ledger.history(released) == Cancelled()
 
@@ -118,24 +119,24 @@ async def test_cancelled_notification_does_not_count_towards_a_cap(redis, ledger
     assert await decided(gateway, cancelled)
     verdicts = [await caps.check(user, Channel.EMAIL, one, cap) for one in (cancelled, uuid4(), uuid4())]
     assert verdicts == [Verdict.PASSED, Verdict.PASSED, Verdict.STOPPED]
-    assert await ledger.claim(cancelled, "email", "smtp") is Claim.CANCELLED
+    assert await claim_send(ledger, cancelled, "email", "smtp") is Claim.CANCELLED
 
 
 async def test_cancel_applies_to_all_devices(ledger: Ledger, gateway: CancelLedger) -> None:
     """Once one device has been sent to, a cancel fails. After a cancel, no device is sent to."""
     begun, cancelled = uuid4(), uuid4()
-    await ledger.claim(begun, "device-1", "fcm")
+    await claim_send(ledger, begun, "device-1", "fcm")
     assert await gateway.bar([begun, cancelled]) == {begun: False, cancelled: True}
-    assert await ledger.claim(begun, "device-2", "fcm") is Claim.GRANTED
+    assert await claim_send(ledger, begun, "device-2", "fcm") is Claim.GRANTED
     devices = ("device-1", "device-2")
-    assert {await ledger.claim(cancelled, one, "fcm") for one in devices} == {Claim.CANCELLED}
+    assert {await claim_send(ledger, cancelled, one, "fcm") for one in devices} == {Claim.CANCELLED}
 
 
 async def test_cancel_is_kept_for_weeks(redis: Redis, ledger: Ledger, gateway: CancelLedger) -> None:
     """A cancel is kept for longer than a message can wait. Rejected claims do not shorten it."""
     notification_id = uuid4()
     await gateway.bar([notification_id])
-    await ledger.claim(notification_id, "email", "smtp")
+    await claim_send(ledger, notification_id, "email", "smtp")
     assert await redis.ttl(with_hash_tag(redis, f"delivery:{notification_id}", LEDGER_TAG)) > 29 * 86_400
 
 
@@ -219,15 +220,15 @@ async def test_unclaimed_send_cannot_be_cancelled(
 async def test_only_unknown_outcomes_are_stopped(redis, ledger, gateway):
     """The claim of a dead worker is an unknown outcome. A running send and a sent device are not."""
     _, sending, unsure, partly, abandoned = ids = [uuid4() for _ in range(5)]
-    await ledger.claim(sending, "one", "fcm")
+    await claim_send(ledger, sending, "one", "fcm")
     for one in (unsure, partly):
-        await ledger.release(one, "one", UnconfirmedSend("fcm", 1))
+        await release_send(ledger, one, "one", UnconfirmedSend("fcm", 1))
     await ledger.record(partly, "two", ProviderAccepted(provider="fcm", at=now()))
     async with open_ledger(redis) as dead:
-        await dead.claim(abandoned, "one", "fcm")
+        await claim_send(dead, abandoned, "one", "fcm")
     for _ in range(2):
         assert await gateway.stop_retries(ids) == [unsure, abandoned]
-    assert {await ledger.claim(one, "two", "fcm") for one in (unsure, abandoned)} == {Claim.STOPPED}
+    assert {await claim_send(ledger, one, "two", "fcm") for one in (unsure, abandoned)} == {Claim.STOPPED}
 
 
 @pytest.mark.parametrize("has_new_worker", [False, True])
@@ -248,6 +249,6 @@ async def test_cancel_is_undecided_if_redis_is_emptied_meanwhile(own_valkey, has
     async with open_redis(own_valkey.url) as redis:
         emptied = EmptiedAfterRead(connection_pool=redis.connection_pool)
         async with open_ledger(redis) as ledger:
-            await ledger.claim(sending, "email", "smtp")
+            await claim_send(ledger, sending, "email", "smtp")
         assert await CancelLedger(emptied).bar([sending]) == {}
         assert await ledger.history(sending) == {}

@@ -10,6 +10,7 @@ from delivery.handler import EmailHandler, open_handler
 from delivery.outside import emails_to, fault_fired, misbehave, resend, sendgrid, smtp
 from simulator.running import Simulator
 from support.answering import answering, http
+from support.ledger_claims import claim_send
 from support.polling import eventually
 from support.reports import Reports
 from support.servers import ValkeyNode
@@ -76,7 +77,7 @@ async def test_message_of_dead_worker_is_sent_with_a_remark(
     """If a worker died during the body, the timeline says that the email may be a duplicate."""
     message = new_message()
     async with open_redis(settings.cache_url) as redis, open_ledger(redis) as dead:
-        await dead.claim(message.notification_id, "email", "smtp")
+        await claim_send(dead, message.notification_id, "email", "smtp")
         waiting = await handler.deliver(message, redelivered=True)
     again = await handler.deliver(message, redelivered=True)
 

@@ -6,6 +6,7 @@ from uuid import UUID, uuid4
 
 import pytest
 
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.valkeys import running_valkeys
 from tidings.contracts.codes import Channel, Verdict
@@ -75,10 +76,10 @@ async def test_ledger_during_a_failover(servers):
         gateway, primary = CancelLedger(redis), await servers.primary_of(key_of(redis, sent))
         assert await gateway.bar([cancelled]) == {cancelled: True}
         replica = await servers.stop_replication(primary)
-        await ledger.claim(sent, "email", "smtp")
+        await claim_send(ledger, sent, "email", "smtp")
         await ledger.record(sent, "email", TAKEN)
         await servers.kill(primary)
-        claims = asyncio.gather(*(ledger.claim(one, "email", "smtp") for one in (cancelled, new)))
+        claims = asyncio.gather(*(claim_send(ledger, one, "email", "smtp") for one in (cancelled, new)))
         assert await gateway.bar([sent]) == {}
         await servers.promote(replica)
         assert await claims == [Claim.CANCELLED, Claim.GRANTED]
@@ -111,7 +112,7 @@ async def test_claims_give_up_if_no_replica_takes_over(servers):
     async with open_redis(servers.url) as redis, open_ledger(redis, outage_timeout=0.2) as ledger:
         await servers.kill(await servers.primary_of(key_of(redis, one)))
         with pytest.raises(LedgerUnavailable):
-            await ledger.claim(one, "email", "smtp")
+            await claim_send(ledger, one, "email", "smtp")
 
 
 async def test_script_without_a_response_is_not_repeated(cluster):
@@ -148,9 +149,9 @@ async def test_ledger_while_its_slot_moves(cluster):
         first, second = [await stack.enter_async_context(open_ledger(redis)) for _ in range(2)]
         gateway = CancelLedger(redis)
         await first.record_and_claim([EntryChange(entry_key_of(one, "email"), TAKEN) for one in sent])
-        await first.claim(held, "email", "smtp")
+        await claim_send(first, held, "email", "smtp")
         async with open_ledger(redis) as ended:
-            await ended.claim(dead, "email", "smtp")
+            await claim_send(ended, dead, "email", "smtp")
         await gateway.bar(cancelled)
         async with cluster.moving(key_of(redis, new)) as move:
             for one in (sent[0], held, cancelled[0]):
@@ -171,7 +172,7 @@ async def test_ledger_while_its_slot_moves(cluster):
             Claim.GRANTED,
             barred,
         ]
-        assert await first.claim(new, "email", "smtp") is Claim.BUSY
+        assert await claim_send(first, new, "email", "smtp") is Claim.BUSY
 
 
 async def test_frequency_cap_waits_for_its_slot(cluster):
@@ -214,8 +215,8 @@ async def claims_after_doubts(servers, redis, healthy, failing):
     ids = [await id_on(servers, redis, node) for node in (healthy, healthy, failing)]
     async with open_ledger(redis) as ended:
         for one in ids[:2]:
-            await ended.claim(one, "email", "ses")
-        await ended.release(ids[0], "email", UnconfirmedSend("ses", 1))
+            await claim_send(ended, one, "email", "ses")
+        await release_send(ended, ids[0], "email", UnconfirmedSend("ses", 1))
     return [ClaimRequest(entry_key_of(one, "email"), "smtp") for one in ids]
 
 

@@ -8,6 +8,7 @@ from uuid import uuid4
 import pytest
 from redis.asyncio import Redis
 
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.servers import PATIENCE, ValkeyNode
 from tidings.contracts.ledger import KEPT_SECONDS, LEDGER_TAG
@@ -49,7 +50,7 @@ async def test_only_one_of_many_claims_is_granted(ledgers: list[Ledger]) -> None
     """Of simultaneous claims in one or several processes, exactly one is granted, and the others are busy."""
     notification_id = uuid4()
     claims = await asyncio.gather(
-        *(ledger.claim(notification_id, "email", "smtp") for ledger in ledgers for _ in range(20))
+        *(claim_send(ledger, notification_id, "email", "smtp") for ledger in ledgers for _ in range(20))
     )
     assert claims.count(Claim.GRANTED) == 1
     assert claims.count(Claim.BUSY) == 59
@@ -58,16 +59,16 @@ async def test_only_one_of_many_claims_is_granted(ledgers: list[Ledger]) -> None
 async def test_claims_of_devices_are_independent(ledgers: list[Ledger]) -> None:
     """Two devices of one notification can be claimed at the same time."""
     notification_id = uuid4()
-    assert await ledgers[0].claim(notification_id, "device-1", "smtp") is Claim.GRANTED
-    assert await ledgers[1].claim(notification_id, "device-2", "smtp") is Claim.GRANTED
+    assert await claim_send(ledgers[0], notification_id, "device-1", "smtp") is Claim.GRANTED
+    assert await claim_send(ledgers[1], notification_id, "device-2", "smtp") is Claim.GRANTED
 
 
 async def test_recorded_send_is_returned_to_later_claims(ledgers: list[Ledger]) -> None:
     """After a send was recorded, every claim returns the whole record, and none is granted."""
     notification_id = uuid4()
-    await ledgers[0].claim(notification_id, "email", "smtp")
+    await claim_send(ledgers[0], notification_id, "email", "smtp")
     await ledgers[0].record(notification_id, "email", TAKEN)
-    assert [await ledger.claim(notification_id, "email", "smtp") for ledger in ledgers] == [TAKEN] * 3
+    assert [await claim_send(ledger, notification_id, "email", "smtp") for ledger in ledgers] == [TAKEN] * 3
     assert await ledgers[1].history(notification_id) == {"email": TAKEN}
 
 
@@ -75,7 +76,7 @@ async def test_claim_alone_is_not_a_recorded_send(ledgers: list[Ledger]) -> None
     """The history shows a claim as unconfirmed, with its provider. Other notifications have no history."""
     notification_id = uuid4()
     assert await ledgers[0].history(notification_id) == {}
-    await ledgers[0].claim(notification_id, "email", "smtp")
+    await claim_send(ledgers[0], notification_id, "email", "smtp")
     assert await ledgers[1].history(notification_id) == {"email": UnconfirmedSend("smtp")}
 
 
@@ -83,11 +84,11 @@ async def test_simultaneous_messages_get_their_own_results(ledgers: list[Ledger]
     """If many messages are claimed, recorded and released at the same time, each gets its own results."""
     kept, freed, sent = ([uuid4() for _ in range(70)] for _ in range(3))
     for one in (*freed, *sent):
-        await ledgers[0].claim(one, "email", "smtp")
+        await claim_send(ledgers[0], one, "email", "smtp")
     takens = {one: ProviderAccepted(provider="smtp", provider_ref=str(one), at=now()) for one in sent}
     granted, *_ = await asyncio.gather(
-        asyncio.gather(*(ledgers[0].claim(one, "email", str(one)) for one in kept)),
-        asyncio.gather(*(ledgers[0].release(one, "email") for one in freed)),
+        asyncio.gather(*(claim_send(ledgers[0], one, "email", str(one)) for one in kept)),
+        asyncio.gather(*(release_send(ledgers[0], one, "email") for one in freed)),
         asyncio.gather(*(ledgers[0].record(one, "email", taken) for one, taken in takens.items())),
     )
     assert set(granted) == {Claim.GRANTED}
@@ -101,17 +102,19 @@ async def test_released_claim_can_be_granted_again(ledgers: list[Ledger]) -> Non
     """After a worker released its claim, the next one is granted without a doubt."""
     notification_id = uuid4()
     for ledger in (ledgers[0], ledgers[1], ledgers[0]):
-        assert await ledger.claim(notification_id, "email", "smtp") is Claim.GRANTED
-        await ledger.release(notification_id, "email")
+        assert await claim_send(ledger, notification_id, "email", "smtp") is Claim.GRANTED
+        await release_send(ledger, notification_id, "email")
 
 
 async def test_claim_of_dead_owner_is_abandoned(redis: Redis, ledgers: list[Ledger]) -> None:
     """After the owner's lease has expired, one worker gets the claim, and knows about the doubt."""
     notification_id = uuid4()
     async with open_ledger(redis) as dead:
-        await dead.claim(notification_id, "email", "smtp")
-        assert await ledgers[0].claim(notification_id, "email", "smtp") is Claim.BUSY
-    claims = await asyncio.gather(*(ledger.claim(notification_id, "email", "smtp") for ledger in ledgers))
+        await claim_send(dead, notification_id, "email", "smtp")
+        assert await claim_send(ledgers[0], notification_id, "email", "smtp") is Claim.BUSY
+    claims = await asyncio.gather(
+        *(claim_send(ledger, notification_id, "email", "smtp") for ledger in ledgers)
+    )
     assert claims.count(AbandonedClaim("smtp")) == 1
     assert claims.count(Claim.BUSY) == 2
 
@@ -121,26 +124,26 @@ async def test_abandoned_claim_names_provider_after_failover(redis: Redis, ledge
     notification_id = uuid4()
     dead = Ledger(redis)
     await dead.renew_lease()
-    await dead.claim(notification_id, "email", "first")
+    await claim_send(dead, notification_id, "email", "first")
     await dead.record_and_claim([EntryChange(entry_key_of(notification_id, "email"), "second")])
     await dead.end_lease()
-    assert await ledgers[0].claim(notification_id, "email", "first") == AbandonedClaim("second")
+    assert await claim_send(ledgers[0], notification_id, "email", "first") == AbandonedClaim("second")
 
 
 async def test_unknown_outcome_does_not_prevent_next_claim(ledgers: list[Ledger]) -> None:
     """All workers see which provider did not respond. The next claim is granted, and names it, too."""
     notification_id = uuid4()
-    await ledgers[0].claim(notification_id, "email", "smtp")
-    await ledgers[0].release(notification_id, "email", unconfirmed=UnconfirmedSend("smtp", 2))
+    await claim_send(ledgers[0], notification_id, "email", "smtp")
+    await release_send(ledgers[0], notification_id, "email", unconfirmed=UnconfirmedSend("smtp", 2))
     assert await ledgers[1].history(notification_id) == {"email": UnconfirmedSend("smtp", 2)}
-    assert await ledgers[1].claim(notification_id, "email", "other") == UnconfirmedSend("smtp", 2)
-    assert await ledgers[0].claim(notification_id, "email", "smtp") is Claim.BUSY
+    assert await claim_send(ledgers[1], notification_id, "email", "other") == UnconfirmedSend("smtp", 2)
+    assert await claim_send(ledgers[0], notification_id, "email", "smtp") is Claim.BUSY
 
 
 async def test_ledger_entries_expire(redis: Redis, ledgers: list[Ledger]) -> None:
     """Claims and records expire after a day, and a lease seconds after its owner's death."""
     notification_id = uuid4()
-    await ledgers[0].claim(notification_id, "email", "smtp")
+    await claim_send(ledgers[0], notification_id, "email", "smtp")
     claimed = await redis.ttl(with_hash_tag(redis, f"delivery:{notification_id}", LEDGER_TAG))
     await ledgers[0].record(notification_id, "email", TAKEN)
     recorded = await redis.ttl(with_hash_tag(redis, f"delivery:{notification_id}", LEDGER_TAG))
@@ -159,19 +162,19 @@ async def test_ledger_is_unavailable_without_redis(on_own_valkey: Ledger, own_va
     own_valkey.stop()
     async with asyncio.timeout(BEFORE_FAILOVER):
         with pytest.raises(LedgerUnavailable):
-            await on_own_valkey.claim(uuid4(), "email", "smtp")
+            await claim_send(on_own_valkey, uuid4(), "email", "smtp")
         with pytest.raises(LedgerUnavailable):
             await on_own_valkey.history(uuid4())
-        await on_own_valkey.release(uuid4(), "email")
+        await release_send(on_own_valkey, uuid4(), "email")
     own_valkey.start()
-    assert await on_own_valkey.claim(uuid4(), "email", "smtp") is Claim.GRANTED
+    assert await claim_send(on_own_valkey, uuid4(), "email", "smtp") is Claim.GRANTED
 
 
 async def test_claim_waits_for_restart_of_redis(own_valkey: ValkeyNode) -> None:
     """A send during a restart of Redis waits for it, and is then claimed."""
     async with open_redis(own_valkey.url) as redis, open_ledger(redis, outage_timeout=PATIENCE) as ledger:
         own_valkey.stop()
-        claim = asyncio.create_task(ledger.claim(uuid4(), "email", "smtp"))
+        claim = asyncio.create_task(claim_send(ledger, uuid4(), "email", "smtp"))
         await asyncio.to_thread(own_valkey.start)
         assert await claim is Claim.GRANTED
 
@@ -180,7 +183,7 @@ async def test_full_redis_does_not_delay_sends(on_own_valkey: Ledger, own_valkey
     """If Redis only reads, and does not write, a claim fails quickly, even if others keep reading."""
     async with open_redis(own_valkey.url) as redis, asyncio.timeout(BEFORE_FAILOVER):
         await redis.config_set("maxmemory", "1")
-        claim = asyncio.create_task(on_own_valkey.claim(uuid4(), "email", "smtp"))
+        claim = asyncio.create_task(claim_send(on_own_valkey, uuid4(), "email", "smtp"))
         while not claim.done():
             await on_own_valkey.history(uuid4())
         with pytest.raises(LedgerUnavailable):
@@ -198,14 +201,14 @@ async def test_hanging_redis_is_treated_as_down(own_valkey: ValkeyNode) -> None:
         before = await connections(patient)
         for _ in range(40):
             with pytest.raises(LedgerUnavailable):
-                await ledger.claim(uuid4(), "email", "smtp")
+                await claim_send(ledger, uuid4(), "email", "smtp")
         # Each call with a timeout would have closed its connection, as renewals of the lease do.
         assert await connections(patient) - before < 20
         await patient.client_unpause()
 
         async def is_back() -> bool:
             try:
-                return await ledger.claim(uuid4(), "email", "smtp") is Claim.GRANTED
+                return await claim_send(ledger, uuid4(), "email", "smtp") is Claim.GRANTED
             except LedgerUnavailable:
                 return False
 
@@ -216,13 +219,13 @@ async def test_worker_remembers_what_redis_loses(on_own_valkey: Ledger, own_valk
     """If Redis restarts without its last data, the process that sent a message still knows the outcome."""
     sent, unsure = uuid4(), uuid4()
     for notification_id in (sent, unsure):
-        await on_own_valkey.claim(notification_id, "email", "smtp")
+        await claim_send(on_own_valkey, notification_id, "email", "smtp")
     await on_own_valkey.record(sent, "email", TAKEN)
-    await on_own_valkey.release(unsure, "email", UnconfirmedSend("smtp", 1))
+    await release_send(on_own_valkey, unsure, "email", UnconfirmedSend("smtp", 1))
     own_valkey.stop()
     own_valkey.start()
-    assert await on_own_valkey.claim(sent, "email", "smtp") == TAKEN
-    assert await on_own_valkey.claim(unsure, "email", "smtp") == UnconfirmedSend("smtp", 1)
+    assert await claim_send(on_own_valkey, sent, "email", "smtp") == TAKEN
+    assert await claim_send(on_own_valkey, unsure, "email", "smtp") == UnconfirmedSend("smtp", 1)
 
 
 async def connections(redis: Redis) -> int:
@@ -233,12 +236,12 @@ async def connections(redis: Redis) -> int:
 async def test_unrecorded_send_is_not_repeated(on_own_valkey: Ledger, own_valkey: ValkeyNode) -> None:
     """If Redis loses its data between claim and record, this process still does not send again."""
     notification_id = uuid4()
-    await on_own_valkey.claim(notification_id, "email", "smtp")
+    await claim_send(on_own_valkey, notification_id, "email", "smtp")
     own_valkey.stop()
     await on_own_valkey.record(notification_id, "email", TAKEN)
-    assert await on_own_valkey.claim(notification_id, "email", "smtp") == TAKEN
+    assert await claim_send(on_own_valkey, notification_id, "email", "smtp") == TAKEN
     own_valkey.start()
-    assert await on_own_valkey.claim(notification_id, "email", "smtp") == TAKEN
+    assert await claim_send(on_own_valkey, notification_id, "email", "smtp") == TAKEN
 
 
 async def test_unrecorded_send_is_recorded_later(on_own_valkey: Ledger, own_valkey: ValkeyNode) -> None:
@@ -260,13 +263,13 @@ async def test_entries_that_redis_lost_are_written_again(lasting_valkey: ValkeyN
     """If Redis is killed before its last writes are in its file, other workers soon see them again."""
     released, sending, sent, unsure = ids = [uuid4() for _ in range(4)]
     async with open_redis(lasting_valkey.url) as redis, open_ledger(redis) as ledger:
-        await ledger.claim(released, "email", "smtp")
+        await claim_send(ledger, released, "email", "smtp")
         written = lasting_valkey.written()
-        await ledger.release(released, "email")
+        await release_send(ledger, released, "email")
         for notification_id in ids[1:]:
-            await ledger.claim(notification_id, "email", "smtp")
+            await claim_send(ledger, notification_id, "email", "smtp")
         await ledger.record(sent, "email", TAKEN)
-        await ledger.release(unsure, "email", UnconfirmedSend("smtp", 1))
+        await release_send(ledger, unsure, "email", UnconfirmedSend("smtp", 1))
         lasting_valkey.crash(keep=written)
         async with open_redis(lasting_valkey.url) as others, open_ledger(others) as other:
 
@@ -274,7 +277,7 @@ async def test_entries_that_redis_lost_are_written_again(lasting_valkey: ValkeyN
                 return bool(await other.history(sending)) and not await other.history(released)
 
             await eventually(is_restored)
-            claims = [await other.claim(one, "email", "smtp") for one in ids]
+            claims = [await claim_send(other, one, "email", "smtp") for one in ids]
     assert claims == [Claim.GRANTED, Claim.BUSY, TAKEN, UnconfirmedSend("smtp", 1)]
 
 
@@ -288,10 +291,10 @@ async def test_claim_without_response_is_taken_back(lasting_valkey: ValkeyNode) 
         open_ledger(redis) as other,
     ):
         with lasting_valkey.hanging(), pytest.raises(LedgerUnavailable):
-            await ledger.claim(notification_id, "email", "smtp")
+            await claim_send(ledger, notification_id, "email", "smtp")
 
         async def is_free() -> bool:
-            return await other.claim(notification_id, "email", "smtp") is Claim.GRANTED
+            return await claim_send(other, notification_id, "email", "smtp") is Claim.GRANTED
 
         await eventually(is_free)
 
@@ -317,7 +320,7 @@ async def test_unrecorded_sends_are_recorded_together(on_own_valkey: Ledger, own
 async def test_claim_survives_loss_of_all_redis_data(on_own_valkey: Ledger, own_valkey: ValkeyNode) -> None:
     """If Redis restarts empty during a send, the same process still does not send the message twice."""
     notification_id = uuid4()
-    assert await on_own_valkey.claim(notification_id, "email", "smtp") is Claim.GRANTED
+    assert await claim_send(on_own_valkey, notification_id, "email", "smtp") is Claim.GRANTED
     own_valkey.stop()
     own_valkey.start()
-    assert await on_own_valkey.claim(notification_id, "email", "smtp") is Claim.BUSY
+    assert await claim_send(on_own_valkey, notification_id, "email", "smtp") is Claim.BUSY

@@ -6,6 +6,7 @@ from uuid import uuid4
 import httpx
 import pytest
 
+from support.ledger_claims import claim_send, release_send
 from support.metrics import sample
 from support.polling import eventually
 from support.reports import Reports
@@ -120,8 +121,8 @@ async def test_event_of_copy_sent_apart_proves_only_that_copy(
     """The copy gets the step `sent`. The user's email and other copies stay in doubt."""
     notification_id, doubt = uuid4(), UnconfirmedSend(name, 2)
     for key in ("email", "cc[0]", "cc[1]"):
-        await ledger.claim(notification_id, key, name)
-        await ledger.release(notification_id, key, unconfirmed=doubt)
+        await claim_send(ledger, notification_id, key, name)
+        await release_send(ledger, notification_id, key, unconfirmed=doubt)
     await report(name, ReceiptKind.DELIVERED, write_reference(notification_id, None, paths, "cc[1]"), address)
     step, history = await consumer.next_of(notification_id), await ledger.history(notification_id)
     assert (step.status, step.attempt, step.target) == (Status.SENT, 2, "cc[1]")

@@ -9,6 +9,7 @@ import pytest
 from msgspec import structs
 from redis.asyncio import Redis
 
+from support.ledger_claims import claim_send, release_send
 from support.metrics import sample
 from support.outbound_messages import new_message
 from support.polling import eventually
@@ -253,8 +254,8 @@ async def test_receipt_confirms_ambiguous_send(
 ) -> None:
     """Every receipt proves that the email was accepted, so a waiting retry does not send it again."""
     given = receipt(kind, fresh_address(), provider_ref="their-id")
-    await ledger.claim(given.notification_id, "email", "relay")
-    await ledger.release(given.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
+    await claim_send(ledger, given.notification_id, "email", "relay")
+    await release_send(ledger, given.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
     await publish([given])
     proven = ProviderAccepted(provider="relay", provider_ref="their-id", at=given.at)
 
@@ -271,9 +272,9 @@ async def test_accepted_message_is_reported_as_sent(
     doubted, sending, sent, last = (receipt(ReceiptKind.ACCEPTED) for _ in range(4))
     copied = receipt(ReceiptKind.ACCEPTED, copy=True)
     for one in (doubted, copied, sending, sent, last):
-        await ledger.claim(one.notification_id, "email", "relay")
+        await claim_send(ledger, one.notification_id, "email", "relay")
     for one in (doubted, copied, last):
-        await ledger.release(one.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
+        await release_send(ledger, one.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
     await ledger.record(sent.notification_id, "email", ProviderAccepted(provider="relay", at=sent.at))
     await publish([doubted, copied, sending, sent])
     await publish([last])

@@ -12,6 +12,7 @@ import msgspec
 import pytest
 from redis.asyncio import Redis
 
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.ports import free_port
 from support.reports import Reports
@@ -127,8 +128,8 @@ async def test_accepted_receipts_of_previous_release(
 ) -> None:
     """A receipt in the field `accepted` proves a send that had no response."""
     receipt = bounce(address, kind=ReceiptKind.ACCEPTED)
-    await ledger.claim(receipt.notification_id, "email", "relay")
-    await ledger.release(receipt.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
+    await claim_send(ledger, receipt.notification_id, "email", "relay")
+    await release_send(ledger, receipt.notification_id, "email", unconfirmed=UnconfirmedSend("relay", 1))
     body = msgspec.json.encode({"schema": 1, "receipts": [], "accepted": [receipt]})
     report = Delivery(RECEIPTS_QUEUES[Channel.EMAIL], Message("id", body), attempt=1, redelivered=False)
     assert await consumer_on(redis, users, ledger, broker)(report) == Acknowledge()

@@ -188,30 +188,9 @@ class Ledger:
                 responses[index] = self._local.resolve_claim(claim, reply, unconfirmed)
         return responses
 
-    async def claim(self, notification_id: UUID, target: str, provider: str) -> ClaimResponse:
-        """Request the exclusive right to send a notification to one address or device.
-
-        Raises:
-            LedgerUnavailable: Redis is not responding.
-        """
-        request = ClaimRequest(entry_key_of(notification_id, target), provider)
-        (response,) = await self.record_and_claim((), [request])
-        if isinstance(response, LedgerUnavailable):
-            raise response
-        return response
-
     async def record(self, notification_id: UUID, target: str, accepted: ProviderAccepted) -> None:
         """Record that a provider accepted one message."""
         await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), accepted)])
-
-    async def release(
-        self, notification_id: UUID, target: str, unconfirmed: UnconfirmedSend | None = None
-    ) -> None:
-        """Give up this worker's exclusive right to a send that no provider has confirmed.
-
-        If the message may have arrived anyway, pass `unconfirmed`, which is stored for the next attempt.
-        """
-        await self.record_and_claim([EntryChange(entry_key_of(notification_id, target), unconfirmed)])
 
     async def _submit_steps(
         self, changes: Sequence[LedgerStep], claims: Sequence[LedgerStep]

@@ -62,9 +62,6 @@ class CommitBarrier:
         Raises:
             Unavailable: the standby does not confirm it, or it may have been read from a former primary.
         """
-        await self._wait_for_standby(since)
-
-    async def _wait_for_standby(self, since: float) -> None:
         primary_id = await self._batches.add(None, _TRAFFIC_CLASS)
         if any(used_at >= since for other, used_at in self._used_at.items() if other != primary_id):
             raise Unavailable(

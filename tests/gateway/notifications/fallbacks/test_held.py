@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from gateway.notifications.fallbacks.conftest import Fallbacks, step
 from gateway.queues import taking
 from gateway.sending.cancel import conftest as cancel_fixtures
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.contracts.codes import Channel, Reason, Status
@@ -123,7 +124,7 @@ async def test_held_fallback_is_cancelled(fallbacks, ledger):
     pair = await send_with_parked_fallback(fallbacks)
     await display(fallbacks, pair)
     assert await ended(fallbacks, pair) == (NOT_NEEDED, ["The first notification was displayed"])
-    assert await ledger.claim(pair.email, "email", "smtp") is Claim.CANCELLED
+    assert await claim_send(ledger, pair.email, "email", "smtp") is Claim.CANCELLED
     clicked = step(pair.push, Status.DELIVERED, Reason.CLICKED, attempt=0)
     await fallbacks.report([step(pair.email, Status.CANCELLED, attempt=0), clicked])
     await fallbacks.reported(pair, 3)
@@ -170,12 +171,14 @@ async def test_replacing_cancels_a_held_fallback(fallbacks, is_published):
 async def test_fallback_that_is_being_sent(fallbacks, ledger, admin, succeeds):
     """It is only cancelled if that attempt fails. Either way, the gateway then stops trying."""
     pair = await send_with_parked_fallback(fallbacks)
-    assert await ledger.claim(pair.email, "email", "smtp") is Claim.GRANTED
+    assert await claim_send(ledger, pair.email, "email", "smtp") is Claim.GRANTED
     await display(fallbacks, pair)
     await fallbacks.gateway.run("fallbacks")
     assert (await fallbacks.read(pair.email))["status"] == "parked"
     await (
-        fallbacks.report([step(pair.email, Status.SENT)]) if succeeds else ledger.release(pair.email, "email")
+        fallbacks.report([step(pair.email, Status.SENT)])
+        if succeeds
+        else release_send(ledger, pair.email, "email")
     )
 
     async def is_forgotten():
@@ -192,7 +195,7 @@ async def test_decision_outlives_its_gateway(open_fallbacks, ledger):
         await display(fallbacks, pair)
     async with open_fallbacks() as fallbacks:
         assert (await ended(fallbacks, pair))[0] == NOT_NEEDED
-    assert await ledger.claim(pair.email, "email", "smtp") is Claim.CANCELLED
+    assert await claim_send(ledger, pair.email, "email", "smtp") is Claim.CANCELLED
 
 
 async def test_held_fallback_without_redis(open_fallbacks, service_token):

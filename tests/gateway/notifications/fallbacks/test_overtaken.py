@@ -9,6 +9,7 @@ import pytest
 from gateway.notifications.fallbacks.conftest import Fallbacks, Pair, step
 from gateway.queues import taking
 from gateway.sending.cancel import conftest as cancel_fixtures
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.contracts.codes import Reason, Status
@@ -66,7 +67,7 @@ async def test_waiting_first_notification_is_cancelled(fallbacks, ledger):
     await overtake(fallbacks, pair)
     first = await cancelled(fallbacks, pair)
     assert (first["reason"], first["timeline"][-1]["detail"]) == ("not_needed", "Its fallback was sent first")
-    assert await ledger.claim(pair.push, "phone", "fcm") is Claim.CANCELLED
+    assert await claim_send(ledger, pair.push, "phone", "fcm") is Claim.CANCELLED
     assert await status_of(fallbacks, pair.email) == "sent"
 
 
@@ -86,14 +87,14 @@ async def test_first_notification_continues(fallbacks, ledger, unless, outcome, 
     await fallbacks.admin.execute("update notifications set channel = $2 where id = $1", pair.push, channel)
     await overtake(fallbacks, pair, outcome)
     assert await status_of(fallbacks, pair.push) == "retrying"
-    assert await ledger.claim(pair.push, "phone", "fcm") is Claim.GRANTED
+    assert await claim_send(ledger, pair.push, "phone", "fcm") is Claim.GRANTED
 
 
 @pytest.mark.parametrize("succeeds", [True, False])
 async def test_first_notification_that_is_being_sent(fallbacks, ledger, succeeds):
     """It is only cancelled if that attempt fails."""
     pair = await fallbacks.send(unless="reached")
-    assert await ledger.claim(pair.push, "phone", "fcm") is Claim.GRANTED
+    assert await claim_send(ledger, pair.push, "phone", "fcm") is Claim.GRANTED
     await overtake(fallbacks, pair)
     assert await status_of(fallbacks, pair.push) == "retrying"
     if succeeds:
@@ -101,7 +102,7 @@ async def test_first_notification_that_is_being_sent(fallbacks, ledger, succeeds
         await fallbacks.reported(pair, 2)
         assert await status_of(fallbacks, pair.push) == "sent"
     else:
-        await ledger.release(pair.push, "phone")
+        await release_send(ledger, pair.push, "phone")
         await cancelled(fallbacks, pair)
     assert await status_of(fallbacks, pair.email) == "sent"
 

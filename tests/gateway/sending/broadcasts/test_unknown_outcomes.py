@@ -6,6 +6,7 @@ import pytest
 
 from gateway.sending.broadcasts.conftest import people
 from gateway.sending.broadcasts.test_editing import FIXED
+from support.ledger_claims import release_send
 from support.polling import eventually
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.ledger import STOPPED
@@ -25,7 +26,7 @@ async def test_action_stops_the_retry(caster, audience, world, action):
         async def is_stopped():
             return STOPPED in await ledger.history(UUID(one["id"]))
 
-        await ledger.release(UUID(one["id"]), "email", UnconfirmedSend("smtp", 1))
+        await release_send(ledger, UUID(one["id"]), "email", UnconfirmedSend("smtp", 1))
         await caster.report([one], Status.RETRYING, Reason.OUTCOME_UNKNOWN)
         await caster.wait_for(broadcast_id, on_hold=1)
         await caster.change(broadcast_id, "pause")

@@ -9,6 +9,7 @@ import pytest
 from gateway.conftest import NewBody
 from gateway.keys import add_key
 from gateway.sending.cancel.conftest import Caller, in_a_while
+from support.ledger_claims import claim_send
 from support.world import World, fresh_address
 from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT
 from tidings.contracts.codes import Status
@@ -27,7 +28,7 @@ async def test_many_are_cancelled_independently(caller: Caller, ledger: Ledger) 
         await caller.send_queued(request_id=names[1]),
         await caller.send(request_id=names[2], send_at=in_a_while()),
     ]
-    await ledger.claim(sent[1], "email", "smtp")
+    await claim_send(ledger, sent[1], "email", "smtp")
     response = await caller.cancel_many(request_ids=names, reason="The shop is closed")
     assert (response["cancelled"], response["refused"], response["left"], response["unknown"]) == (
         2,
@@ -197,7 +198,7 @@ async def test_cancelling_by_filter(caller: Caller, world: World, ledger: Ledger
     user_id = await world.add_user(email=fresh_address())
     waiting = [await caller.send(user_id=user_id, send_at=in_a_while()) for _ in range(3)]
     begun = await caller.send_queued(user_id=user_id)
-    await ledger.claim(begun, "email", "smtp")
+    await claim_send(ledger, begun, "email", "smtp")
     wanted = {"filter": {"user_id": user_id, "channel": "email"}}
     planned = await caller.cancel_many(**wanted, dry_run=True)
     assert (planned["cancelled"], planned["left"], planned["items"]) == (0, 4, [])

@@ -10,6 +10,7 @@ import pytest
 from gateway.conftest import Gateway, NewBody, OpenGateway
 from gateway.queues import taking
 from gateway.sending.cancel.conftest import Caller, in_a_while, report
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.servers import ValkeyNode
 from support.world import World, fresh_address
@@ -59,7 +60,7 @@ async def test_cancelling_queued_notification(caller: Caller, ledger: Ledger) ->
     assert (found["id"], found["status"], found["settled"]) == (str(sent), "cancelled", True)
     assert [step["status"] for step in found["timeline"]] == ["accepted", "queued", "cancelled"]
     assert cancels_in(found) == ["The order was withdrawn"]
-    assert await ledger.claim(sent, "email", "smtp") is Claim.CANCELLED
+    assert await claim_send(ledger, sent, "email", "smtp") is Claim.CANCELLED
 
 
 async def test_cancelling_twice(caller: Caller, other_caller: Caller) -> None:
@@ -74,11 +75,11 @@ async def test_cancelling_twice(caller: Caller, other_caller: Caller) -> None:
 async def test_cancelling_during_a_send(caller: Caller, ledger: Ledger) -> None:
     """Once a worker has claimed it, it is too late. If nothing was sent after all, it can be cancelled."""
     sent = await caller.send_queued()
-    assert await ledger.claim(sent, "email", "smtp") is Claim.GRANTED
+    assert await claim_send(ledger, sent, "email", "smtp") is Claim.GRANTED
     response = await caller.cancel(sent)
     assert (response.status_code, response.json()["code"]) == (409, "already_sending")
     assert "queued" in response.json()["detail"]
-    await ledger.release(sent, "email")
+    await release_send(ledger, sent, "email")
     assert (await caller.cancel(sent)).status_code == 200
 
 
@@ -93,11 +94,11 @@ async def test_cancelling_after_an_unknown_outcome(caller, ledger, world):
         variables={"name": "Ada", "link": "/"},
         fallback={"channel": "email", "after_seconds": 3600},
     )
-    await ledger.release(sent, "device", UnconfirmedSend("fcm", 1))
+    await release_send(ledger, sent, "device", UnconfirmedSend("fcm", 1))
     problem = (await caller.cancel(sent)).json()
     assert problem["code"] == "already_sending"
     assert "It may have arrived, but it gets no further attempt" in problem["detail"]
-    assert await ledger.claim(sent, "device", "fcm") is Claim.STOPPED
+    assert await claim_send(ledger, sent, "device", "fcm") is Claim.STOPPED
     page = (await caller.http.get("/v1/notifications", params={"request_id": request_id})).json()
     assert sorted(one["status"] for one in page["notifications"]) == ["cancelled", "queued"]
 

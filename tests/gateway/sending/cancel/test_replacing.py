@@ -10,6 +10,7 @@ import pytest
 from gateway.conftest import TEST_API_KEY
 from gateway.keys import add_key
 from gateway.sending.cancel.conftest import Caller, in_a_while, report
+from support.ledger_claims import claim_send
 from support.locks import end_waiting, until_waiting
 from support.polling import eventually
 from support.ports import free_port
@@ -258,13 +259,13 @@ async def test_held_notification_is_replaced(booking, broker, ledger):
     first = await booking.post(booking.body(None))
     await booking.end(broker, first["id"], Status.PARKED, Reason.QUIET_HOURS)
     assert (await booking.post(booking.body(20)))["replaced"] == [first["id"]]
-    assert await ledger.claim(UUID(first["id"]), "email", "smtp") is Claim.CANCELLED
+    assert await claim_send(ledger, UUID(first["id"]), "email", "smtp") is Claim.CANCELLED
 
 
 async def test_notification_that_is_being_sent(booking, ledger):
     """The new request is accepted, with a warning that the earlier one may arrive."""
     first = await booking.post(booking.body(None))
-    assert await ledger.claim(UUID(first["id"]), "email", "smtp") is Claim.GRANTED
+    assert await claim_send(ledger, UUID(first["id"]), "email", "smtp") is Claim.GRANTED
     second = await booking.post(booking.body(20))
     assert (codes(second), second.get("replaced")) == (["earlier_not_cancelled"], None)
     assert "Redis" not in second["warnings"][0]["message"]
@@ -291,7 +292,7 @@ async def test_commit_fails_after_the_ledger(booking, admin, ledger):
         await admin.execute("lock table stored_responses in share mode")
         posting = asyncio.create_task(booking.caller.http.post(PATH, json=moved))
         await until_waiting(admin, "insert into stored_responses")
-        assert await ledger.claim(UUID(first["id"]), "email", "smtp") is Claim.CANCELLED
+        assert await claim_send(ledger, UUID(first["id"]), "email", "smtp") is Claim.CANCELLED
         assert await end_waiting(admin, "insert into stored_responses")
     assert (await posting).status_code in {202, 503}  # the gateway may repeat the commit itself
     second = await booking.post(moved)

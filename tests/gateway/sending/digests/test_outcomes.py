@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from gateway.conftest import step
 from gateway.sending.digests.conftest import DIGESTED, NOT_NEEDED, QUEUED, WAITING
+from support.ledger_claims import release_send
 from tidings.contracts.codes import Reason, Status
 from tidings.delivery.ledger.entries import UnconfirmedSend
 from tidings.delivery.ledger.store import open_ledger
@@ -204,7 +205,7 @@ async def test_fallbacks_after_an_unknown_outcome(comments, world, open_quiet, a
         open_quiet(cache_url=world.cache_url) as gateway,
     ):
         digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
-        await ledger.release(UUID(digest), "device", UnconfirmedSend("fcm", 1))
+        await release_send(ledger, UUID(digest), "device", UnconfirmedSend("fcm", 1))
         if action == "cancel":
             response = await gateway.post(f"/v1/notifications/{digest}/cancel", json={})
             assert response.json()["code"] == "already_sending"

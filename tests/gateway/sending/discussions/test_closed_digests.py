@@ -7,6 +7,7 @@ import httpx
 import pytest
 
 from delivery.outside import emails_to, misbehave
+from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
 from support.timeouts import TIMEOUT
 from support.world import fresh_address
@@ -188,9 +189,9 @@ async def test_removal_after_an_unknown_outcome(discussion, closing, engines):
     events = [await discussion.comment(topic) for topic in "122"]
     digest = await parked(discussion, closing, ada, events)
     async with open_redis(engines.cache_url) as redis, open_ledger(redis) as ledger:
-        await ledger.release(UUID(digest), "email", UnconfirmedSend("smtp", 1))
+        await release_send(ledger, UUID(digest), "email", UnconfirmedSend("smtp", 1))
         await discussion.call("DELETE", f"users/{ada}/topics", topic=f"{discussion.prefix}1")
-        assert await ledger.claim(UUID(digest), "email", "smtp") is Claim.STOPPED
+        assert await claim_send(ledger, UUID(digest), "email", "smtp") is Claim.STOPPED
     assert {(await discussion.read(one))["digest_id"] for one in events} == {digest}
 
 
