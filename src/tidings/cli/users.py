@@ -12,6 +12,7 @@ from tidings.cli.output import counted
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import MAX_CHANGES, ChangedMembers
 from tidings.contracts.followers import ChangedFollowers
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.formats.text_files import decode_text
 
 MAX_SHOWN = 10
@@ -48,8 +49,8 @@ async def change_in_parts(
     done = 0
     cancelled = 0
     unknown = list[str]()
-    for start in range(0, len(users), MAX_CHANGES):
-        changed = await change(**{verb: users[start : start + MAX_CHANGES]})
+    for chunk in in_chunks(users, MAX_CHANGES):
+        changed = await change(**{verb: chunk})
         done += changed.added + changed.removed
         cancelled += changed.cancelled if isinstance(changed, ChangedFollowers) else 0
         unknown += changed.unknown

@@ -6,6 +6,8 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from typing import Final, TypeVar
 
+from tidings.kit.formats.chunks import in_chunks
+
 GROUP_SIZE: Final = 5
 """How many messages start in one iteration of the event loop. More urgent ones can pass in between."""
 
@@ -92,6 +94,6 @@ async def in_small_groups(items: Sequence[T]) -> AsyncIterator[Sequence[T]]:
 
     Tasks that the caller creates for one group therefore start before it gets the next group.
     """
-    for start in range(0, len(items), GROUP_SIZE):
-        yield items[start : start + GROUP_SIZE]
+    for chunk in in_chunks(items, GROUP_SIZE):
+        yield chunk
         await asyncio.sleep(0)

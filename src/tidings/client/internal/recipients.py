@@ -22,6 +22,7 @@ from tidings.contracts.recipients import (
 )
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.fair_queuing import TrafficClass, current_traffic_class
+from tidings.kit.formats.chunks import in_chunks
 
 MAX_REGISTERED = 16
 """The limit for the devices and destinations in one call, because the service stores new ones one by one."""
@@ -145,8 +146,8 @@ class RecipientsClient:
     async def _find_guests(self, asked: list[Sequence[UUID]]) -> Sequence[Mapping[UUID, Sequence[UUID]]]:
         user_ids = list({one for some in asked for one in some})
         found: dict[UUID, list[UUID]] = {}
-        for start in range(0, len(user_ids), MAX_IN_GUEST_QUERY):
-            query = GuestQuery(user_ids=user_ids[start : start + MAX_IN_GUEST_QUERY])
+        for chunk in in_chunks(user_ids, MAX_IN_GUEST_QUERY):
+            query = GuestQuery(user_ids=chunk)
             answer = await self._http.call("POST", "/recipients/guests", body=query, attempts=2)
             found |= answer.read(SeparateGuests).guests
         return [{one: found[one] for one in some if one in found} for some in asked]

@@ -34,6 +34,7 @@ from tidings.contracts.audiences import (
 )
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.http.routes import Routes
 
 INVALID: Final = {HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
@@ -257,8 +258,8 @@ async def _change_list(
     ids = list(dict.fromkeys(one for found in people.values() for one in found))
     added = done.added
     removed = done.removed
-    for start in range(0, len(ids), MAX_CHANGES):
-        more = await change(ids[start : start + MAX_CHANGES])
+    for chunk in in_chunks(ids, MAX_CHANGES):
+        more = await change(chunk)
         added = added + more.added
         removed = removed + more.removed
     unknown = [one for one in done.unknown if not people.get(one)]

@@ -50,6 +50,7 @@ from tidings.delivery.ledger.script import LEASE_SECONDS, LedgerScript, LedgerSt
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.concurrency.background import background
 from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.redis.cache import dedicated_connection, fails_over
 from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import PerKeyScript, check_writes, with_hash_tag
@@ -286,8 +287,8 @@ class Ledger:
         self._announced_at = -inf
         entry_keys = list(reversed(self._local.entries))
         try:
-            for start in range(0, len(entry_keys), MAX_STEPS):
-                steps = self._local.restore_steps(entry_keys[start : start + MAX_STEPS])
+            for chunk in in_chunks(entry_keys, MAX_STEPS):
+                steps = self._local.restore_steps(chunk)
                 await self._run_script(steps)
         except BaseException:
             self._needs_restore = True

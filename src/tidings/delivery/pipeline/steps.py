@@ -51,6 +51,7 @@ from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.delivery.reporting.quoted_secrets import SecretRedactor
 from tidings.delivery.routing.failover import FailoverRouter, SendStopped
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
 
 CANCELLED = "it was cancelled"
@@ -296,8 +297,8 @@ class _Sends(Struct, Generic[Content, Target]):
         due = [(key, one) for key, one in copies.items() if isinstance(one, OutboundMessage)]
         tried: dict[str, Outcome] = {}
         group_size = 1 if outbound.is_large else MAX_CONCURRENT_COPIES
-        for start in range(0, len(due), group_size):
-            tried |= await self._send_concurrently(dict(due[start : start + group_size]))
+        for chunk in in_chunks(due, group_size):
+            tried |= await self._send_concurrently(dict(chunk))
         return {
             key: as_copy_outcome(tried[key]) if isinstance(one, OutboundMessage) else one
             for key, one in copies.items()

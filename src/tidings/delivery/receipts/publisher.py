@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable, Sequence
 from itertools import zip_longest
-from typing import TypeVar
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import (
@@ -17,10 +16,10 @@ from tidings.contracts.replies import NewReply
 from tidings.delivery.receipts.webhook import WebhookEvent
 from tidings.delivery.reporting.messages import new_message
 from tidings.kit.broker.port import Broker
+from tidings.kit.formats.chunks import in_chunks
 
 EVENTS_PER_REPORT = 200
 
-T = TypeVar("T")
 PublishReceipts = Callable[[Sequence[Receipt]], Awaitable[None]]
 PublishEvents = Callable[[Sequence[WebhookEvent]], Awaitable[None]]
 
@@ -36,10 +35,12 @@ def receipts_publisher(broker: Broker, channel: Channel) -> PublishEvents:
         by_address = [event for event in events if isinstance(event, AddressReceipt)]
         changes = [event for event in events if isinstance(event, SubscriptionChange)]
         replies = [event for event in events if isinstance(event, NewReply)]
-        reports = [ReceiptReport(receipts=chunk) for chunk in _split_into_chunks(receipts)]
-        reports += [ReceiptReport(receipts=[], by_address=chunk) for chunk in _split_into_chunks(by_address)]
+        reports = [ReceiptReport(receipts=chunk) for chunk in in_chunks(receipts, EVENTS_PER_REPORT)]
+        reports += [
+            ReceiptReport(receipts=[], by_address=chunk) for chunk in in_chunks(by_address, EVENTS_PER_REPORT)
+        ]
         # In one report, a reply's keyword is applied before the reply becomes visible.
-        pairs = zip_longest(_split_into_chunks(changes), _split_into_chunks(replies))
+        pairs = zip_longest(in_chunks(changes, EVENTS_PER_REPORT), in_chunks(replies, EVENTS_PER_REPORT))
         reports += [_build_subscription_report(changed or [], kept or []) for changed, kept in pairs]
         if reports:
             await broker.publish(RECEIPTS_QUEUES[channel], [new_message(one) for one in reports])
@@ -57,7 +58,3 @@ def _build_subscription_report(
         subscriptions=[one for one in changes if not isinstance(one, AddressOptOut)],
         opt_outs=[one for one in changes if isinstance(one, AddressOptOut)],
     )
-
-
-def _split_into_chunks(events: list[T]) -> list[list[T]]:
-    return [events[start : start + EVENTS_PER_REPORT] for start in range(0, len(events), EVENTS_PER_REPORT)]

@@ -7,6 +7,7 @@ from tidings.contracts.queues import STATUS_QUEUE
 from tidings.delivery.reporting.messages import new_message
 from tidings.kit.broker.port import Broker
 from tidings.kit.concurrency.batching import Batcher
+from tidings.kit.formats.chunks import in_chunks
 
 EVENTS_PER_REPORT = 100
 LINGER_SECONDS = 0.03
@@ -44,9 +45,6 @@ class Reporter:
         """Publish the events of several callers to the status queue, in as few messages as possible."""
         events = [event for some in lists for event in some]
         self._waiting -= len(events)
-        reports = [
-            StatusReport(events=events[start : start + EVENTS_PER_REPORT])
-            for start in range(0, len(events), EVENTS_PER_REPORT)
-        ]
+        reports = [StatusReport(events=chunk) for chunk in in_chunks(events, EVENTS_PER_REPORT)]
         await self._broker.publish(STATUS_QUEUE, [new_message(one) for one in reports])
         return [None] * len(lists)

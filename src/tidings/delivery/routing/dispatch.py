@@ -12,6 +12,7 @@ from tidings.delivery.channel import Provider
 from tidings.delivery.ledger.arbiter import ClaimArbiter
 from tidings.delivery.outcome import Outcome, ProviderResponse
 from tidings.delivery.routing.ledger_batcher import InFlightSend, LedgerBatcher, joined_span_ids, redacted_bug
+from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.telemetry.logs import current_span, set_log_ids
 
 
@@ -35,7 +36,7 @@ class Dispatcher:
         self.loop = asyncio.get_running_loop()
         self._calls: dict[Priority, dict[tuple[Provider[Any, Any], InFlightSend | None], _ProviderCall]] = {}
         self._lists = dict.fromkeys(Priority, 0)
-        self._running: set[asyncio.Task[None]] = set()
+        self._running = TaskSet()
 
     @contextmanager
     def collecting(self, lane: Priority) -> Iterator[None]:
@@ -72,8 +73,7 @@ class Dispatcher:
                 call.task = self.loop.create_task(
                     self._send_all(provider, sends), context=sends[0].context.copy()
                 )
-                self._running.add(call.task)
-                call.task.add_done_callback(self._running.discard)
+                self._running.keep_until_done(call.task)
 
     async def _send_all(self, provider: Provider[Any, Any], sends: Sequence[InFlightSend]) -> None:
         """Call the provider, and fail each send that it leaves without a response."""

@@ -15,6 +15,7 @@ from tidings.delivery.ledger.entries import EntryChange
 from tidings.delivery.outcome import Outcome, ProviderAccepted, ProviderResponse, Refused, Retry
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
+from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.deadline_timer import DeadlineTimer
 from tidings.kit.telemetry.logs import current_span, set_log_ids
 from tidings.kit.telemetry.tracing.spans import tracing
@@ -121,7 +122,7 @@ class LedgerBatcher:
         self._loop = asyncio.get_running_loop()
         self._batch = _LedgerBatch()
         self._timer = DeadlineTimer(self._schedule_flush)
-        self._running: set[asyncio.Task[None]] = set()
+        self._running = TaskSet()
         self._awaited: set[InFlightSend] = set()
         """The sends of the last batch that have no response yet."""
         self._recorded: dict[InFlightSend, ProviderAccepted] = {}
@@ -185,9 +186,7 @@ class LedgerBatcher:
         """Flush the batch in the next iteration of the event loop. Callers can join it until then."""
         if not self._batch.is_due:
             self._batch.is_due = True
-            task = self._loop.create_task(self._flush_batch())
-            self._running.add(task)
-            task.add_done_callback(self._running.discard)
+            self._running.keep_until_done(self._loop.create_task(self._flush_batch()))
 
     async def _flush_batch(self) -> None:
         """Write the current batch to the ledger, and wake its callers."""

@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 
 from tidings.kit.concurrency.expiring_cache import ExpiringCache
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.settings import SettingsError
 
 SIGNED = (
@@ -133,7 +134,7 @@ _RELAXED = ExpiringCache(_relaxed_lines)
 @lru_cache(maxsize=256)
 def _fold_header_names(names: tuple[str, ...]) -> str:
     oversigned = ("from", *names)
-    lines = [":".join(oversigned[start : start + 5]) for start in range(0, len(oversigned), 5)]
+    lines = [":".join(chunk) for chunk in in_chunks(oversigned, 5)]
     return f":{_NEXT_LINE}".join(lines)
 
 

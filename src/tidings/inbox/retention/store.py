@@ -12,6 +12,7 @@ import asyncpg
 
 from tidings.contracts.users import Erasure
 from tidings.inbox.people import HAS_EXPIRED, MAX_PER_NOTIFY, NOTIFY, Person
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.stores import SqlStore
@@ -47,9 +48,9 @@ class RetentionStore(SqlStore):
     async def trim(self, people: Iterable[Person], *, most: int) -> None:
         """Delete all but the `most` newest messages of some people."""
         everyone = sorted(set(people))
-        for start in range(0, len(everyone), MAX_PER_NOTIFY):
+        for chunk in in_chunks(everyone, MAX_PER_NOTIFY):
             async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
-                await _change_inboxes(connection, everyone[start : start + MAX_PER_NOTIFY], _TRIM, most)
+                await _change_inboxes(connection, chunk, _TRIM, most)
 
     async def last_received(self) -> int:
         """The number of the last erasure that was received."""
@@ -93,8 +94,8 @@ async def _change_inboxes(
 
 async def _delete_all(connection: Connection, user_ids: Sequence[UUID]) -> None:
     people = [Person(user_id, sandbox) for user_id in sorted(user_ids) for sandbox in (False, True)]
-    for start in range(0, len(people), MAX_PER_NOTIFY):
-        await _change_inboxes(connection, people[start : start + MAX_PER_NOTIFY], _DELETE_ALL)
+    for chunk in in_chunks(people, MAX_PER_NOTIFY):
+        await _change_inboxes(connection, chunk, _DELETE_ALL)
 
 
 _ASKED = "unnest($1::uuid[], $2::boolean[]) as asked (user_id, sandbox)"

@@ -10,6 +10,7 @@ import structlog
 
 from tidings.kit.broker.port import Delay, Delivery, ListHandler, Reject, Requeue, Settlement
 from tidings.kit.broker.quarantine import DEFERRAL_SECONDS, QUARANTINE, SUSPECT_FROM
+from tidings.kit.concurrency.background import TaskSet
 
 RAISED_DELAY = 5.0
 """Seconds before a message is retried if its handler raised an error."""
@@ -70,7 +71,7 @@ class HandlerRunner:
         self._waiting: deque[_PendingMessage] = deque()
         self._next_start: asyncio.Handle | None = None
         self._active = 0
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         self._sending: dict[asyncio.Future[bool], list[tuple[_Key, Settlement]]] = {}
         self._unsent: OrderedDict[_Key, Settlement] = OrderedDict()
         self._stopped = False
@@ -146,8 +147,7 @@ class HandlerRunner:
 
     def _start_handler_task(self, messages: Sequence[_PendingMessage]) -> None:
         task = asyncio.create_task(self._run_handler(messages), context=self._context.copy())
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.keep_until_done(task)
 
     async def _run_handler(self, messages: Sequence[_PendingMessage]) -> None:
         unsettled = {id(pending.delivery): pending for pending in messages}

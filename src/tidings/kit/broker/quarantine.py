@@ -9,6 +9,7 @@ import asyncio
 from time import monotonic
 from typing import Final
 
+from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.timeouts import is_set_within
 
 SUSPECTS_AT_ONCE: Final = {3: 64, 4: 16, 5: 4}
@@ -30,7 +31,7 @@ class Quarantine:
     def __init__(self) -> None:
         self._suspects: dict[object, float] = {}
         """The admitted suspects, each with the time until which it counts."""
-        self._deferrals: set[asyncio.Future[bool]] = set()
+        self._deferrals = TaskSet()
         self._alone_until = 0.0
         self._emptied = asyncio.Event()
 
@@ -57,8 +58,7 @@ class Quarantine:
         Other suspects wait for that before they start, so that their crash does not count against this
         message.
         """
-        self._deferrals.add(sent)
-        sent.add_done_callback(self._deferrals.discard)
+        self._deferrals.keep_until_done(sent)
 
     async def wait_for_start(self, *, is_suspect: bool) -> None:
         """Delay a handler's start, to keep suspected poison messages apart from other messages.

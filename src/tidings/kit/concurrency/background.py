@@ -25,6 +25,17 @@ class TaskFailed(Exception):
     """The process has stopped because a long-lived task failed."""
 
 
+class TaskSet(set[asyncio.Future[Any]]):
+    """Short-lived tasks that are still running. They are not supervised.
+
+    The event loop only has weak references to its tasks, so it could lose one that nothing else refers to.
+    """
+
+    def keep_until_done(self, task: asyncio.Future[Any]) -> None:
+        self.add(task)
+        task.add_done_callback(self.discard)
+
+
 @contextmanager
 def supervising() -> Iterator[None]:
     """Collect the failures of background tasks. The process must stop if `has_task_failed`.

@@ -17,6 +17,7 @@ from litestar import Litestar
 from litestar.types import HTTPScope
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, RequestResponseCycle
 
+from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.http.callers import connection_end
 from tidings.kit.http.connection import BoundedConnection
@@ -130,7 +131,7 @@ class FastPathBatcher:
         self.accepts = fast_path.accepts
         self._fast_path = fast_path
         self._batcher: Batcher[FastPathRequest, None] = Batcher(self._dispatch_batch)
-        self._waiting: set[asyncio.Task[None]] = set()
+        self._waiting = TaskSet()
 
     def add(self, request: FastPathRequest) -> None:
         """Queue a request whose headers have arrived for the fast path's next batch."""
@@ -140,9 +141,7 @@ class FastPathBatcher:
         complete = [one for one in requests if one.is_complete]
         for one in requests:
             if not one.is_complete:
-                task = asyncio.create_task(self._wait_for_body(one))
-                self._waiting.add(task)
-                task.add_done_callback(self._waiting.discard)
+                self._waiting.keep_until_done(asyncio.create_task(self._wait_for_body(one)))
         for one in complete:
             one.begin()
         try:

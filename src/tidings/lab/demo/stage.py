@@ -14,6 +14,7 @@ from tidings.contracts.batches import MAX_ITEMS, BatchDefaults, NewBatch
 from tidings.contracts.codes import Status
 from tidings.contracts.notifications import Notification
 from tidings.contracts.users import User
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
 from tidings.lab.demo.narrator import Narrator, progress
 from tidings.lab.demo.outside import Email, OutsideWorld
@@ -52,8 +53,8 @@ class StoryStage:
             CannotContinue: one was rejected.
         """
         found: list[UUID] = []
-        for start in range(0, len(items), MAX_ITEMS):
-            batch = NewBatch(notifications=list(items[start : start + MAX_ITEMS]), defaults=defaults)
+        for chunk in in_chunks(items, MAX_ITEMS):
+            batch = NewBatch(notifications=list(chunk), defaults=defaults)
             for item in (await self.tidings.notifications.send_batch(batch)).items:
                 if item.id is None:
                     problem = item.problem

@@ -10,6 +10,7 @@ from tidings.cli.templates.files.folder import PARTIALS
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import RemoteProblem
 from tidings.contracts.template_hashes import MAX_HASHES, NewTemplateHashes
+from tidings.kit.formats.chunks import in_chunks
 
 
 def hash_of(content: str | Mapping[str, str]) -> str:
@@ -47,10 +48,10 @@ async def read_hashes(authoring: AuthoringClient) -> dict[str, str] | None:
 async def save_hashes(authoring: AuthoringClient, hashes: Mapping[str, str]) -> None:
     """Store hashes by path, in as many requests as they need."""
     paths = list(hashes)
-    for start in range(0, len(paths), MAX_HASHES):
+    for chunk in in_chunks(paths, MAX_HASHES):
         templates = {}
         partials = {}
-        for path in paths[start : start + MAX_HASHES]:
+        for path in chunk:
             if name := partial_in(path):
                 partials[name] = hashes[path]
             else:

@@ -24,6 +24,7 @@ from tidings.email.providers.smtp.responses import refusal_from_error, to_detail
 from tidings.email.providers.smtp.send_loop import EmailSend, QueuedEmail, SendLoop
 from tidings.email.providers.smtp.server import server_of
 from tidings.email.providers.smtp.sparkpost import mark_transactional
+from tidings.kit.concurrency.background import TaskSet
 
 WRITTEN_TOGETHER: Final = 16
 """How many emails of a list are written at a time, unless they have large files."""
@@ -46,7 +47,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         self._paths = resources.return_path
         self._check: asyncio.Task[SmtpError | None] | None = None
         self._rejected_until = 0.0
-        self._send_loops: set[SendLoop] = set()
+        self._send_loops = TaskSet()
         self._pool = SmtpPool(
             name,
             replace(server_of(name, config), ehlo_name=resources.ehlo_name),
@@ -163,8 +164,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
 
     def _start_send_loop(self, first: QueuedEmail) -> None:
         send_loop = SendLoop(self._pool, first, self._config.data_seconds)
-        self._send_loops.add(send_loop)  # the event loop does not keep a task alive
-        send_loop.task.add_done_callback(lambda _: self._send_loops.discard(send_loop))
+        self._send_loops.keep_until_done(send_loop.task)
 
     def _withdraw_email(self, email: QueuedEmail) -> None:
         """End an email without a response, unless it has one."""

@@ -10,6 +10,7 @@ from prometheus_client import Counter
 from redis.asyncio import Redis
 
 from tidings.gateway.access.limits.rules import Limit
+from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.breaker import CallBreaker
 from tidings.kit.redis.hash_slots import check_writes, with_hash_tag
@@ -82,7 +83,7 @@ class RateLimitCounters:
         self._batches: Batcher[Sequence[Charge], LimitVerdict | None] = Batcher(
             self._count_batch, max_size=COUNT_BATCH_SIZE
         )
-        self._background_tasks: set[asyncio.Task[LimitVerdict | None]] = set()
+        self._background_tasks = TaskSet()
 
     def count(self, charges: Sequence[Charge]) -> asyncio.Future[LimitVerdict | None]:
         """Count the charges of a request, at least one; None if Redis is not responding."""
@@ -90,9 +91,7 @@ class RateLimitCounters:
 
     def count_later(self, charges: Sequence[Charge]) -> None:
         """Count charges in the background."""
-        task = asyncio.create_task(self._batches.submit(charges))
-        self._background_tasks.add(task)
-        task.add_done_callback(self._background_tasks.discard)
+        self._background_tasks.keep_until_done(asyncio.create_task(self._batches.submit(charges)))
 
     async def ping(self) -> None:
         """Check that Redis accepts writes."""

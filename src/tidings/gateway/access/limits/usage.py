@@ -19,6 +19,7 @@ from tidings.gateway.access.limits.counters import (
 )
 from tidings.gateway.access.limits.rules import Policies
 from tidings.kit.errors import ContentTooLarge, TooManyRequests
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.http.service import Check
 from tidings.kit.security.auth import Principal
 
@@ -154,10 +155,10 @@ class RateLimitUsage:
         Users go to Redis in batches, so that a long list does not block other requests.
         """
         verdicts: dict[str, LimitVerdict] = {}
-        for start in range(0, len(user_ids), COUNT_BATCH_SIZE):
+        for chunk in in_chunks(user_ids, COUNT_BATCH_SIZE):
             counts = {
                 user_id: count
-                for user_id in user_ids[start : start + COUNT_BATCH_SIZE]
+                for user_id in chunk
                 if (count := self._submit_charges(self._user_charges(user_id, channels, amount)))
             }
             found = await gather(*counts.values())

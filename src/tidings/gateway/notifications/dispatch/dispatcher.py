@@ -25,6 +25,7 @@ from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
 from tidings.kit.broker import PUBLISH_LIMIT
 from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
 from tidings.kit.errors import Unavailable
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import new_id, now
 
 BURST = 500
@@ -167,8 +168,8 @@ class NotificationDispatcher:
         for batch in fresh:
             batch.clear()
         stored = [one for batch in batches for one in batch]
-        for start in range(0, len(stored), LEASE_BATCH_SIZE):
-            leased = await self._store.lease(stored[start : start + LEASE_BATCH_SIZE], LEASE)
+        for chunk in in_chunks(stored, LEASE_BATCH_SIZE):
+            leased = await self._store.lease(chunk, LEASE)
             try:
                 await self._publish_burst(queue, leased, path="swept")
             except BrokerUnavailable:

@@ -21,6 +21,7 @@ from tidings.gateway.sending.accept.email_options import resolve_email_options
 from tidings.gateway.sending.accept.fingerprints import encode_with_file_digests
 from tidings.gateway.sending.batches.rules import Batch
 from tidings.kit.errors import FieldFault, ProblemError, Unavailable
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.security.auth import Principal
 
 ITEMS_PER_TASK = 25
@@ -108,9 +109,9 @@ async def _accept_concurrently(accept: AcceptPart, items: range) -> list[Outcome
             outages.append(outcomes[0])
         return outcomes
 
-    for start in range(0, len(items), ITEMS_PER_TASK):
+    for chunk in in_chunks(items, ITEMS_PER_TASK):
         await slots.acquire()
-        tasks.append(asyncio.create_task(accept_unless_down(items[start : start + ITEMS_PER_TASK])))
+        tasks.append(asyncio.create_task(accept_unless_down(chunk)))
         tasks[-1].add_done_callback(lambda _: slots.release())
         await asyncio.sleep(0)
     return [outcome for part in await asyncio.gather(*tasks) for outcome in part]

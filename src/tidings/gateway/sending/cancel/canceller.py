@@ -20,6 +20,7 @@ from tidings.gateway.notifications.replacing.rules import NOT_CANCELLED_FOR_OTHE
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import time_of
 from tidings.kit.security.auth import Principal
 
@@ -82,8 +83,7 @@ class Canceller:
         decisions = await self._ledger.bar(ids, {one: time_of(one) for one in ids})
         barred = [one for one, is_barred in decisions.items() if is_barred]
         terms = CancelTerms(reason, only_tests=False, replaceable=True)
-        for start in range(0, len(barred), MAX_CANCELS):
-            some = barred[start : start + MAX_CANCELS]
+        for some in in_chunks(barred, MAX_CANCELS):
             await self._store.cancel(some, some, terms)
             CANCELS.labels("cancelled").inc(len(some))
 
@@ -113,8 +113,8 @@ class Canceller:
         fallbacks = [fallback for one in stopped if (fallback := states[one].fallback_id)]
         if stopped and terms.whole_digests:
             fallbacks += await self._store.fallbacks_of_events(stopped)
-        for start in range(0, len(fallbacks), MAX_CANCELS):
-            states |= await self._store.cancel(fallbacks[start : start + MAX_CANCELS], (), terms)
+        for chunk in in_chunks(fallbacks, MAX_CANCELS):
+            states |= await self._store.cancel(chunk, (), terms)
         found = [states[one] for one in ids if one in states]
         decided = [(one, _cancel_error(one, decisions, is_stopped=one.id in stopped)) for one in found]
         for _, problem in decided:

@@ -21,6 +21,7 @@ from tidings.contracts.ledger import (
     ledger_key,
     losses_key,
 )
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.cluster import Cluster
@@ -120,8 +121,7 @@ class CancelLedger:
         redis = self._redis
         if redis is None:
             return decisions
-        for start in range(0, len(ids), AT_ONCE):
-            some = ids[start : start + AT_ONCE]
+        for some in in_chunks(ids, AT_ONCE):
             why = "No worker keeps its ledger in this Redis"
             keys = [with_hash_tag(redis, ledger_key(one), LEDGER_TAG) for one in some]
             try:

@@ -19,6 +19,7 @@ from tidings.gateway.sending.cancel.store import CancelTerms
 from tidings.gateway.sending.digests.following import DigestReconciler
 from tidings.gateway.sending.removals.store import REASON, FollowerRemoval, RemovalStore
 from tidings.kit.errors import Unavailable
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
 
@@ -93,8 +94,8 @@ class RemovalCanceller:
             waiting = await self._store.waiting(removal, without=[one.id for one in items if one.problem])
             if not waiting:
                 break
-            for start in range(0, len(waiting), MAX_CANCELS):
-                items += await self._canceller.cancel_each(waiting[start : start + MAX_CANCELS], terms)
+            for chunk in in_chunks(waiting, MAX_CANCELS):
+                items += await self._canceller.cancel_each(chunk, terms)
         for problem in (item.problem for item in items):
             if problem and problem.status == Unavailable.status:
                 raise Unavailable(f"The user was removed. {problem.detail}", code=problem.code)

@@ -21,6 +21,7 @@ from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.schedules.store import ScheduleStore, pause_overdue
 from tidings.kit.audit.store import ACTOR, record
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.reader import DatabaseReader
@@ -149,8 +150,7 @@ async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None
     """
     ids = [row["id"] for row in await database.fetch(_UNSENT, WAITING)]
     store = CancelStore(database, NotificationStates(database, recorder))
-    for start in range(0, len(ids), MAX_CANCELS):
-        some = ids[start : start + MAX_CANCELS]
+    for some in in_chunks(ids, MAX_CANCELS):
         await store.cancel(some, set(some), CANCELLING)
 
 

@@ -11,6 +11,8 @@ from tidings.kit.broker.rabbitmq.errors import errors_as_unavailable
 from tidings.kit.broker.rabbitmq.link import Link, open_link
 from tidings.kit.broker.rabbitmq.topology import Destination, Layout
 from tidings.kit.broker.rabbitmq.wire import WireMessage
+from tidings.kit.concurrency.background import TaskSet
+from tidings.kit.formats.chunks import in_chunks
 
 _WINDOW = 1000  # messages that wait for their confirms at the same time
 
@@ -24,7 +26,7 @@ class Publisher:
         self._timeout = timeout
         self._link: Link | None = None
         self._opening: asyncio.Task[Link] | None = None
-        self._closing: set[asyncio.Task[None]] = set()
+        self._closing = TaskSet()
 
     async def send(self, route: Destination, messages: Sequence[WireMessage]) -> None:
         """Publish messages, and return when the broker has all on disk.
@@ -34,8 +36,8 @@ class Publisher:
         Raises:
             BrokerUnavailable: not confirmed in time, or rejected because the queue is full.
         """
-        for start in range(0, len(messages), _WINDOW):
-            await self._publish_and_confirm(route, messages[start : start + _WINDOW])
+        for chunk in in_chunks(messages, _WINDOW):
+            await self._publish_and_confirm(route, chunk)
 
     async def inspect(self, queue: str) -> QueueCounts:
         """The broker's counts for a queue, within the time limit."""
@@ -101,9 +103,7 @@ class Publisher:
         if link is not self._link:
             return
         self._link = None
-        task = asyncio.create_task(link.close())
-        self._closing.add(task)
-        task.add_done_callback(self._closing.discard)
+        self._closing.keep_until_done(asyncio.create_task(link.close()))
 
 
 async def _publish_message(channel: Channel, route: Destination, message: WireMessage) -> None:

@@ -10,6 +10,7 @@ import msgspec
 from msgspec import Meta
 
 from tidings.kit.errors import Conflict
+from tidings.kit.formats.chunks import in_chunks
 from tidings.lab.simulator.providers.events import Event, WebhookProvider
 from tidings.lab.simulator.webhooks.sender import WebhookSender
 
@@ -95,7 +96,7 @@ class Storms:
 
     async def _deliver_events(self, events: Sequence[Event], report: StormReport) -> None:
         size = BATCH if report.provider == "sendgrid" else 1
-        batches = iter([events[start : start + size] for start in range(0, len(events), size)])
+        batches = in_chunks(events, size)
 
         async def send() -> None:
             for batch in batches:

@@ -11,6 +11,8 @@ import h2.events
 import h2.exceptions
 from hyperframe.frame import GoAwayFrame
 
+from tidings.kit.concurrency.background import TaskSet
+
 MAX_BODY_BYTES = 64 * 1024
 LINGER_SECONDS = 0.5
 GRACE_SECONDS = 60.0
@@ -54,7 +56,7 @@ class ApnsConnection(asyncio.Protocol):
             h2.config.H2Configuration(client_side=False, header_encoding="utf-8")
         )
         self._requests: dict[int, _Request] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         self._last_responded_stream = 0
         self._last: int | None = None
         self._transport: asyncio.Transport
@@ -106,8 +108,7 @@ class ApnsConnection(asyncio.Protocol):
         if self._last is not None and stream > self._last:
             return  # the client was told that later requests are ignored
         task = asyncio.get_running_loop().create_task(self._serve_request(stream, request))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.keep_until_done(task)
 
     async def _serve_request(self, stream: int, request: _Request) -> None:
         answer = await self._responder(request.headers, bytes(request.body))
