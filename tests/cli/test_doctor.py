@@ -14,7 +14,7 @@ from support.postgres import PostgresNode
 from support.servers import SERVICE_SECRET, provision
 from support.serving import service_process
 from support.stack import Stack
-from tidings.cli.doctor.tables import show_diagnosis
+from tidings.cli.doctor.commands import show_diagnosis
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity, Subject
 from tidings.kit.ids import now

@@ -1,19 +1,20 @@
 """`tidings doctor`: reads the diagnosis from the gateway, or finds out why the gateway is not responding."""
 
 import os
+from collections import Counter
+from itertools import groupby
 from pathlib import Path
 
 import click
 
-from tidings.cli.doctor.tables import exit_code, show_diagnosis
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
 from tidings.cli.options import gateway_options, json_option, run_async
-from tidings.cli.output import print_result
+from tidings.cli.output import Style, out, print_result
 from tidings.cli.target import Target, find_target
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
-from tidings.kit.diagnosis.findings import Diagnosis
+from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Severity
 from tidings.kit.diagnosis.processes import failed_start
 from tidings.kit.diagnosis.reports import process_reports
 from tidings.kit.redis.cache import open_redis
@@ -21,6 +22,14 @@ from tidings.kit.redis.servers import UNREACHABLE
 from tidings.kit.settings import CacheUrl, Settings, SettingsError, load_settings
 
 COULD_NOT_CHECK = 3
+_STYLES: dict[Severity, Style] = {
+    Severity.OK: "green",
+    Severity.UNKNOWN: "cyan",
+    Severity.WARNING: "yellow",
+    Severity.ERROR: "red",
+}
+_CODES = {Severity.OK: 0, Severity.UNKNOWN: 0, Severity.WARNING: 1, Severity.ERROR: 2}
+_WIDTH = max(map(len, Severity))
 
 
 @click.command()
@@ -46,7 +55,7 @@ async def doctor(*, as_json: bool, home: Path, url: str | None, api_key: str | N
         click.echo(f"Error: {error}", err=True)
         raise click.exceptions.Exit(COULD_NOT_CHECK) from None
     print_result(diagnosis, show_diagnosis, as_json=as_json)
-    raise click.exceptions.Exit(exit_code(diagnosis))
+    raise click.exceptions.Exit(_exit_code(diagnosis))
 
 
 async def _read_diagnosis(target: Target) -> Diagnosis:
@@ -92,3 +101,29 @@ async def _why_it_could_not_start() -> str | None:
 
 class _Cache(Settings, frozen=True, kw_only=True):
     cache_url: CacheUrl | None = None
+
+
+def _exit_code(diagnosis: Diagnosis) -> int:
+    return _CODES[diagnosis.severity]
+
+
+def show_diagnosis(diagnosis: Diagnosis) -> None:
+    """Print all findings by area, each with its remedy, and their number.
+
+    If services disagree about a subject, each finding names its service.
+    """
+    times = Counter((one.area, one.subject) for one in diagnosis.findings)
+    for area, findings in groupby(diagnosis.findings, key=lambda one: one.area):
+        out("DNS" if area is Area.DNS else area.capitalize())
+        for one in findings:
+            whose = one.processes or (one.services if times[area, one.subject] > 1 else ())
+            _show_finding(one, whose=f" ({', '.join(whose)})" if whose else "")
+        out("")
+    numbers = Counter(one.severity for one in diagnosis.findings)
+    out(", ".join(f"{numbers[severity]} {severity}" for severity in reversed(Severity) if numbers[severity]))
+
+
+def _show_finding(one: Finding, *, whose: str) -> None:
+    out(f"  {one.severity:<{_WIDTH}}  {one.subject}{whose}: {one.detail}", style=_STYLES[one.severity])
+    if one.remedy:
+        out(f"  {'':<{_WIDTH}}  {one.remedy}. See {one.docs}")

@@ -1,21 +1,34 @@
 """Logs what a process leaves unused or undone because of its settings, before any service starts."""
 
 import os
-from collections.abc import Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any
 
 import structlog
+from msgspec import structs
 
+from tidings.cli.installation.file_rules import owner_of
 from tidings.cli.installation.services import LIST_VARIABLE, listed
-from tidings.cli.installation.unused_files import unused_files
 from tidings.contracts.channels import ENABLED_BY
-from tidings.kit.secrets_folder import FOLDER_VARIABLE
-from tidings.kit.settings import LogSettings, SettingsError, load_settings
+from tidings.kit.secrets_folder import (
+    FOLDER_VARIABLE,
+    SecretFiles,
+    UnreadableFile,
+    open_folder,
+    plain_name,
+    read_value,
+)
+from tidings.kit.settings import LogSettings, Settings, SettingsError, file_names, load_settings
 from tidings.kit.telemetry.logs import configure_logging
 
 if TYPE_CHECKING:
     from tidings.kit.http.process import Service
+
+_ALIKE = 0.86
+"""How similar two names are if one has a typing error. The names of two settings differ more."""
 
 log = structlog.get_logger(__name__)
 
@@ -25,7 +38,7 @@ def warn_of_settings(process: str, services: "Sequence[Service[Any]]", unserved:
     unused: dict[str, str | None] = {}
     for service in services if os.environ.get(FOLDER_VARIABLE) else ():
         with suppress(SettingsError):  # the start reports it, with those of the other services
-            unused |= unused_files(service.name, service.load_settings(os.environ), os.environ)
+            unused |= _find_unused_files(service.name, service.load_settings(os.environ), os.environ)
     if unused or unserved:
         _set_up_log(process, services[0].name)
     for file, meant in unused.items():
@@ -54,3 +67,38 @@ def log_turned_off(service: str) -> None:
 def _set_up_log(process: str, service: str) -> None:
     settings = load_settings(LogSettings, service, os.environ)
     configure_logging(process, settings.log_level, settings.log_format)
+
+
+def _find_unused_files(service: str, settings: Settings, environ: Mapping[str, str]) -> dict[str, str | None]:
+    """Find secret files that seem meant for a service but are not read, each with its probable name."""
+    folder = open_folder(environ)
+    if folder is None:
+        return {}
+    known = file_names(type(settings), service)
+    mentioned = {
+        plain_name(word)
+        for text in _texts_that_name_files(folder, settings, environ)
+        for word in re.findall(r"[\w.-]+", text)
+    }
+    unused = {}
+    for path in folder.paths:
+        name, owner = plain_name(path.name), owner_of(path.name)
+        if name in known or name in mentioned or owner not in {service, None}:
+            continue
+        meant = next(iter(get_close_matches(name, known, cutoff=_ALIKE)), None)
+        # A shared file may be for another service, and `gateway_…` for a provider. Only typing errors count.
+        if meant or owner not in {None, "gateway"}:
+            unused[path.name] = meant
+    return unused
+
+
+def _texts_that_name_files(
+    folder: SecretFiles, settings: Settings, environ: Mapping[str, str]
+) -> Iterator[str]:
+    yield from environ.values()
+    yield from map(str, structs.astuple(settings))
+    providers_files = [str(path) for path in folder.paths if plain_name(path.name).endswith("_providers")]
+    providers_files += [path for name, path in environ.items() if name.endswith("_PROVIDERS_FILE")]
+    for path in providers_files:
+        with suppress(UnreadableFile):  # its service explains this
+            yield read_value(folder.locate(path))

@@ -13,13 +13,12 @@ from tidings.rendering.engine.sandbox import Engine, EngineError
 from tidings.rendering.faults import Fault
 from tidings.rendering.lint.date_patterns import mistaken_patterns
 from tidings.rendering.lint.empty_links import describe_empty_links
-from tidings.rendering.lint.link_variables import paths_in_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.mistakes import explain_error, find_unnoticed_mistake
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
 from tidings.rendering.lint.unnamed_zones import find_unzoned_times, line_of_unnamed_zone
-from tidings.rendering.lint.usage import find_variable_uses
+from tidings.rendering.lint.usage import find_variable_uses, paths_in_links
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
 

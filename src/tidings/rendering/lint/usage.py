@@ -4,15 +4,23 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
+from typing import Final
 
 from tidings.rendering.syntax.expressions import ITEM, VALUE, ExpressionReader, Path, VariableUse
-from tidings.rendering.syntax.tags import tag_contents
+from tidings.rendering.syntax.tags import TAGS, tag_contents
 
 Names = Mapping[str, Path | None]
 """Names that a source defines, with the path of the value; None if the source calculates the value."""
 
 _DEFAULT = re.compile(r"""\|\s*+(?:default|d)\((?!\{\}|""|'')""")
 """A default that is not empty."""
+_ATTRIBUTE_VALUE: Final = r"""=\s*+(?:"[^"]*+|'[^']*+|[^\s>]*+)"""
+_ADDRESS: Final = re.compile(
+    rf"""\b(?:src|background){_ATTRIBUTE_VALUE}|\bhref=["']?(?:mailto|tel):"""  # these are skipped
+    rf"|(?P<link>\bhref\s?{_ATTRIBUTE_VALUE}"
+    r"""|(?:://|(?<=\0)/[a-z#]|(?<=\0)\?\w)[^\s<>"]*+)""",  # in a text, also after `{{ site }}`
+    re.IGNORECASE,
+)
 
 
 def find_variable_uses(source: str) -> list[VariableUse]:
@@ -135,3 +143,10 @@ class _NameBindings:
             self._bind_names(block.after or {} if block.has_else else {})
         else:
             block.has_else = word == "else"
+
+
+def paths_in_links(source: str) -> set[Path]:
+    """The paths of the values in the links of HTML or plain text. The source must compile."""
+    masked = TAGS.sub(lambda tag: "\0" * len(tag[0]), source)
+    inside = {at for found in _ADDRESS.finditer(masked) for at in range(*found.span("link"))}
+    return {use.path for use in find_variable_uses(source) if use.printed_at in inside}

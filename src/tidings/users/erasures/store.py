@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from itertools import chain
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from asyncpg import Record
 
@@ -23,7 +23,6 @@ from tidings.users.erasures.address_store import (
     find_own_addresses,
     remove_former_addresses,
 )
-from tidings.users.erasures.filters import remove_from_filters
 from tidings.users.locks import IN_ORDER, lock_users
 from tidings.users.merged_ids import NAMED_ROW, remaining_id
 from tidings.users.older_calls.pairs import paired_with, related_to
@@ -52,6 +51,12 @@ _COPY_MUTES = """
 _PRESENT = f"select id from users where id = {remaining_id('$1')} and erased_at is null"
 _MERGED = "select id from users where merged_into = any($1) order by id"
 _CLEAR_EXTERNAL_IDS = "update users set external_id = null, updated_at = now() where id = any($1)"
+_EXTERNAL_ID = "select external_id from users where id = $1"
+_FILTERS_WITH_ID = """
+    select id, filter from audiences where strpos(filter::text, to_json($1::text)::text) > 0
+    order by id for update
+"""
+_CHANGE_FILTER = "update audiences set filter = $2 where id = $1"
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,7 +215,7 @@ class Eraser:
         merged_ids = await _find_merged_ids(connection, user_ids)
         pairs = {one: await paired_with(connection, one) for one in user_ids}
         for one in (*user_ids, *merged_ids):
-            await remove_from_filters(connection, one)
+            await _remove_from_filters(connection, one)
             await record(connection, actor, "user.erased", str(one))
         await remember_erased_addresses(connection, user_ids, self.opt_outs.keys)
         for one in user_ids:
@@ -280,3 +285,28 @@ async def _find_by_id_or_address(connection: Connection, text: str) -> set[UUID]
 
 async def _find_merged_ids(connection: Connection, user_ids: Sequence[UUID]) -> list[UUID]:
     return [row["id"] for row in await connection.fetch(_MERGED, user_ids)]
+
+
+async def _remove_from_filters(connection: Connection, user_id: UUID) -> None:
+    """Replace the user's external id in the filters of audiences with an unused one, so they stay valid."""
+    external_id = await connection.fetchval(_EXTERNAL_ID, user_id)
+    if external_id is None:
+        return
+    unused = f"erased-{uuid4().hex}"
+    for row in await connection.fetch(_FILTERS_WITH_ID, external_id):
+        await connection.execute(
+            _CHANGE_FILTER, row["id"], _replace_external_id(row["filter"], external_id, unused)
+        )
+
+
+def _replace_external_id(part: object, old: str, new: str, *, is_value: bool = False) -> object:
+    match part:
+        case dict():
+            compares = part.get("field") == "external_id"
+            return {
+                name: _replace_external_id(one, old, new, is_value=compares and name != "field")
+                for name, one in part.items()
+            }
+        case list():
+            return [_replace_external_id(one, old, new, is_value=is_value) for one in part]
+    return new if is_value and part == old else part

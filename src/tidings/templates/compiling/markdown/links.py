@@ -1,4 +1,7 @@
-"""Addresses in Markdown: bare ones become links, and no value can make a link run a script."""
+"""Addresses in Markdown: bare ones become links, and no value can make a link run a script.
+
+Values in an address are encoded, so that `ann+news@example.com` or `Tea & Co` arrive unchanged.
+"""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -9,8 +12,7 @@ from markdown_it.common.normalize_url import normalizeLink
 from markdown_it.token import Token
 
 from tidings.rendering.lint.source import PREFERENCE_LINKS
-from tidings.rendering.syntax.tags import TAGS
-from tidings.templates.compiling.markdown.encoding import expression_in, with_encoded_values
+from tidings.rendering.syntax.tags import TAGS, Statement
 from tidings.templates.compiling.tags import Tokens
 
 _BARE: Final = re.compile(r"(?<![\w@/.])(?:https?://|www\.)\w[^\s<>\"“”„«»⸨]*+", re.IGNORECASE)
@@ -19,6 +21,8 @@ _OPENING: Final = {")": "(", "]": "["}
 _SCHEME_OR_PATH: Final = re.compile(r"[a-z][a-z\d+-]*+:|[/#?]", re.IGNORECASE)
 _MAILBOX: Final = re.compile(r"[^\s@/:]++@[^\s@/:]++")
 _SCHEMES_OF_VALUES: Final = "['http', 'https', 'mailto', 'tel']"
+_END_OF_HOST: Final = re.compile(r"[?#]|(?<![:/])/")
+_DECIDED_BY_AUTHOR: Final = re.compile(r"\|\s*+(?:urlencode|safe)\b")
 
 
 def bare_addresses(text: str) -> Iterator[tuple[int, int]]:
@@ -57,7 +61,7 @@ def with_encoded_labels(inline: Iterable[Token], tokens: Tokens) -> Iterator[Tok
     target = None
     for token in inline:
         if token.type == "text" and tokens.restore(token.content) == target:
-            token.content = with_encoded_values(token.content, tokens)
+            token.content = _with_encoded_values(token.content, tokens)
         target = tokens.restore(str(token.attrs["href"])) if token.type == "link_open" else None
         yield token
 
@@ -68,7 +72,7 @@ def safe_target(hidden: str, tokens: Tokens) -> str:
     A target without a scheme gets `https://`. So does a value at its start, unless that begins with one of
     a few harmless schemes. The check is written in the template language, which every worker knows.
     """
-    hidden = with_encoded_values(hidden.replace("⸨", "").replace("⸩", ""), tokens)
+    hidden = _with_encoded_values(hidden.replace("⸨", "").replace("⸩", ""), tokens)
     pieces = TAGS.split(tokens.restore(escape(normalizeLink(hidden))))
     target = "".join(piece if at % 2 else piece.replace(" ", "%20") for at, piece in enumerate(pieces))
     if pieces[0] or not target:
@@ -77,9 +81,47 @@ def safe_target(hidden: str, tokens: Tokens) -> str:
         return f"mailto:{target}" if _MAILBOX.fullmatch(hidden) else f"https://{target}"
     if not pieces[1].startswith("{{"):  # a condition decides how it begins
         return f"{{% set _target %}}{target}{{% endset %}}{_scheme_for('_target')}{{{{ _target }}}}"
-    value = expression_in(pieces[1]).replace("\n", " ")
+    value = _expression_in(pieces[1]).replace("\n", " ")
     return target if value in PREFERENCE_LINKS else _scheme_for(value) + target
 
 
 def _scheme_for(value: str) -> str:
     return f"{{{{ '' if ({value})|string|lower|split(':')|first in {_SCHEMES_OF_VALUES} else 'https://' }}}}"
+
+
+def _expression_in(tag: str) -> str:
+    """The expression in a tag, such as `name` in `{{ name }}`."""
+    return tag[2:-2].removeprefix("-").removeprefix("+").removesuffix("-").removesuffix("+").strip()
+
+
+def _with_encoded_values(hidden: str, tokens: Tokens) -> str:
+    """An address whose tags are hidden, with `urlencode` for each value in its path, query or fragment."""
+    pieces: list[str] = []
+    is_after_host = False
+    before_conditions: list[bool] = []
+    at = 0
+    for found in tokens.pattern.finditer(hidden):
+        is_after_host = is_after_host or bool(_END_OF_HOST.search(hidden, at, found.start()))
+        tag = tokens.tag(found)
+        word = Statement(tag).word if tag.startswith("{%") else ""
+        if word in {"if", "for"}:
+            before_conditions.append(is_after_host)
+        elif word in {"elif", "else"} and before_conditions:
+            is_after_host = before_conditions[-1]
+        elif word in {"endif", "endfor"} and before_conditions:
+            before_conditions.pop()
+        is_value = is_after_host and tag.startswith("{{")
+        pieces += [
+            hidden[at : found.start()],
+            tokens.hide(_add_urlencode_filter(tag)) if is_value else found[0],
+        ]
+        at = found.end()
+    return "".join([*pieces, hidden[at:]])
+
+
+def _add_urlencode_filter(tag: str) -> str:
+    """Without `string`, a missing value would be no error, and the link would silently lack it."""
+    value = _expression_in(tag)
+    if value in PREFERENCE_LINKS or _DECIDED_BY_AUTHOR.search(value):
+        return tag
+    return f"{{{{ ({value})|string|urlencode }}}}"
