@@ -115,7 +115,9 @@ class AsyncTidings:
 
         Your own content needs a `category`: see `Options`.
         """
-        return await self._send({"to": to, "template": template, "variables": variables, **options})
+        return await self._send_notification(
+            {"to": to, "template": template, "variables": variables, **options}
+        )
 
     async def send_to_followers(
         self,
@@ -127,7 +129,7 @@ class AsyncTidings:
     ) -> Accepted:
         """Notify the followers of a topic, except the `actor` and those who have muted it."""
         fields = {"template": template, "variables": variables, **options}
-        return await self._send(for_followers(topic, fields))
+        return await self._send_notification(for_followers(topic, fields))
 
     async def send_many(
         self,
@@ -152,11 +154,13 @@ class AsyncTidings:
 
     async def read(self, notification_id: UUID | str) -> Notification:
         """What became of a notification."""
-        return await self._call(Notification, "GET", f"/v1/notifications/{_in_path(notification_id)}")
+        return await self._call_api(Notification, "GET", f"/v1/notifications/{_in_path(notification_id)}")
 
     async def find(self, **filters: object) -> Notifications:
         """A page of notifications, newest first, by the API's filters, such as `topic` or `digest_id`."""
-        return await self._call(Notifications, "GET", f"/v1/notifications{_query(**as_filters(filters))}")
+        return await self._call_api(
+            Notifications, "GET", f"/v1/notifications{_encode_query(**as_filters(filters))}"
+        )
 
     async def wait(self, notification_id: UUID | str, *, seconds: float = 60.0) -> Notification:
         """A notification once it is `settled`, or as it is after so many seconds."""
@@ -173,7 +177,7 @@ class AsyncTidings:
     ) -> CancelledNotification:
         """Cancel a notification: when this returns, it is never sent. `already_sending` is a refusal."""
         path = f"/v1/notifications/{_in_path(notification_id)}/cancel"
-        return await self._call(CancelledNotification, "POST", path, {"reason": reason})
+        return await self._call_api(CancelledNotification, "POST", path, {"reason": reason})
 
     async def cancel_many(self, **which: object) -> Cancels:
         """Cancel up to 1,000 notifications: by `request_ids`, by `group_id`, or by `filter={"topic": …}`.
@@ -184,7 +188,7 @@ class AsyncTidings:
         """
         if isinstance(filters := which.get("filter"), Mapping):
             which["filter"] = as_filters(filters, cancels=True)
-        return await self._call(Cancels, "POST", "/v1/notifications/cancel", which)
+        return await self._call_api(Cancels, "POST", "/v1/notifications/cancel", which)
 
     async def change_followers(
         self, topic: str, *, add: Iterable[UserName] = (), remove: Iterable[UserName] = ()
@@ -194,57 +198,59 @@ class AsyncTidings:
         Store new users with `identify` first: unknown ids are not added, but logged and listed in `unknown`.
         Notifications about the topic that wait for a user in `remove` are cancelled. Mutes stay.
         """
-        fields = {"add": _ids(add), "remove": _ids(remove)}
+        fields = {"add": _as_ids(add), "remove": _as_ids(remove)}
         path = f"/v1/topics/{_in_path(topic)}/followers"
-        changed = await self._call(ChangedFollowers, "POST", path, fields)
+        changed = await self._call_api(ChangedFollowers, "POST", path, fields)
         log_unknown(changed, fields["add"], "followers of a topic")
         return changed
 
     async def followers(self, topic: str, *, cursor: str | None = None) -> Followers:
         """A page of the users who follow a topic."""
-        path = f"/v1/topics/{_in_path(topic)}/followers{_query(cursor=cursor)}"
-        return await self._call(Followers, "GET", path)
+        path = f"/v1/topics/{_in_path(topic)}/followers{_encode_query(cursor=cursor)}"
+        return await self._call_api(Followers, "GET", path)
 
     async def followed(
         self, user_id: UserName, topic: str | None = None, *, cursor: str | None = None
     ) -> FollowedTopics:
         """A page of the topics that a user follows. `topic` selects one, or those with a prefix."""
-        path = f"{await self._path_of(user_id)}/topics{_query(topic=topic, cursor=cursor)}"
-        return await self._call(FollowedTopics, "GET", path)
+        path = f"{await self._path_of(user_id)}/topics{_encode_query(topic=topic, cursor=cursor)}"
+        return await self._call_api(FollowedTopics, "GET", path)
 
     async def unfollow(self, user_id: UserName, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
         path = f"{await self._path_of(user_id)}/topics?topic={_in_path(topic)}"
-        return await self._call(ChangedFollowers, "DELETE", path)
+        return await self._call_api(ChangedFollowers, "DELETE", path)
 
     async def mute(
         self, user_id: UserName, topic: str, *, category: str | None = None, channel: Channel | None = None
     ) -> None:
         """Send a user nothing about a topic or a prefix. `category` and `channel` narrow the mute."""
         fields = {"add": [{"topic": topic, "category": category, "channel": channel}]}
-        await self._call(object, "POST", f"{await self._path_of(user_id)}/mutes", fields)
+        await self._call_api(object, "POST", f"{await self._path_of(user_id)}/mutes", fields)
 
     async def unmute(
         self, user_id: UserName, topic: str, *, category: str | None = None, channel: Channel | None = None
     ) -> None:
         """Remove the mute with these arguments."""
         fields = {"remove": [{"topic": topic, "category": category, "channel": channel}]}
-        await self._call(object, "POST", f"{await self._path_of(user_id)}/mutes", fields)
+        await self._call_api(object, "POST", f"{await self._path_of(user_id)}/mutes", fields)
 
     async def mutes(self, user_id: UserName, *, cursor: str | None = None) -> Mutes:
         """A page of a user's mutes."""
-        return await self._call(Mutes, "GET", f"{await self._path_of(user_id)}/mutes{_query(cursor=cursor)}")
+        return await self._call_api(
+            Mutes, "GET", f"{await self._path_of(user_id)}/mutes{_encode_query(cursor=cursor)}"
+        )
 
     async def put_category(
         self, category_id: str, name: str, *, digest: Digest | None = None, **details: object
     ) -> None:
         """Store or replace a category. `details` are its other fields, such as `required`."""
         fields = {"name": name, **({} if digest is None else {"digest": digest}), **details}
-        await self._call(object, "PUT", f"/v1/categories/{_in_path(category_id)}", fields)
+        await self._call_api(object, "PUT", f"/v1/categories/{_in_path(category_id)}", fields)
 
     async def preferences(self, user_id: UserName) -> Preferences:
         """A user's choices and opt-outs."""
-        return await self._call(Preferences, "GET", f"{await self._path_of(user_id)}/preferences")
+        return await self._call_api(Preferences, "GET", f"{await self._path_of(user_id)}/preferences")
 
     async def choose(self, user: UserName, **changes: Unpack[PreferenceChanges]) -> Preferences:
         """Save the choices that a user has made on your settings page. Other preferences do not change.
@@ -264,8 +270,8 @@ class AsyncTidings:
 
         Without `by="recipient"`, this stores no opt-out and removes none.
         """
-        path = f"{await self._path_of(user_id)}/preferences{_query(by=by)}"
-        return await self._call(Preferences, "PATCH", path, changes)
+        path = f"{await self._path_of(user_id)}/preferences{_encode_query(by=by)}"
+        return await self._call_api(Preferences, "PATCH", path, changes)
 
     async def set_frequency(self, user_id: UserName, category: str, every: Frequency | None) -> None:
         """Choose how often a user gets the digest of a category. None selects the category's default."""
@@ -288,24 +294,26 @@ class AsyncTidings:
         """
         fields = as_broadcast({"template": template, "variables": variables, **options})
         body = {"request_id": request_id, "audience": audience, **fields}
-        return await self._call(Broadcast, "POST", "/v1/broadcasts", body)
+        return await self._call_api(Broadcast, "POST", "/v1/broadcasts", body)
 
     async def read_broadcast(self, broadcast_id: UUID | str) -> Broadcast:
         """A broadcast with its progress."""
-        return await self._call(Broadcast, "GET", f"/v1/broadcasts/{_in_path(broadcast_id)}")
+        return await self._call_api(Broadcast, "GET", f"/v1/broadcasts/{_in_path(broadcast_id)}")
 
     async def pause_broadcast(self, broadcast_id: UUID | str) -> Broadcast:
         """Pause a broadcast. After a few seconds, it sends nothing until you resume it."""
-        return await self._call(Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/pause")
+        return await self._call_api(Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/pause")
 
     async def resume_broadcast(self, broadcast_id: UUID | str, *, newest_template: bool = False) -> Broadcast:
         """Continue a paused broadcast; with `newest_template`, in the newest version of its template."""
-        query = _query(newest_template="true" if newest_template else None)
-        return await self._call(Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/resume{query}")
+        query = _encode_query(newest_template="true" if newest_template else None)
+        return await self._call_api(
+            Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/resume{query}"
+        )
 
     async def stop_broadcast(self, broadcast_id: UUID | str) -> Broadcast:
         """Stop a broadcast permanently."""
-        return await self._call(Broadcast, "DELETE", f"/v1/broadcasts/{_in_path(broadcast_id)}")
+        return await self._call_api(Broadcast, "DELETE", f"/v1/broadcasts/{_in_path(broadcast_id)}")
 
     async def identify(self, external_id: UserName, **changes: Unpack[UserChanges]) -> IdentifiedUser:
         """Create or change the account with your own id. Details that you leave out do not change.
@@ -317,7 +325,7 @@ class AsyncTidings:
         with only the new address as `to`, and call this once it is confirmed.
         """
         body = as_identification(external_id, changes)
-        user = await self._call(IdentifiedUser, "POST", "/v1/users/identify", body)
+        user = await self._call_api(IdentifiedUser, "POST", "/v1/users/identify", body)
         for guest in user.unmerged_guests:
             if guest.reason == "merge_off":  # the caller has asked for this
                 continue
@@ -338,7 +346,9 @@ class AsyncTidings:
         list with `put_audience` first.
         """
         path = f"/v1/audiences/{_in_path(audience)}/subscribe"
-        subscription = await self._call(Subscription, "POST", path, as_subscription(to, category, channel))
+        subscription = await self._call_api(
+            Subscription, "POST", path, as_subscription(to, category, channel)
+        )
         if obstacle := subscription.obstacle:
             _log.warning(
                 "The user %s has subscribed to %s, but gets nothing (%s): %s",
@@ -354,17 +364,17 @@ class AsyncTidings:
     ) -> Subscription:
         """Remove a person from a list, by address or id, and store an opt-out for its category."""
         path = f"/v1/audiences/{_in_path(audience)}/unsubscribe"
-        return await self._call(Subscription, "POST", path, as_subscription(to, category, channel))
+        return await self._call_api(Subscription, "POST", path, as_subscription(to, category, channel))
 
     async def merge(self, user: UserName, *, from_user: UserName, dry_run: bool = False) -> MergeResult:
         """Merge `from_user` into `user`, whose details win. This cannot be undone: `dry_run` previews it."""
         body = {"from": as_user_id(from_user)}
         path = f"{await self._path_of(as_user_id(user))}/merge"
-        return await self._call(MergeResult, "POST", f"{path}/dry-run" if dry_run else path, body)
+        return await self._call_api(MergeResult, "POST", f"{path}/dry-run" if dry_run else path, body)
 
     async def export_user(self, user: UserName) -> dict[str, Any]:
         """All data about a person, ready for JSON. It has their notifications if your key can read those."""
-        return await self._call(dict[str, Any], "GET", f"{await self._path_of(as_user_id(user))}/export")
+        return await self._call_api(dict[str, Any], "GET", f"{await self._path_of(as_user_id(user))}/export")
 
     async def erase(
         self,
@@ -379,15 +389,15 @@ class AsyncTidings:
         waits for that notification for up to an hour.
         """
         body = as_erasure(external_id, addresses, after)
-        return await self._call(ErasureResult, "POST", "/v1/users/erase", body, once=True)
+        return await self._call_api(ErasureResult, "POST", "/v1/users/erase", body, once=True)
 
     async def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
         """Older call: use `identify`. This one stores a user, and clears the details that you leave out."""
-        return await self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
+        return await self._call_api(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
 
     async def find_user(self, external_id: UserName) -> User | None:
         """The user with this id from your own system, if there is one."""
-        found = await self._call(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
+        found = await self._call_api(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
         return next(iter(found.users), None)
 
     async def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
@@ -396,8 +406,8 @@ class AsyncTidings:
         This one erases one user, and with `include_paired` the users in `paired_with`. It returns the ids of
         users who remain and may be the same person (docs/reference/older-user-calls.md#pairs).
         """
-        query = _query(include_paired="true" if include_paired else None)
-        return await self._call(RELATED, "DELETE", await self._path_of(user_id, by_id=True) + query)
+        query = _encode_query(include_paired="true" if include_paired else None)
+        return await self._call_api(RELATED, "DELETE", await self._path_of(user_id, by_id=True) + query)
 
     async def add_device(
         self, user_id: UserName, provider: str, token: str | None = None, **details: object
@@ -408,12 +418,14 @@ class AsyncTidings:
         causes the error `outdated_sign_in`.
         """
         fields = {"provider": provider, "token": token, **details}
-        return await self._call(Device, "POST", f"{await self._path_of(user_id, by_id=True)}/tokens", fields)
+        return await self._call_api(
+            Device, "POST", f"{await self._path_of(user_id, by_id=True)}/tokens", fields
+        )
 
     async def remove_device(self, user_id: UserName, device_id: UUID | str) -> None:
         """Remove a device by its token or its id, as at sign-out. Removing it twice is not an error."""
         path = f"{await self._path_of(user_id, by_id=True)}/tokens/{_in_path(device_id)}"
-        await self._call(type(None), "DELETE", path)
+        await self._call_api(type(None), "DELETE", path)
 
     async def add_destination(
         self,
@@ -432,19 +444,19 @@ class AsyncTidings:
         The provider `webhook` signs with `secret`. Without one, the response contains a new one.
         """
         fields = {"provider": provider, "address": address, "name": name, "secret": secret}
-        query = _query(replace="true" if replace else None)
+        query = _encode_query(replace="true" if replace else None)
         path = f"{await self._path_of(user)}/destinations{query}"
-        return await self._call(Destination, "POST", path, fields, once=True)
+        return await self._call_api(Destination, "POST", path, fields, once=True)
 
     async def destinations(self, user: UserName) -> list[Destination]:
         """A user's chat destinations, without their addresses."""
         path = f"{await self._path_of(user)}/destinations"
-        return (await self._call(Destinations, "GET", path)).destinations
+        return (await self._call_api(Destinations, "GET", path)).destinations
 
     async def remove_destination(self, user: UserName, destination_id: UUID | str) -> None:
         """Remove a chat destination from this user. Removing it twice is not an error."""
         path = f"{await self._path_of(user)}/destinations/{_in_path(destination_id)}"
-        await self._call(type(None), "DELETE", path)
+        await self._call_api(type(None), "DELETE", path)
 
     async def inbox_token(
         self, external_id: UserName, *, seconds: int = 900, preferences: bool = False
@@ -454,12 +466,12 @@ class AsyncTidings:
         With `preferences`, it also opens the preferences of that user.
         """
         fields = {"recipient": as_id(external_id), "seconds": seconds, "preferences": preferences}
-        return await self._call(dict[str, Any], "POST", "/v1/tokens", fields)
+        return await self._call_api(dict[str, Any], "POST", "/v1/tokens", fields)
 
     async def find_senders(self, address: str) -> list[Sender]:
         """The senders with this address that the API key can use."""
         path = f"/v1/senders?address={_in_path(address)}"
-        return (await self._call(Senders, "GET", path)).senders
+        return (await self._call_api(Senders, "GET", path)).senders
 
     async def put_audience(
         self,
@@ -476,7 +488,7 @@ class AsyncTidings:
         fields = {"name": name, **({} if filter is None else {"filter": with_numbers(filter)})}
         if category is not None:
             fields["category"] = category
-        return await self._call(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
+        return await self._call_api(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
 
     async def change_members(
         self, audience_id: str, *, add: Iterable[UserName] = (), remove: Iterable[UserName] = ()
@@ -486,9 +498,9 @@ class AsyncTidings:
         Opt-outs do not change. For a person's own choice, use `subscribe` and `unsubscribe`. Unknown ids are
         not added, but logged and listed in `unknown`.
         """
-        fields = {"add": _ids(add), "remove": _ids(remove)}
+        fields = {"add": _as_ids(add), "remove": _as_ids(remove)}
         path = f"/v1/audiences/{_in_path(audience_id)}/members"
-        changed = await self._call(ChangedMembers, "POST", path, fields)
+        changed = await self._call_api(ChangedMembers, "POST", path, fields)
         log_unknown(changed, fields["add"], "members of a list")
         return changed
 
@@ -502,7 +514,7 @@ class AsyncTidings:
         secret = secret or read_secret("TIDINGS_CALLBACK_SECRET")
         fields = {"url": url, "events": events, "secret": secret}
         path = f"/v1/callback-endpoints/named/{_in_path(name)}"
-        return await self._call(CallbackEndpoint, "PUT", path, fields, once=True)
+        return await self._call_api(CallbackEndpoint, "PUT", path, fields, once=True)
 
     async def call(
         self,
@@ -519,7 +531,7 @@ class AsyncTidings:
         bytes or the text of a file as its `body`, and returns a list with the lines of the response.
         """
         request = build_request(operation, path or {}, query or {}, body)
-        return await self._call(
+        return await self._call_api(
             object, request.method, request.url, request.body, once=request.takes_key, headers=headers
         )
 
@@ -546,10 +558,10 @@ class AsyncTidings:
             user = found.id
         return f"/v1/users/{_in_path(user)}"
 
-    async def _send(self, fields: Mapping[str, Any]) -> Accepted:
+    async def _send_notification(self, fields: Mapping[str, Any]) -> Accepted:
         body = as_notification(fields, {})
         # With a key in the header, the gateway would take `request_id` as a name only.
-        post = partial(self._call, Accepted, "POST", "/v1/notifications", once="request_id" not in body)
+        post = partial(self._call_api, Accepted, "POST", "/v1/notifications", once="request_id" not in body)
         with explaining_duplicates([body]):
             try:
                 return await post(body)
@@ -561,12 +573,12 @@ class AsyncTidings:
     async def _send_batch(self, batch: BatchRequest) -> Batch:
         if batch.is_all_refused:
             return Batch(accepted=0, refused=0, items=[])
-        post = partial(self._call, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
+        post = partial(self._call_api, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
         with explaining_duplicates(batch.requests):
             response = await post()
             return await post() if batch.add_channels(response) else response
 
-    async def _call(
+    async def _call_api(
         self,
         kind: type[T],
         method: str,
@@ -607,12 +619,12 @@ class AsyncTidings:
         return AsyncConnections()
 
 
-def _ids(users: Iterable[UserName]) -> list[str]:
+def _as_ids(users: Iterable[UserName]) -> list[str]:
     # A single id is also an iterable: of its letters.
     return [as_id(users)] if isinstance(users, UUID | str | int | Mapping) else [as_id(one) for one in users]
 
 
-def _query(**parameters: object) -> str:
+def _encode_query(**parameters: object) -> str:
     given = {name: value for name, value in parameters.items() if value is not None}
     return f"?{urlencode(given, doseq=True, errors='replace')}" if given else ""
 

@@ -27,7 +27,7 @@ class BatchRequest:
     def __init__(
         self, notifications: Iterable[Mapping[str, Any]], defaults: Mapping[str, Any], *, all_or_nothing: bool
     ) -> None:
-        shared = _shared(defaults)
+        shared = _convert_defaults(defaults)
         as_json(shared)
         self._shared = shared
         self._items: list[dict[str, Any]] = []
@@ -35,7 +35,7 @@ class BatchRequest:
         self._refused: list[Sent] = []
         for index, own in enumerate(notifications):
             try:
-                self._items.append(_item(own, defaults, shared))
+                self._items.append(_build_item(own, defaults, shared))
             except Refused as error:
                 if all_or_nothing:
                     raise of_whole_batch(index, error) from error
@@ -91,7 +91,7 @@ def _warn_of_removed_restrictions(items: list[dict[str, Any]]) -> None:
             )
 
 
-def _shared(defaults: Mapping[str, Any]) -> dict[str, Any]:
+def _convert_defaults(defaults: Mapping[str, Any]) -> dict[str, Any]:
     """The defaults as fields of the API. Each notification has its own channel, or none."""
     shared = as_request(defaults)
     shared.pop("channel", None)
@@ -101,7 +101,7 @@ def _shared(defaults: Mapping[str, Any]) -> dict[str, Any]:
     return shared
 
 
-def _item(own: object, defaults: Mapping[str, Any], shared: Mapping[str, Any]) -> dict[str, Any]:
+def _build_item(own: object, defaults: Mapping[str, Any], shared: Mapping[str, Any]) -> dict[str, Any]:
     """The fields that give the whole notification when the gateway merges them with `shared`."""
     if not isinstance(own, Mapping):
         raise invalid(f"A notification must be a mapping, and not {type(own).__name__}")

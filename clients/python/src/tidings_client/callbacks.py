@@ -46,11 +46,11 @@ def verify_callback(body: bytes, headers: Mapping[str, str], secret: str | None 
     expected = b"v1," + b64encode(mac)
     signatures = given.get("webhook-signature", "").encode().split()
     if not any(hmac.compare_digest(expected, one) for one in signatures):
-        raise _invalid("Tidings did not sign this with the endpoint's secret")
+        raise _build_signature_error("Tidings did not sign this with the endpoint's secret")
     if abs(time.time() - int(timestamp)) > TOLERANCE_SECONDS:
-        raise _invalid("It was signed more than five minutes ago, or this clock is wrong")
+        raise _build_signature_error("It was signed more than five minutes ago, or this clock is wrong")
     return msgspec.structs.replace(msgspec.json.decode(body, type=Event), id=event_id)
 
 
-def _invalid(message: str) -> Refused:
+def _build_signature_error(message: str) -> Refused:
     return Refused(Problem(code="invalid_signature", detail=message))

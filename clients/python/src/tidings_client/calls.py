@@ -91,11 +91,14 @@ def _with_written_at(body: object, at: datetime) -> object:
     """
     match body:
         case {"notifications": [*items], **rest}:
-            return {**rest, "notifications": [_stamped(one, rest.get("defaults"), at) for one in items]}
-    return _stamped(body, None, at)
+            return {
+                **rest,
+                "notifications": [_add_written_at(one, rest.get("defaults"), at) for one in items],
+            }
+    return _add_written_at(body, None, at)
 
 
-def _stamped(request: object, defaults: object, at: datetime) -> object:
+def _add_written_at(request: object, defaults: object, at: datetime) -> object:
     if not isinstance(request, Mapping):
         return request
     whole = {**defaults, **request} if isinstance(defaults, Mapping) else request
@@ -122,7 +125,7 @@ def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             message = f"Something else than a gateway of Tidings answers at this URL: {error}"
             raise Unavailable(Problem(code="unreadable_answer", detail=message)) from error
-    problem = _problem(answer)
+    problem = _read_problem(answer)
     if answer.status == 404 and target.url.endswith("/v1"):  # noqa: PLR2004 - not found
         message = f"{problem.detail}. Remove /v1 from the end of the gateway's URL"
         problem = msgspec.structs.replace(problem, detail=message)
@@ -132,7 +135,7 @@ def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
     raise Refused(problem)
 
 
-def _problem(answer: Answer) -> Problem:
+def _read_problem(answer: Answer) -> Problem:
     try:
         return msgspec.json.decode(answer.body, type=Problem)
     except (msgspec.DecodeError, UnicodeDecodeError):

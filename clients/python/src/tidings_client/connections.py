@@ -38,16 +38,16 @@ class Connections:
             Unavailable: `no_answer`.
         """
         try:
-            response = self._pool().request(
+            response = self._get_pool().request(
                 call.method,
                 call.url,
                 headers=list(call.headers.items()),
                 content=call.body,
-                extensions={"timeout": _limits(seconds)},
+                extensions={"timeout": _build_timeouts(seconds)},
             )
         except _FAILURES as error:
             raise _no_answer(error) from error
-        return _answer(response)
+        return _read_response(response)
 
     def sleep(self, seconds: float) -> None:
         """Wait."""
@@ -57,7 +57,7 @@ class Connections:
         """Close those of this process. The next call opens new ones."""
         _close_own(self._pools)
 
-    def _pool(self) -> httpcore2.ConnectionPool:
+    def _get_pool(self) -> httpcore2.ConnectionPool:
         # No lock, which a fork could copy while it is held: `setdefault` is atomic.
         process = os.getpid()
         return self._pools.get(process) or self._pools.setdefault(
@@ -78,16 +78,16 @@ class AsyncConnections:
             Unavailable: `no_answer`.
         """
         try:
-            response = await self._pool().request(
+            response = await self._get_pool().request(
                 call.method,
                 call.url,
                 headers=list(call.headers.items()),
                 content=call.body,
-                extensions={"timeout": _limits(seconds)},
+                extensions={"timeout": _build_timeouts(seconds)},
             )
         except _FAILURES as error:
             raise _no_answer(error) from error
-        return _answer(response)
+        return _read_response(response)
 
     async def sleep(self, seconds: float) -> None:
         """Wait."""
@@ -98,7 +98,7 @@ class AsyncConnections:
         if pool := self._pools.pop(asyncio.get_running_loop(), None):
             await pool.aclose()
 
-    def _pool(self) -> httpcore2.AsyncConnectionPool:
+    def _get_pool(self) -> httpcore2.AsyncConnectionPool:
         loop = asyncio.get_running_loop()
         if pool := self._pools.get(loop):
             return pool
@@ -115,11 +115,11 @@ def _close_own(pools: dict[int, httpcore2.ConnectionPool]) -> None:
         pool.close()
 
 
-def _limits(seconds: float) -> dict[str, float]:
+def _build_timeouts(seconds: float) -> dict[str, float]:
     return {"connect": min(seconds, CONNECT_SECONDS), "read": seconds, "write": seconds, "pool": seconds}
 
 
-def _answer(response: httpcore2.Response) -> Answer:
+def _read_response(response: httpcore2.Response) -> Answer:
     headers = {name.lower().decode(): value.decode("latin-1") for name, value in response.headers}
     return Answer(response.status, headers, response.content)
 

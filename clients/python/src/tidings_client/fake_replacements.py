@@ -41,7 +41,7 @@ class FakeReplacements:
         return {
             name: {field: one.notification[field] for field in ("id", "accepted_at")} | {"status": "accepted"}
             for one in self._latest
-            if one.is_same(_compared(request)) and one.notification["status"] != "cancelled"
+            if one.is_same(_normalise_request(request)) and one.notification["status"] != "cancelled"
             for name in one.names
         }
 
@@ -57,7 +57,7 @@ class FakeReplacements:
                 if one.is_waiting and not one.names:
                     one.notification["status"] = "cancelled"
                     replaced.append(one.notification["id"])
-        self._latest.append(_Latest(_compared(request), set(names), notification))
+        self._latest.append(_Latest(_normalise_request(request), set(names), notification))
         return replaced
 
     def cancel(self, key: str) -> dict[str, Any]:
@@ -71,7 +71,7 @@ class FakeReplacements:
         return [one for one in self._latest if one.request["replace_key"] == key]
 
 
-def _compared(request: Mapping[str, Any]) -> dict[str, Any]:
+def _normalise_request(request: Mapping[str, Any]) -> dict[str, Any]:
     return {
         name: msgspec.convert(value, datetime) if value and name in {"send_at", "expires_at"} else value
         for name, value in request.items()

@@ -47,16 +47,18 @@ class FakeTemplates:
                 f"There is no template {name!r} in {self._file}. If the server has it, run `tidings "
                 "templates pull`. If you have just added its files, run `tidings templates lint`"
             )
-            raise _refused(message, [Fault("$.template_id", message)], code="unknown_template")
+            raise _build_error(message, [Fault("$.template_id", message)], code="unknown_template")
         channels = _named_channels(request) or dict.fromkeys(template.default_channels, "$.channel")
         for channel, field in channels.items():
             if channel not in template.variables:
                 message = f"The template {name} has no {channel} form"
-                raise _refused(message, [Fault(field, message)], code="template_lacks_channel")
+                raise _build_error(message, [Fault(field, message)], code="template_lacks_channel")
         given = request.get("variables") or {}
         printed = (variable for channel in channels for variable in template.variables[channel])
-        _require(printed, given, f"The template {name}", code="missing_variable")
-        _require(template.required_by_schema, given, f"The schema of {name}", code="invalid_variables")
+        _require_variables(printed, given, f"The template {name}", code="missing_variable")
+        _require_variables(
+            template.required_by_schema, given, f"The schema of {name}", code="invalid_variables"
+        )
 
 
 def _named_channels(request: Mapping[str, Any]) -> dict[str, str]:
@@ -69,12 +71,12 @@ def _named_channels(request: Mapping[str, Any]) -> dict[str, str]:
     return {channel: field for field, channel in fields.items() if channel}
 
 
-def _require(needed: Iterable[str], given: Mapping[str, Any], subject: str, *, code: str) -> None:
+def _require_variables(needed: Iterable[str], given: Mapping[str, Any], subject: str, *, code: str) -> None:
     if missing := [name for name in dict.fromkeys(needed) if name not in given]:
         errors = [Fault(f"$.variables.{name}", "This value is missing") for name in missing]
         detail = f"{subject} needs values for: {', '.join(missing)}"
-        raise _refused(detail, errors, code=code)
+        raise _build_error(detail, errors, code=code)
 
 
-def _refused(detail: str, errors: list[Fault], *, code: str) -> Refused:
+def _build_error(detail: str, errors: list[Fault], *, code: str) -> Refused:
     return Refused(Problem(code=code, status=422, detail=detail, errors=errors))

@@ -284,9 +284,9 @@ def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
     Raises:
         Refused: `invalid_request`: the recipient or its own id is None, so others could get it.
     """
-    fields = with_defaults(own, _fitting(defaults, own))
+    fields = with_defaults(own, _select_defaults(defaults, own))
     if fields.keys().isdisjoint(_TEMPLATE):  # a template decides these itself
-        fields = _given({name: defaults.get(name) for name in PROTECTIONS}) | fields
+        fields = _drop_missing_options({name: defaults.get(name) for name in PROTECTIONS}) | fields
     if "topic" in fields and _NAMING.isdisjoint(fields) and not _NAMING.isdisjoint({*own, *defaults}):
         raise invalid("`to` is None. For the followers of a topic, use `send_to_followers`")
     _check_unknown(own, defaults)
@@ -298,7 +298,7 @@ def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
 
 def with_defaults(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
     """Options or fields of the API with their defaults, by the gateway's rules. None removes a default."""
-    replaced = {name for option in _given(own) for name in _REPLACED_BY.get(option, ())}
+    replaced = {name for option in _drop_missing_options(own) for name in _REPLACED_BY.get(option, ())}
     if "user_id" in own and isinstance(to := defaults.get("to"), Mapping) and "followers" in to:
         replaced.add("to")  # A look-up that found no user must not reach the followers.
     common = {name: value for name, value in defaults.items() if name not in replaced}
@@ -306,7 +306,7 @@ def with_defaults(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[s
     for name in MERGED_BY_NAME:
         if isinstance(common.get(name), Mapping) and isinstance(own.get(name), Mapping):
             merged[name] = {**common[name], **own[name]}
-    return _given(merged)
+    return _drop_missing_options(merged)
 
 
 def needs_channel(request: Mapping[str, Any], problem: Problem | None) -> bool:
@@ -322,41 +322,41 @@ def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
     Raises:
         Refused: `invalid_request`: an id or the type of an option is invalid.
     """
-    fields = _given(notification)
+    fields = _drop_missing_options(notification)
     if "template" in fields:
         fields["template_id"] = fields.pop("template")
     if "variables" in fields:
         fields["variables"] = with_numbers(fields["variables"])
     if "to" in fields:
-        fields |= _addressed(fields.pop("to"))
+        fields |= _build_recipient_fields(fields.pop("to"))
     fields |= {name: as_id(fields[name]) for name in ("actor", "user_id") if name in fields}
     if fields.get("channel") == "sms" and "text" in fields:
-        fields["content"] = {**_inner(fields, "content"), "sms": {"text": fields.pop("text")}}
+        fields["content"] = {**_read_mapping(fields, "content"), "sms": {"text": fields.pop("text")}}
     if email := {name: fields.pop(name) for name in _OF_EMAIL if name in fields}:
-        fields["content"] = {**_inner(fields, "content"), "email": email}
+        fields["content"] = {**_read_mapping(fields, "content"), "email": email}
     if "sender" in fields:
-        fields["email"] = {"sender": fields.pop("sender"), **_inner(fields, "email")}
+        fields["email"] = {"sender": fields.pop("sender"), **_read_mapping(fields, "email")}
     return fields
 
 
 def _check_unknown(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
     """Refuse an unknown option that is None and may be a misspelt recipient. The gateway would not see it."""
     for options in (own, defaults):
-        if not _NAMING.isdisjoint(_given(options)):
+        if not _NAMING.isdisjoint(_drop_missing_options(options)):
             return
-        for name in options.keys() - _KNOWN - _given(options).keys():
+        for name in options.keys() - _KNOWN - _drop_missing_options(options).keys():
             raise invalid(f"`{name}` is not an option. Name the recipient in `to`")
 
 
 def _check_own_ids(fields: Mapping[str, Any]) -> None:
     """Refuse an own id that is None if no channel uses the given address, which another user may have."""
-    for one in _listed(fields.get("to")):
+    for one in _as_list(fields.get("to")):
         if not isinstance(one, Mapping) or one.get("external_id", "") is not None:
             continue
         named = [
             fields.get("channel"),
-            *_listed(fields.get("also")),
-            _inner(fields, "fallback").get("channel"),
+            *_as_list(fields.get("also")),
+            _read_mapping(fields, "fallback").get("channel"),
         ]
         if any(name in named and one.get(field) for name, field in _ADDRESSES.items()):
             continue
@@ -365,16 +365,16 @@ def _check_own_ids(fields: Mapping[str, Any]) -> None:
                 raise invalid(f"`external_id` is None. On the channel `{name}`, another user could get this")
 
 
-def _listed(value: object) -> list[object]:
+def _as_list(value: object) -> list[object]:
     return list(value) if isinstance(value, list | tuple | set | frozenset) else [value]
 
 
-def _fitting(defaults: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
+def _select_defaults(defaults: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
     """The defaults, without those that a notification overrides under another name, or cannot use."""
-    fitting, fields = dict(defaults), _given({**defaults, **own})
+    fitting, fields = dict(defaults), _drop_missing_options({**defaults, **own})
     if "sender" in own and isinstance(email := fitting.get("email"), Mapping):
         fitting["email"] = {name: value for name, value in email.items() if name != "sender"} or None
-    parts = _given(content) if isinstance(content := own.get("content"), Mapping) else {}
+    parts = _drop_missing_options(content) if isinstance(content := own.get("content"), Mapping) else {}
     channel = fields.get("channel", "email")
     uses_email = channel == "email" or "also" in fields or "fallback" in fields
     for name in _OF_EMAIL:
@@ -384,13 +384,13 @@ def _fitting(defaults: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, A
     return fitting
 
 
-def _inner(fields: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+def _read_mapping(fields: Mapping[str, Any], name: str) -> Mapping[str, Any]:
     if not isinstance(inner := fields.get(name, {}), Mapping):
         raise invalid(f"`{name}` must be a mapping, and not {type(inner).__name__}")
     return inner
 
 
-def _addressed(to: object) -> dict[str, object]:
+def _build_recipient_fields(to: object) -> dict[str, object]:
     if isinstance(to, UUID | str) and TIDINGS_ID.fullmatch(str(to)):
         return {"user_id": to}
     if isinstance(to, list | tuple | set | frozenset):
@@ -404,5 +404,5 @@ def _as_recipient(one: object) -> object:
     return as_id(one) if isinstance(one, int) else one
 
 
-def _given(options: Mapping[str, Any]) -> dict[str, Any]:
+def _drop_missing_options(options: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value is not None}

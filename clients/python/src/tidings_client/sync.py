@@ -115,7 +115,7 @@ class Tidings:
 
         Your own content needs a `category`: see `Options`.
         """
-        return self._send({"to": to, "template": template, "variables": variables, **options})
+        return self._send_notification({"to": to, "template": template, "variables": variables, **options})
 
     def send_to_followers(
         self,
@@ -127,7 +127,7 @@ class Tidings:
     ) -> Accepted:
         """Notify the followers of a topic, except the `actor` and those who have muted it."""
         fields = {"template": template, "variables": variables, **options}
-        return self._send(for_followers(topic, fields))
+        return self._send_notification(for_followers(topic, fields))
 
     def send_many(
         self,
@@ -152,11 +152,13 @@ class Tidings:
 
     def read(self, notification_id: UUID | str) -> Notification:
         """What became of a notification."""
-        return self._call(Notification, "GET", f"/v1/notifications/{_in_path(notification_id)}")
+        return self._call_api(Notification, "GET", f"/v1/notifications/{_in_path(notification_id)}")
 
     def find(self, **filters: object) -> Notifications:
         """A page of notifications, newest first, by the API's filters, such as `topic` or `digest_id`."""
-        return self._call(Notifications, "GET", f"/v1/notifications{_query(**as_filters(filters))}")
+        return self._call_api(
+            Notifications, "GET", f"/v1/notifications{_encode_query(**as_filters(filters))}"
+        )
 
     def wait(self, notification_id: UUID | str, *, seconds: float = 60.0) -> Notification:
         """A notification once it is `settled`, or as it is after so many seconds."""
@@ -171,7 +173,7 @@ class Tidings:
     def cancel(self, notification_id: UUID | str, *, reason: str | None = None) -> CancelledNotification:
         """Cancel a notification: when this returns, it is never sent. `already_sending` is a refusal."""
         path = f"/v1/notifications/{_in_path(notification_id)}/cancel"
-        return self._call(CancelledNotification, "POST", path, {"reason": reason})
+        return self._call_api(CancelledNotification, "POST", path, {"reason": reason})
 
     def cancel_many(self, **which: object) -> Cancels:
         """Cancel up to 1,000 notifications: by `request_ids`, by `group_id`, or by `filter={"topic": …}`.
@@ -182,7 +184,7 @@ class Tidings:
         """
         if isinstance(filters := which.get("filter"), Mapping):
             which["filter"] = as_filters(filters, cancels=True)
-        return self._call(Cancels, "POST", "/v1/notifications/cancel", which)
+        return self._call_api(Cancels, "POST", "/v1/notifications/cancel", which)
 
     def change_followers(
         self, topic: str, *, add: Iterable[UserName] = (), remove: Iterable[UserName] = ()
@@ -192,57 +194,57 @@ class Tidings:
         Store new users with `identify` first: unknown ids are not added, but logged and listed in `unknown`.
         Notifications about the topic that wait for a user in `remove` are cancelled. Mutes stay.
         """
-        fields = {"add": _ids(add), "remove": _ids(remove)}
+        fields = {"add": _as_ids(add), "remove": _as_ids(remove)}
         path = f"/v1/topics/{_in_path(topic)}/followers"
-        changed = self._call(ChangedFollowers, "POST", path, fields)
+        changed = self._call_api(ChangedFollowers, "POST", path, fields)
         log_unknown(changed, fields["add"], "followers of a topic")
         return changed
 
     def followers(self, topic: str, *, cursor: str | None = None) -> Followers:
         """A page of the users who follow a topic."""
-        path = f"/v1/topics/{_in_path(topic)}/followers{_query(cursor=cursor)}"
-        return self._call(Followers, "GET", path)
+        path = f"/v1/topics/{_in_path(topic)}/followers{_encode_query(cursor=cursor)}"
+        return self._call_api(Followers, "GET", path)
 
     def followed(
         self, user_id: UserName, topic: str | None = None, *, cursor: str | None = None
     ) -> FollowedTopics:
         """A page of the topics that a user follows. `topic` selects one, or those with a prefix."""
-        path = f"{self._path_of(user_id)}/topics{_query(topic=topic, cursor=cursor)}"
-        return self._call(FollowedTopics, "GET", path)
+        path = f"{self._path_of(user_id)}/topics{_encode_query(topic=topic, cursor=cursor)}"
+        return self._call_api(FollowedTopics, "GET", path)
 
     def unfollow(self, user_id: UserName, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
         path = f"{self._path_of(user_id)}/topics?topic={_in_path(topic)}"
-        return self._call(ChangedFollowers, "DELETE", path)
+        return self._call_api(ChangedFollowers, "DELETE", path)
 
     def mute(
         self, user_id: UserName, topic: str, *, category: str | None = None, channel: Channel | None = None
     ) -> None:
         """Send a user nothing about a topic or a prefix. `category` and `channel` narrow the mute."""
         fields = {"add": [{"topic": topic, "category": category, "channel": channel}]}
-        self._call(object, "POST", f"{self._path_of(user_id)}/mutes", fields)
+        self._call_api(object, "POST", f"{self._path_of(user_id)}/mutes", fields)
 
     def unmute(
         self, user_id: UserName, topic: str, *, category: str | None = None, channel: Channel | None = None
     ) -> None:
         """Remove the mute with these arguments."""
         fields = {"remove": [{"topic": topic, "category": category, "channel": channel}]}
-        self._call(object, "POST", f"{self._path_of(user_id)}/mutes", fields)
+        self._call_api(object, "POST", f"{self._path_of(user_id)}/mutes", fields)
 
     def mutes(self, user_id: UserName, *, cursor: str | None = None) -> Mutes:
         """A page of a user's mutes."""
-        return self._call(Mutes, "GET", f"{self._path_of(user_id)}/mutes{_query(cursor=cursor)}")
+        return self._call_api(Mutes, "GET", f"{self._path_of(user_id)}/mutes{_encode_query(cursor=cursor)}")
 
     def put_category(
         self, category_id: str, name: str, *, digest: Digest | None = None, **details: object
     ) -> None:
         """Store or replace a category. `details` are its other fields, such as `required`."""
         fields = {"name": name, **({} if digest is None else {"digest": digest}), **details}
-        self._call(object, "PUT", f"/v1/categories/{_in_path(category_id)}", fields)
+        self._call_api(object, "PUT", f"/v1/categories/{_in_path(category_id)}", fields)
 
     def preferences(self, user_id: UserName) -> Preferences:
         """A user's choices and opt-outs."""
-        return self._call(Preferences, "GET", f"{self._path_of(user_id)}/preferences")
+        return self._call_api(Preferences, "GET", f"{self._path_of(user_id)}/preferences")
 
     def choose(self, user: UserName, **changes: Unpack[PreferenceChanges]) -> Preferences:
         """Save the choices that a user has made on your settings page. Other preferences do not change.
@@ -262,8 +264,8 @@ class Tidings:
 
         Without `by="recipient"`, this stores no opt-out and removes none.
         """
-        path = f"{self._path_of(user_id)}/preferences{_query(by=by)}"
-        return self._call(Preferences, "PATCH", path, changes)
+        path = f"{self._path_of(user_id)}/preferences{_encode_query(by=by)}"
+        return self._call_api(Preferences, "PATCH", path, changes)
 
     def set_frequency(self, user_id: UserName, category: str, every: Frequency | None) -> None:
         """Choose how often a user gets the digest of a category. None selects the category's default."""
@@ -286,24 +288,24 @@ class Tidings:
         """
         fields = as_broadcast({"template": template, "variables": variables, **options})
         body = {"request_id": request_id, "audience": audience, **fields}
-        return self._call(Broadcast, "POST", "/v1/broadcasts", body)
+        return self._call_api(Broadcast, "POST", "/v1/broadcasts", body)
 
     def read_broadcast(self, broadcast_id: UUID | str) -> Broadcast:
         """A broadcast with its progress."""
-        return self._call(Broadcast, "GET", f"/v1/broadcasts/{_in_path(broadcast_id)}")
+        return self._call_api(Broadcast, "GET", f"/v1/broadcasts/{_in_path(broadcast_id)}")
 
     def pause_broadcast(self, broadcast_id: UUID | str) -> Broadcast:
         """Pause a broadcast. After a few seconds, it sends nothing until you resume it."""
-        return self._call(Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/pause")
+        return self._call_api(Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/pause")
 
     def resume_broadcast(self, broadcast_id: UUID | str, *, newest_template: bool = False) -> Broadcast:
         """Continue a paused broadcast; with `newest_template`, in the newest version of its template."""
-        query = _query(newest_template="true" if newest_template else None)
-        return self._call(Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/resume{query}")
+        query = _encode_query(newest_template="true" if newest_template else None)
+        return self._call_api(Broadcast, "POST", f"/v1/broadcasts/{_in_path(broadcast_id)}/resume{query}")
 
     def stop_broadcast(self, broadcast_id: UUID | str) -> Broadcast:
         """Stop a broadcast permanently."""
-        return self._call(Broadcast, "DELETE", f"/v1/broadcasts/{_in_path(broadcast_id)}")
+        return self._call_api(Broadcast, "DELETE", f"/v1/broadcasts/{_in_path(broadcast_id)}")
 
     def identify(self, external_id: UserName, **changes: Unpack[UserChanges]) -> IdentifiedUser:
         """Create or change the account with your own id. Details that you leave out do not change.
@@ -315,7 +317,7 @@ class Tidings:
         with only the new address as `to`, and call this once it is confirmed.
         """
         body = as_identification(external_id, changes)
-        user = self._call(IdentifiedUser, "POST", "/v1/users/identify", body)
+        user = self._call_api(IdentifiedUser, "POST", "/v1/users/identify", body)
         for guest in user.unmerged_guests:
             if guest.reason == "merge_off":  # the caller has asked for this
                 continue
@@ -336,7 +338,7 @@ class Tidings:
         list with `put_audience` first.
         """
         path = f"/v1/audiences/{_in_path(audience)}/subscribe"
-        subscription = self._call(Subscription, "POST", path, as_subscription(to, category, channel))
+        subscription = self._call_api(Subscription, "POST", path, as_subscription(to, category, channel))
         if obstacle := subscription.obstacle:
             _log.warning(
                 "The user %s has subscribed to %s, but gets nothing (%s): %s",
@@ -352,17 +354,17 @@ class Tidings:
     ) -> Subscription:
         """Remove a person from a list, by address or id, and store an opt-out for its category."""
         path = f"/v1/audiences/{_in_path(audience)}/unsubscribe"
-        return self._call(Subscription, "POST", path, as_subscription(to, category, channel))
+        return self._call_api(Subscription, "POST", path, as_subscription(to, category, channel))
 
     def merge(self, user: UserName, *, from_user: UserName, dry_run: bool = False) -> MergeResult:
         """Merge `from_user` into `user`, whose details win. This cannot be undone: `dry_run` previews it."""
         body = {"from": as_user_id(from_user)}
         path = f"{self._path_of(as_user_id(user))}/merge"
-        return self._call(MergeResult, "POST", f"{path}/dry-run" if dry_run else path, body)
+        return self._call_api(MergeResult, "POST", f"{path}/dry-run" if dry_run else path, body)
 
     def export_user(self, user: UserName) -> dict[str, Any]:
         """All data about a person, ready for JSON. It has their notifications if your key can read those."""
-        return self._call(dict[str, Any], "GET", f"{self._path_of(as_user_id(user))}/export")
+        return self._call_api(dict[str, Any], "GET", f"{self._path_of(as_user_id(user))}/export")
 
     def erase(
         self,
@@ -377,15 +379,15 @@ class Tidings:
         waits for that notification for up to an hour.
         """
         body = as_erasure(external_id, addresses, after)
-        return self._call(ErasureResult, "POST", "/v1/users/erase", body, once=True)
+        return self._call_api(ErasureResult, "POST", "/v1/users/erase", body, once=True)
 
     def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
         """Older call: use `identify`. This one stores a user, and clears the details that you leave out."""
-        return self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
+        return self._call_api(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
 
     def find_user(self, external_id: UserName) -> User | None:
         """The user with this id from your own system, if there is one."""
-        found = self._call(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
+        found = self._call_api(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
         return next(iter(found.users), None)
 
     def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
@@ -394,8 +396,8 @@ class Tidings:
         This one erases one user, and with `include_paired` the users in `paired_with`. It returns the ids of
         users who remain and may be the same person (docs/reference/older-user-calls.md#pairs).
         """
-        query = _query(include_paired="true" if include_paired else None)
-        return self._call(RELATED, "DELETE", self._path_of(user_id, by_id=True) + query)
+        query = _encode_query(include_paired="true" if include_paired else None)
+        return self._call_api(RELATED, "DELETE", self._path_of(user_id, by_id=True) + query)
 
     def add_device(
         self, user_id: UserName, provider: str, token: str | None = None, **details: object
@@ -406,12 +408,12 @@ class Tidings:
         causes the error `outdated_sign_in`.
         """
         fields = {"provider": provider, "token": token, **details}
-        return self._call(Device, "POST", f"{self._path_of(user_id, by_id=True)}/tokens", fields)
+        return self._call_api(Device, "POST", f"{self._path_of(user_id, by_id=True)}/tokens", fields)
 
     def remove_device(self, user_id: UserName, device_id: UUID | str) -> None:
         """Remove a device by its token or its id, as at sign-out. Removing it twice is not an error."""
         path = f"{self._path_of(user_id, by_id=True)}/tokens/{_in_path(device_id)}"
-        self._call(type(None), "DELETE", path)
+        self._call_api(type(None), "DELETE", path)
 
     def add_destination(
         self,
@@ -430,19 +432,19 @@ class Tidings:
         The provider `webhook` signs with `secret`. Without one, the response contains a new one.
         """
         fields = {"provider": provider, "address": address, "name": name, "secret": secret}
-        query = _query(replace="true" if replace else None)
+        query = _encode_query(replace="true" if replace else None)
         path = f"{self._path_of(user)}/destinations{query}"
-        return self._call(Destination, "POST", path, fields, once=True)
+        return self._call_api(Destination, "POST", path, fields, once=True)
 
     def destinations(self, user: UserName) -> list[Destination]:
         """A user's chat destinations, without their addresses."""
         path = f"{self._path_of(user)}/destinations"
-        return (self._call(Destinations, "GET", path)).destinations
+        return (self._call_api(Destinations, "GET", path)).destinations
 
     def remove_destination(self, user: UserName, destination_id: UUID | str) -> None:
         """Remove a chat destination from this user. Removing it twice is not an error."""
         path = f"{self._path_of(user)}/destinations/{_in_path(destination_id)}"
-        self._call(type(None), "DELETE", path)
+        self._call_api(type(None), "DELETE", path)
 
     def inbox_token(
         self, external_id: UserName, *, seconds: int = 900, preferences: bool = False
@@ -452,12 +454,12 @@ class Tidings:
         With `preferences`, it also opens the preferences of that user.
         """
         fields = {"recipient": as_id(external_id), "seconds": seconds, "preferences": preferences}
-        return self._call(dict[str, Any], "POST", "/v1/tokens", fields)
+        return self._call_api(dict[str, Any], "POST", "/v1/tokens", fields)
 
     def find_senders(self, address: str) -> list[Sender]:
         """The senders with this address that the API key can use."""
         path = f"/v1/senders?address={_in_path(address)}"
-        return (self._call(Senders, "GET", path)).senders
+        return (self._call_api(Senders, "GET", path)).senders
 
     def put_audience(
         self,
@@ -474,7 +476,7 @@ class Tidings:
         fields = {"name": name, **({} if filter is None else {"filter": with_numbers(filter)})}
         if category is not None:
             fields["category"] = category
-        return self._call(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
+        return self._call_api(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
 
     def change_members(
         self, audience_id: str, *, add: Iterable[UserName] = (), remove: Iterable[UserName] = ()
@@ -484,9 +486,9 @@ class Tidings:
         Opt-outs do not change. For a person's own choice, use `subscribe` and `unsubscribe`. Unknown ids are
         not added, but logged and listed in `unknown`.
         """
-        fields = {"add": _ids(add), "remove": _ids(remove)}
+        fields = {"add": _as_ids(add), "remove": _as_ids(remove)}
         path = f"/v1/audiences/{_in_path(audience_id)}/members"
-        changed = self._call(ChangedMembers, "POST", path, fields)
+        changed = self._call_api(ChangedMembers, "POST", path, fields)
         log_unknown(changed, fields["add"], "members of a list")
         return changed
 
@@ -500,7 +502,7 @@ class Tidings:
         secret = secret or read_secret("TIDINGS_CALLBACK_SECRET")
         fields = {"url": url, "events": events, "secret": secret}
         path = f"/v1/callback-endpoints/named/{_in_path(name)}"
-        return self._call(CallbackEndpoint, "PUT", path, fields, once=True)
+        return self._call_api(CallbackEndpoint, "PUT", path, fields, once=True)
 
     def call(
         self,
@@ -517,7 +519,7 @@ class Tidings:
         bytes or the text of a file as its `body`, and returns a list with the lines of the response.
         """
         request = build_request(operation, path or {}, query or {}, body)
-        return self._call(
+        return self._call_api(
             object, request.method, request.url, request.body, once=request.takes_key, headers=headers
         )
 
@@ -544,10 +546,10 @@ class Tidings:
             user = found.id
         return f"/v1/users/{_in_path(user)}"
 
-    def _send(self, fields: Mapping[str, Any]) -> Accepted:
+    def _send_notification(self, fields: Mapping[str, Any]) -> Accepted:
         body = as_notification(fields, {})
         # With a key in the header, the gateway would take `request_id` as a name only.
-        post = partial(self._call, Accepted, "POST", "/v1/notifications", once="request_id" not in body)
+        post = partial(self._call_api, Accepted, "POST", "/v1/notifications", once="request_id" not in body)
         with explaining_duplicates([body]):
             try:
                 return post(body)
@@ -559,12 +561,12 @@ class Tidings:
     def _send_batch(self, batch: BatchRequest) -> Batch:
         if batch.is_all_refused:
             return Batch(accepted=0, refused=0, items=[])
-        post = partial(self._call, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
+        post = partial(self._call_api, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
         with explaining_duplicates(batch.requests):
             response = post()
             return post() if batch.add_channels(response) else response
 
-    def _call(
+    def _call_api(
         self,
         kind: type[T],
         method: str,
@@ -605,12 +607,12 @@ class Tidings:
         return Connections()
 
 
-def _ids(users: Iterable[UserName]) -> list[str]:
+def _as_ids(users: Iterable[UserName]) -> list[str]:
     # A single id is also an iterable: of its letters.
     return [as_id(users)] if isinstance(users, UUID | str | int | Mapping) else [as_id(one) for one in users]
 
 
-def _query(**parameters: object) -> str:
+def _encode_query(**parameters: object) -> str:
     given = {name: value for name, value in parameters.items() if value is not None}
     return f"?{urlencode(given, doseq=True, errors='replace')}" if given else ""
 

@@ -111,22 +111,24 @@ class FakeTidings:
             if (method, call.path) in self._responses:
                 response = self._responses[method, call.path]
             else:
-                response = self._usual(kind, call, path, dict(parse_qsl(query)))
+                response = self._build_default_response(kind, call, path, dict(parse_qsl(query)))
             response = (response or []) if kind is RELATED else response
             return msgspec.json.decode(msgspec.json.encode(response), type=kind)
 
-    def _usual(self, kind: type, call: RecordedCall, path: str, query: Mapping[str, str]) -> object:
+    def _build_default_response(
+        self, kind: type, call: RecordedCall, path: str, query: Mapping[str, str]
+    ) -> object:
         response: object
         route = [call.method, *map(unquote, path.split("/")[2:])]
         match route:
             case ["POST", "notifications"]:
-                response = self._accept(call.body)
+                response = self._accept_request(call.body)
             case ["POST", "notifications", "batch"]:
                 response = self._accept_batch(**call.body)
             case ["GET", "notifications", name]:
-                response = self._notification(name)
+                response = self._get_notification(name)
             case ["POST", "notifications", name, "cancel"]:
-                response = self._notification(name)
+                response = self._get_notification(name)
                 response["status"] = "cancelled"
             case ["POST", "notifications", "cancel"] if [*call.body.get("filter", ())] == ["replace_key"]:
                 response = self._replacements.cancel(call.body["filter"]["replace_key"])
@@ -167,18 +169,18 @@ class FakeTidings:
     ) -> dict[str, Any]:
         most = 100 if all_or_nothing else 1_000
         if not 1 <= len(notifications) <= most:
-            raise _invalid("$.notifications", f"This batch can have 1 to {most:,} notifications")
+            raise _build_field_error("$.notifications", f"This batch can have 1 to {most:,} notifications")
         own_only = (f"$.{name}" for name in ("request_id", "dedupe_key") if name in defaults)
         for field in (*own_only, *unknown_fields(defaults)):
-            raise _invalid(field.replace("$", "$.defaults", 1), "Unknown field")
+            raise _build_field_error(field.replace("$", "$.defaults", 1), "Unknown field")
         requests = [with_defaults(one, defaults) for one in notifications]
         if all_or_nothing:
             self._check_together(requests)
-        is_free = [not self._holders(one.get("dedupe_key")) for one in requests]
+        is_free = [not self._find_key_holders(one.get("dedupe_key")) for one in requests]
         items: list[dict[str, Any]] = []
         for index, request in enumerate(requests):
             try:
-                items.append(self._accept(request, for_each=is_free[index]) | {"index": index})
+                items.append(self._accept_request(request, for_each=is_free[index]) | {"index": index})
             except Refused as error:
                 items.append({"index": index, "problem": error.problem})
         refused = sum("problem" in one for one in items)
@@ -188,47 +190,51 @@ class FakeTidings:
         keys = [one.get("request_id") for one in requests]
         for index, (key, request) in enumerate(zip(keys, requests, strict=True)):
             try:
-                self._check(request)
+                self._check_request(request)
             except Refused as error:
                 raise of_whole_batch(index, error) from error
             if key and key in keys[:index]:
                 message = "Another notification in this batch has the same `request_id`"
-                raise _invalid(f"$.notifications[{index}].request_id", message)
+                raise _build_field_error(f"$.notifications[{index}].request_id", message)
 
-    def _check(self, request: dict[str, Any]) -> None:
-        for field, message in _faults(request):
-            raise _invalid(field, message)
-        if self._requests.get(request.get("request_id")) not in (None, _compared(request)):
+    def _check_request(self, request: dict[str, Any]) -> None:
+        for field, message in _find_faults(request):
+            raise _build_field_error(field, message)
+        if self._requests.get(request.get("request_id")) not in (None, _normalise_request(request)):
             message = "This `request_id` was used for another request"
             raise Refused(Problem(code="idempotency_key_reused", status=422, detail=message))
         if self._templates:
             self._templates.check(request)
 
-    def _accept(self, request: dict[str, Any], *, for_each: bool = False) -> dict[str, Any]:
-        self._check(request)
+    def _accept_request(self, request: dict[str, Any], *, for_each: bool = False) -> dict[str, Any]:
+        self._check_request(request)
         request_id = request.get("request_id") or str(uuid4())
         is_replaced = (
-            "replace_key" in request and _names(request) - self._replacements.find_same(request).keys()
+            "replace_key" in request
+            and _name_recipients(request) - self._replacements.find_same(request).keys()
         )
         if is_replaced or request_id not in self._by_request_id:
-            response = self._new(request, for_each=for_each) | {"request_id": request_id}
-            self._by_request_id[request_id], self._requests[request_id] = response, _compared(request)
+            response = self._build_new_response(request, for_each=for_each) | {"request_id": request_id}
+            self._by_request_id[request_id], self._requests[request_id] = (
+                response,
+                _normalise_request(request),
+            )
             if not response.get("deduplicated"):
-                self._record(request, response)
+                self._record_notifications(request, response)
                 if "replace_key" in request:
-                    names = _names(request) - self._replacements.find_same(request).keys()
+                    names = _name_recipients(request) - self._replacements.find_same(request).keys()
                     response["replaced"] = self._replacements.add(
                         request, names, self._notifications[response["id"]]
                     )
         return self._by_request_id[request_id]
 
-    def _new(self, request: dict[str, Any], *, for_each: bool) -> dict[str, Any]:
+    def _build_new_response(self, request: dict[str, Any], *, for_each: bool) -> dict[str, Any]:
         """The response to a new request. With `for_each`, its `dedupe_key` applies to each recipient."""
         to, key, at = request.get("to", request.get("user_id")), request.get("dedupe_key"), datetime.now(UTC)
         is_event = isinstance(to, list) or "topic" in request or "actor" in request
         is_for_followers = to in (None, _FOLLOWERS)
-        names = _names(request)
-        holders = self._holders(key)
+        names = _name_recipients(request)
+        holders = self._find_key_holders(key)
         if "replace_key" in request:
             holders = {
                 name: one for name, one in self._replacements.find_same(request).items() if name in names
@@ -242,12 +248,12 @@ class FakeTidings:
         self._keys += [(key, name, until, response) for name in new if key]
         return response | count
 
-    def _holders(self, key: object) -> dict[str, dict[str, Any]]:
+    def _find_key_holders(self, key: object) -> dict[str, dict[str, Any]]:
         """The recipients who have had a `dedupe_key` within its time, each with the response."""
         at = datetime.now(UTC)
         return {name: response for used, name, until, response in self._keys if used == key and at < until}
 
-    def _record(self, request: dict[str, Any], response: dict[str, Any]) -> None:
+    def _record_notifications(self, request: dict[str, Any], response: dict[str, Any]) -> None:
         status, at = "sent" if response["status"] == "accepted" else "suppressed", response["accepted_at"]
         usual = {"channel": "email", "user_id": str(uuid4()), "template_id": "inline-content"}
         finished = {"status": status, "settled": True, "updated_at": at}
@@ -255,7 +261,7 @@ class FakeTidings:
         self._notifications[response["id"]] = usual | request | response | finished | {"timeline": timeline}
         self.sent.append(request | {"id": response["id"]})
 
-    def _notification(self, name: str) -> dict[str, Any]:
+    def _get_notification(self, name: str) -> dict[str, Any]:
         if name not in self._notifications:
             message = "The fake has not accepted a notification with this id"
             raise Refused(Problem(code="unknown_notification", status=404, detail=message))
@@ -280,7 +286,7 @@ def fake_tidings(*, templates: str | PathLike[str] | None = None) -> Iterator[Fa
         return fake.answer(kind, method, path, body)
 
     # The classes change, because applications have imported `tidings` or created their clients before.
-    with patch.object(Tidings, "_call", call), patch.object(AsyncTidings, "_call", call_async):
+    with patch.object(Tidings, "_call_api", call), patch.object(AsyncTidings, "_call_api", call_async):
         _forget_senders()
         try:
             yield fake
@@ -288,7 +294,7 @@ def fake_tidings(*, templates: str | PathLike[str] | None = None) -> Iterator[Fa
             _forget_senders()
 
 
-def _names(request: dict[str, Any]) -> set[str]:
+def _name_recipients(request: dict[str, Any]) -> set[str]:
     """A name for each recipient of a request. The followers of a topic have one together."""
     to = request.get("to", request.get("user_id"))
     named = (
@@ -300,7 +306,7 @@ def _names(request: dict[str, Any]) -> set[str]:
     return names - {request.get("actor", "")}
 
 
-def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
+def _find_faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """The reasons why the gateway rejects a notification, whatever it has stored: a field and a message."""
     for field in unknown_fields(request):
         yield field, "Unknown field"
@@ -340,39 +346,39 @@ def _faults_of_recipients(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     to = request.get("to")
     if "to" in request and "user_id" in request:
         yield "$.to", "Give either `to` or `user_id`, not both"
-    if _compared(request).keys().isdisjoint({"to", "user_id", "topic"}):
+    if _normalise_request(request).keys().isdisjoint({"to", "user_id", "topic"}):
         yield "$.to", "Name a recipient, or give a `topic` for its followers"
-    for one in to if isinstance(to, list) else [to] if "to" in _compared(request) else []:
+    for one in to if isinstance(to, list) else [to] if "to" in _normalise_request(request) else []:
         names = [one.get(name) for name in _NAMING] if isinstance(one, dict) else [one]
         if not any(names) or (isinstance(one, dict) and "followers" in one):
             yield "$.to", "Name each recipient by an address, an id or a device"
 
 
-def _compared(request: dict[str, Any]) -> dict[str, Any]:
+def _normalise_request(request: dict[str, Any]) -> dict[str, Any]:
     """A request as it is compared with a repeated one. Asking for the followers equals leaving out `to`."""
     given = {name: value for name, value in request.items() if name != "written_at"}
     return {name: value for name, value in given.items() if (name, value) != ("to", _FOLLOWERS)}
 
 
-def _invalid(field: str, message: str) -> Refused:
+def _build_field_error(field: str, message: str) -> Refused:
     errors = [Fault(field, message)]
     return Refused(Problem(code="invalid_request", status=422, detail=f"{field}: {message}", errors=errors))
 
 
 def _check_identification(request: dict[str, Any]) -> None:
     for name in request.keys() - {"external_id", *UserChanges.__annotations__}:
-        raise _invalid(f"$.{name}", "Unknown field")
+        raise _build_field_error(f"$.{name}", "Unknown field")
 
 
 def _answer_other_call(kind: type, call: RecordedCall, route: list[str]) -> object:
     match route:
         case [method, first, *rest] if method != "GET" and first in _STORING:
-            return _plausible(kind, call.body, rest[-1] if rest else "")
+            return _build_plausible_response(kind, call.body, rest[-1] if rest else "")
     message = f'Set a response: `fake.respond("{call.method}", "{call.path}", …)`'
     raise Refused(Problem(code="not_faked", detail=message))
 
 
-def _plausible(kind: type, body: dict[str, Any] | None, name: str) -> object:
+def _build_plausible_response(kind: type, body: dict[str, Any] | None, name: str) -> object:
     """The response to a call that stores something: its request, with any values for the other fields."""
     if get_origin(kind) is dict:
         return {"access_token": "fake", "token_type": "Bearer", "expires_in": 900}

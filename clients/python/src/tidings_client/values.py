@@ -61,9 +61,9 @@ def as_json(body: object) -> bytes:
     try:
         body = _with_numbers(body, inside=False)
         try:
-            content = msgspec.json.encode(body, enc_hook=_text)
+            content = msgspec.json.encode(body, enc_hook=_convert_text)
         except UnicodeEncodeError:
-            content = msgspec.json.encode(_repaired(msgspec.to_builtins(body, enc_hook=_text)))
+            content = msgspec.json.encode(_repair_texts(msgspec.to_builtins(body, enc_hook=_convert_text)))
     except (TypeError, ValueError, RecursionError) as error:
         raise invalid(f"This cannot be sent: {error}") from error
     if b"null" in content or b'NaN"' in content or b'Infinity"' in content:
@@ -106,11 +106,11 @@ def _with_numbers(value: object, *, inside: bool) -> object:
     return value
 
 
-def _repaired(value: object) -> object:
+def _repair_texts(value: object) -> object:
     if isinstance(value, dict):
-        return {_repaired(name): _repaired(one) for name, one in value.items()}
+        return {_repair_texts(name): _repair_texts(one) for name, one in value.items()}
     if isinstance(value, list | tuple):
-        return [_repaired(one) for one in value]
+        return [_repair_texts(one) for one in value]
     return well_formed(value) if isinstance(value, str) else value
 
 
@@ -128,7 +128,7 @@ def _check_numbers(value: object, path: str) -> None:
             _check_numbers(one, f"{path}[{index}]")
 
 
-def _text(value: Any) -> str:  # noqa: ANN401 - whatever a caller has among the variables
+def _convert_text(value: Any) -> str:  # noqa: ANN401 - whatever a caller has among the variables
     # Text that frameworks translate when it is read, or mark as safe, behaves like `str`.
     if isinstance(value, str) or hasattr(value, "casefold"):
         return str.__str__(value) if isinstance(value, str) else str(value)

@@ -45,7 +45,7 @@ class TidingsBackend(BaseEmailBackend):
 
     def client(self, patience: float | None = None) -> Tidings:
         """The client for the mailer's gateway, optionally with another `patience`."""
-        return _client(self._url, self._api_key, self._patience if patience is None else patience)
+        return _get_client(self._url, self._api_key, self._patience if patience is None else patience)
 
     def _email_of(self, message: EmailMessage) -> NewNotification:
         email = email_of(message, self.options)
@@ -76,12 +76,12 @@ class EmailBackend(TidingsBackend):
         accepted: list[UUID | None] = []
         for message in email_messages:
             with self._one_message():
-                count += self._send(message, accepted)
+                count += self._send_message(message, accepted)
         sent = SentCount(count)
         sent.id = next(iter(accepted), None)
         return sent
 
-    def _send(self, message: EmailMessage, accepted: list[UUID | None]) -> bool:
+    def _send_message(self, message: EmailMessage, accepted: list[UUID | None]) -> bool:
         """Send a message, and add an id for each of its parts to `accepted`."""
         email = self._email_of(message)
         waiting, is_sent = parts.parts_of(email), False
@@ -123,7 +123,7 @@ class EmailBackend(TidingsBackend):
 
 
 @cache
-def _client(url: str | None, api_key: str | None, patience: float | None) -> Tidings:
+def _get_client(url: str | None, api_key: str | None, patience: float | None) -> Tidings:
     # Django creates a backend for each email, and connections should last longer.
     is_default = {url, api_key, patience} == {None}
     return tidings if is_default else Tidings(url, api_key, patience=patience)

@@ -42,14 +42,14 @@ def file_of(name: str | None, content: Any, kind: str | None) -> Attachment:  # 
         name, content, kind = name or "message.eml", content.as_bytes(), ANY_BYTES
     kind = str(kind or ANY_BYTES)
     if not isinstance(content, bytes | bytearray | memoryview):
-        content, kind = _encoded(well_formed(str(content)), kind)
+        content, kind = _encode_text(well_formed(str(content)), kind)
     extension = guess_extension(kind.partition(";")[0].strip()) or ""
     name = CONTROLS.sub(" ", str(name or ""))[-MAX_NAME_CHARS:]  # the ending tells the type
     name = name if name.strip() else f"attachment{extension}"
     return {"filename": name, "content": bytes(content), "content_type": kind}
 
 
-def _encoded(text: str, kind: str) -> tuple[bytes, str]:
+def _encode_text(text: str, kind: str) -> tuple[bytes, str]:
     described = Message()
     described["Content-Type"] = kind
     try:

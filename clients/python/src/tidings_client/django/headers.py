@@ -83,7 +83,7 @@ def accepted(headers: Iterable[tuple[str, object]]) -> dict[str, str]:
     for written_name, written in headers:
         name, value = spellings.setdefault(written_name.lower(), written_name), str(written)
         if not _is_accepted(name, value):
-            value = _shortened(value.split()) if name.lower() == "references" else on_one_line(value)
+            value = _shorten_references(value.split()) if name.lower() == "references" else on_one_line(value)
         if _STRUCTURED.fullmatch(name.lower()) and not value.isascii():
             value = " ".join(_PHRASE.sub(_in_ascii, value).split())
         if value and _is_allowed(name):
@@ -125,7 +125,7 @@ def _is_accepted(name: str, value: str) -> bool:
     return not _STRUCTURED.fullmatch(name.lower())
 
 
-def _shortened(references: list[str]) -> str:
+def _shorten_references(references: list[str]) -> str:
     """A long thread keeps its first email and the newest ones."""
     while len(" ".join(references)) > MAX_VALUE_CHARS and len(references) > 1:
         del references[1]

@@ -57,7 +57,7 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
         kept = {name: options[name] for name in options.keys() & {*PROTECTIONS, SEPARATE}}
         options.update(given or {})
         options |= {name: value for name, value in kept.items() if options[name] in {None, ""}}
-    return options_in(_headers(message), cast("NewNotification", options))
+    return options_in(_read_own_headers(message), cast("NewNotification", options))
 
 
 def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotification:
@@ -65,11 +65,14 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
 
     An address that is named several times gets one email, as with a mail server.
     """
-    to, cc, bcc = _recipients(message)
+    to, cc, bcc = _list_recipients(message)
     # The first address that the email shows comes first. A set of blind copies gives the same batches again.
     everyone = sorted([*to, *cc, *sorted(bcc, key=lambda one: one.key)], key=lambda one: not one.shown())
-    text, files = _content(message)
-    shown: EmailOptions = {"shown_to": _shown(message, "to", to), "shown_cc": _shown(message, "cc", cc)}
+    text, files = _read_content(message)
+    shown: EmailOptions = {
+        "shown_to": _list_shown_addresses(message, "to", to),
+        "shown_cc": _list_shown_addresses(message, "cc", cc),
+    }
     email = options_of(message, of_mailer) | text
     if not email.get("category"):
         email["category"] = DEFAULT_CATEGORY
@@ -83,7 +86,9 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
             shown = {"shown_to": [], "shown_cc": []}
         elif is_separate is None and len(shown["shown_to"]) > 1:
             _warn_once_of_shown_recipients()
-    email["email"] = _merged(email.get("email") or {}, _options(message, files)) | shown
+    email["email"] = (
+        _merge_email_options(email.get("email") or {}, _read_email_options(message, files)) | shown
+    )
     if email["category"] in REQUIRED_CATEGORIES and _loses_unsubscribe_header(message, email["email"]):
         _warn_once_of_unsubscribe_header()
     email["to"] = str(everyone[0]) if len(everyone) == 1 else list(map(str, everyone))
@@ -99,9 +104,9 @@ def earlier_form(message: EmailMessage, email: NewNotification) -> tuple[NewNoti
 
     The request has one recipient and the copies, and lacks the option `email`.
     """
-    to, cc, bcc = _recipients(message)
+    to, cc, bcc = _list_recipients(message)
     first = (to or cc or bcc).pop(0)
-    options = _options(message, _content(message)[1])
+    options = _read_email_options(message, _read_content(message)[1])
     if cc or bcc:
         options |= {"cc": [one.address for one in cc], "bcc": [one.address for one in bcc]}
     return _with_from(email | {"to": first.written, "email": options}, message), list(map(str, to))
@@ -136,7 +141,7 @@ def _warn_once_of_shown_recipients() -> None:
 
 def _loses_unsubscribe_header(message: EmailMessage, options: EmailOptions) -> bool:
     name = "list-unsubscribe"
-    return bool(_header(message, name, "")) and name not in map(str.lower, options["headers"])
+    return bool(_read_own_header(message, name, "")) and name not in map(str.lower, options["headers"])
 
 
 @cache
@@ -148,7 +153,7 @@ def _warn_once_of_unsubscribe_header() -> None:
     )
 
 
-def _recipients(message: EmailMessage) -> list[list[Mailbox]]:
+def _list_recipients(message: EmailMessage) -> list[list[Mailbox]]:
     """The recipients in `to`, `cc` and `bcc`, each only in the first place that names the address."""
     first: dict[str, Mailbox] = {}
     fields = [
@@ -157,15 +162,15 @@ def _recipients(message: EmailMessage) -> list[list[Mailbox]]:
     return [[one for one in field if first.setdefault(one.key, one) is one] for field in fields]
 
 
-def _shown(message: EmailMessage, name: str, recipients: list[Mailbox]) -> list[ShownAddress]:
+def _list_shown_addresses(message: EmailMessage, name: str, recipients: list[Mailbox]) -> list[ShownAddress]:
     """The addresses for a header. A message can hide its recipients by setting the header itself."""
-    if name in map(str.lower, _headers(message)):
-        named = getaddresses([_header(message, name, "")])
+    if name in map(str.lower, _read_own_headers(message)):
+        named = getaddresses([_read_own_header(message, name, "")])
         recipients = [mailbox_of(f'"{quote(called)}" <{address}>') for called, address in named]
     return list(filter(None, (one.shown() for one in recipients)))[:MAX_SHOWN]
 
 
-def _content(message: EmailMessage) -> tuple[NewNotification, list[Attachment]]:
+def _read_content(message: EmailMessage) -> tuple[NewNotification, list[Attachment]]:
     """The text and the html, and all that goes along."""
     subject = str(message.subject).strip()
     if len(subject) > MAX_SUBJECT_CHARS or "\0" in subject or not on_one_line(subject):
@@ -188,16 +193,16 @@ def _content(message: EmailMessage) -> tuple[NewNotification, list[Attachment]]:
     return text, files
 
 
-def _options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
+def _read_email_options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
     entries = list(map(str, message.reply_to or ()))
-    if "reply-to" in map(str.lower, _headers(message)):
-        entries = [_header(message, "reply-to", "")]
+    if "reply-to" in map(str.lower, _read_own_headers(message)):
+        entries = [_read_own_header(message, "reply-to", "")]
     # Some versions of Python read the entry `ada@example.com <ada@example.com>` as two addresses.
     found = (dict.fromkeys(addresses_in(entry.strip(" ,"))) for entry in entries)
     named = [mailbox_of(one).address for addresses in found for one in addresses]
     unusable = [("X-Unusable-Addresses", f"Reply-To: {one}") for one in named if not is_public(one)]
     options: EmailOptions = {
-        "headers": accepted([*unusable, *_headers(message).items()]),
+        "headers": accepted([*unusable, *_read_own_headers(message).items()]),
         "attachments": files,
     }
     if replies := list(filter(is_public, named)):
@@ -205,7 +210,7 @@ def _options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
     return options
 
 
-def _merged(given: EmailOptions, own: EmailOptions) -> EmailOptions:
+def _merge_email_options(given: EmailOptions, own: EmailOptions) -> EmailOptions:
     """The option `email`, overridden by the message's own fields. Headers and files of both are sent."""
     names = set(map(str.lower, own["headers"]))
     others = {name: value for name, value in given.get("headers", {}).items() if name.lower() not in names}
@@ -214,15 +219,15 @@ def _merged(given: EmailOptions, own: EmailOptions) -> EmailOptions:
 
 
 def _with_from(email: NewNotification, message: EmailMessage) -> NewNotification:
-    return with_from(email, _header(message, "from", str(message.from_email)))
+    return with_from(email, _read_own_header(message, "from", str(message.from_email)))
 
 
-def _headers(message: EmailMessage) -> dict[str, object]:
+def _read_own_headers(message: EmailMessage) -> dict[str, object]:
     """The headers that the message sets itself, without those that are None."""
     return {name: value for name, value in message.extra_headers.items() if value is not None}
 
 
-def _header(message: EmailMessage, name: str, otherwise: str) -> str:
+def _read_own_header(message: EmailMessage, name: str, otherwise: str) -> str:
     """A header that the message sets itself, which has priority over the message's field."""
-    given = (str(value) for header, value in _headers(message).items() if header.lower() == name)
+    given = (str(value) for header, value in _read_own_headers(message).items() if header.lower() == name)
     return next(given, otherwise)

@@ -52,9 +52,9 @@ class OutboxEmailBackend(TidingsBackend):
         for message in email_messages:
             with self._one_message():
                 email = self._email_of(message)
-                rows += self._rows(message, email)
+                rows += self._build_rows(message, email)
                 count += can_arrive(email)
-        _model().objects.bulk_create(rows)
+        _import_model().objects.bulk_create(rows)
         sent = SentCount(count)
         sent.is_waiting = bool(rows)
         sent.send_now = partial(self._send_rows, rows, sent)
@@ -72,7 +72,7 @@ class OutboxEmailBackend(TidingsBackend):
             sent.is_waiting = False
             sent.send_now = None
 
-    def _rows(self, message: mail.EmailMessage, email: NewNotification) -> "list[WaitingEmail]":
+    def _build_rows(self, message: mail.EmailMessage, email: NewNotification) -> "list[WaitingEmail]":
         if (alias := getattr(self, "alias", None)) not in {None, "default"}:
             email["metadata"] = {**email["metadata"], MAILER: str(alias)}
         if email.get("replace_key"):  # a row that has waited must not replace a newer one
@@ -97,7 +97,7 @@ def send_waiting(
         if alias in stopped:
             continue
         tidings = client or _client_of(alias)
-        if tidings is None or not _send(email, part, tidings, accepted):
+        if tidings is None or not _send_row(email, part, tidings, accepted):
             stopped.add(alias)
             if client or stopped >= {"default", *getattr(mail, "mailers", ())}:
                 break
@@ -114,7 +114,7 @@ def _client_of(alias: str) -> Tidings | None:
     return None
 
 
-def _send(
+def _send_row(
     email: "WaitingEmail", part: NewNotification, tidings: Tidings, accepted: list[UUID | None]
 ) -> bool:
     """Send a row, and return whether it is worth trying the next ones."""
@@ -122,12 +122,14 @@ def _send(
         accepted.append(_send_once(email, part, tidings))
     except TidingsError as error:
         if smaller := parts.split(part, error):
-            return send_waiting(_replace(email, smaller, has_key=_has_key(email, part)), tidings, accepted)
+            return send_waiting(
+                _replace_row(email, smaller, has_key=_has_key(email, part)), tidings, accepted
+            )
         to = parts.masked_recipients(part)
         if _is_about_the_email(error):
             _log.error("Tidings rejects the email %s to %s permanently: %s", email.id, to, error.code)
             email.problem = str(error)
-            _model().objects.filter(id=email.id).update(problem=email.problem)
+            _import_model().objects.filter(id=email.id).update(problem=email.problem)
         elif error.code == "sender_not_allowed" or error.problem.limit == "recipient":
             _log.warning(
                 "The email %s to %s waits in the outbox, and others pass it: %s", email.id, to, error.code
@@ -190,21 +192,23 @@ def _has_key(email: "WaitingEmail", part: NewNotification) -> bool:
 
 
 def _new_row(part: NewNotification, *, has_key: bool) -> "WaitingEmail":
-    return _model()(id=uuid4() if has_key else part["request_id"], notification=as_row(part))
+    return _import_model()(id=uuid4() if has_key else part["request_id"], notification=as_row(part))
 
 
-def _replace(email: "WaitingEmail", smaller: list[NewNotification], *, has_key: bool) -> "list[WaitingEmail]":
+def _replace_row(
+    email: "WaitingEmail", smaller: list[NewNotification], *, has_key: bool
+) -> "list[WaitingEmail]":
     """Replace a row with rows for its parts. Another process may be doing the same."""
     rows = [_new_row(part, has_key=has_key) for part in smaller]
     with transaction.atomic():
         email.delete()
         return [
-            _model().objects.get_or_create(id=row.id, defaults={"notification": row.notification})[0]
+            _import_model().objects.get_or_create(id=row.id, defaults={"notification": row.notification})[0]
             for row in rows
         ]
 
 
-def _model() -> "type[WaitingEmail]":
+def _import_model() -> "type[WaitingEmail]":
     # Models can be imported only once Django is set up, and the settings name this module before.
     from tidings_client.django.models import WaitingEmail  # noqa: PLC0415 - see above
 

@@ -83,21 +83,21 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
         TidingsError: the gateway rejects it, or is not responding.
     """
     try:
-        return _send(part, tidings)
+        return _send_part(part, tidings)
     except Refused as refused:
         # Release 1.0 may have sent this reset already. Or `security` has a sender that the key cannot use.
         if RECOGNISED not in part.get("metadata", {}) or refused.code not in {REUSED, "sender_not_allowed"}:
             raise
-    return _send(part | {"category": DEFAULT_CATEGORY}, tidings)
+    return _send_part(part | {"category": DEFAULT_CATEGORY}, tidings)
 
 
-def _send(part: NewNotification, tidings: Tidings) -> UUID | None:
+def _send_part(part: NewNotification, tidings: Tidings) -> UUID | None:
     common, notifications = selection.apply(part, tidings), notifications_of(part)
     if len(notifications) == 1:
         try:
             accepted = tidings.send(**(common | notifications[0]))
         except Refused as refused:
-            raise _explained(refused, recipients_of(part)[0]) from None
+            raise _reword_error(refused, recipients_of(part)[0]) from None
         if any(warning.code == OTHER_RECIPIENT for warning in accepted.warnings):
             _log.warning(
                 "An email is not sent to %s, because an email to another recipient has its dedupe_key",
@@ -122,14 +122,14 @@ def masked_recipients(part: NewNotification) -> str:
 
 def first_key(email: NewNotification, key: str) -> str:
     """The idempotency key of the first recipient of a message with this key."""
-    return _xor(key, _hash_of(email, recipients_of(email)[0]))
+    return _derive_key(key, _hash_of(email, recipients_of(email)[0]))
 
 
 def is_used(key: str, tidings: Tidings) -> bool:
     """Whether a notification has this idempotency key. Unlike a search, a dry run needs no further scope."""
     probe = {"request_id": key, "channel": "email", "user_id": "none", "template_id": "none"}
     with suppress(Refused):  # the test double has no dry runs
-        found = tidings._call(dict[str, Any], "POST", "/v1/notifications/dry-run", probe)  # noqa: SLF001 - our own
+        found = tidings._call_api(dict[str, Any], "POST", "/v1/notifications/dry-run", probe)  # noqa: SLF001 - our own
         return bool(found.get("replay_of"))
     return False
 
@@ -140,7 +140,7 @@ def part_for(email: NewNotification, to: str | list[str]) -> NewNotification:
 
 def _key_of(part: NewNotification, recipient: str) -> str:
     """The idempotency key of a recipient. It stays the same however the email is split."""
-    return _xor(part["request_id"], _hash_of(part, recipients_of(part)[0]) ^ _hash_of(part, recipient))
+    return _derive_key(part["request_id"], _hash_of(part, recipients_of(part)[0]) ^ _hash_of(part, recipient))
 
 
 def _hash_of(part: NewNotification, recipient: str) -> int:
@@ -150,7 +150,7 @@ def _hash_of(part: NewNotification, recipient: str) -> int:
     return 0 if is_first and KEY_FOR_EACH not in part.get("metadata", {}) else uuid5(NAMESPACE_URL, key).int
 
 
-def _xor(key: str, number: int) -> str:
+def _derive_key(key: str, number: int) -> str:
     base = uuid5(NAMESPACE_URL, key)
     with suppress(ValueError):
         base = UUID(key)
@@ -162,7 +162,7 @@ def _rejected_index(error: TidingsError) -> int | None:
     return next((int(one[1] or 0) for one in found if one), None)
 
 
-def _explained(refused: Refused, recipient: str) -> Refused:
+def _reword_error(refused: Refused, recipient: str) -> Refused:
     """The error without advice about phone numbers and ids, which does not apply to Django's messages."""
     if "@" in recipient or not is_about_recipient(refused):
         return refused

@@ -32,7 +32,7 @@ class RelayEmailBackend(TidingsBackend):
                     if KEY_FOR_EACH in email["metadata"]
                     else options_of(message, self.options).get("request_id")
                 )
-                requests += _requests(email, key)
+                requests += _build_requests(email, key)
                 count += can_arrive(email) and not key
         name = getattr(settings, "TIDINGS_OUTBOX_TABLE", "tidings_outbox")
         table = ".".join(map(connection.ops.quote_name, name.split(".")))
@@ -45,7 +45,7 @@ class RelayEmailBackend(TidingsBackend):
         return sent
 
 
-def _requests(email: NewNotification, key: str | None) -> list[str]:
+def _build_requests(email: NewNotification, key: str | None) -> list[str]:
     # The relay cannot reject another email with a used `Idempotency-Key`, so that email gets another key.
     texts = [email.get(name) for name in ("subject", "text", "html")]
     needs_key = KEY_FOR_EACH in email["metadata"] and not email.get("replace_key")

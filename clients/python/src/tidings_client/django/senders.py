@@ -35,7 +35,9 @@ def with_from(notification: NewNotification, from_email: str) -> NewNotification
     addresses = addresses_in(from_email)
     if len(addresses) == 1 and "@" in addresses[0]:
         noted[FROM] = addresses[0]
-    replies = [address for address in addresses if is_public(address) and address not in _usual()]
+    replies = [
+        address for address in addresses if is_public(address) and address not in _list_site_addresses()
+    ]
     if replies and "reply_to" not in options:
         options["reply_to"] = one_or_all(replies)
         noted[GETS_REPLIES] = "yes"
@@ -80,7 +82,7 @@ class SenderSelection:
         noted = notification.get("metadata", {})
         address, gets_replies = noted.get(FROM), noted.get(GETS_REPLIES)
         options: EmailOptions = {**notification.get("email", EmailOptions())}
-        sender = self._find(address, tidings) if address else None
+        sender = self._find_sender(address, tidings) if address else None
         if sender is not None:
             options["sender"] = sender
             if gets_replies:
@@ -93,7 +95,7 @@ class SenderSelection:
         """Ask the gateway again about each address."""
         self._known.clear()
 
-    def _find(self, address: str, tidings: Tidings) -> str | None:
+    def _find_sender(self, address: str, tidings: Tidings) -> str | None:
         at = monotonic()
         known = self._known.get((tidings, address))
         if known is not None and at - known[0] < KEPT_SECONDS:
@@ -116,7 +118,7 @@ class SenderSelection:
         self._logged.add(address)
         # The site's own address is usually the default sender, whose address the API does not show.
         _log.log(
-            logging.INFO if address in _usual() else logging.WARNING,
+            logging.INFO if address in _list_site_addresses() else logging.WARNING,
             "Tidings has no stored sender with the address %s, so it chooses the sender of these emails. To "
             "send from this address, add it as a sender, unless it is TIDINGS_EMAIL_SENDER in Tidings",
             masked(address),
@@ -127,6 +129,6 @@ selection = SenderSelection()
 """Shared by all email backends of the process."""
 
 
-def _usual() -> list[str]:
+def _list_site_addresses() -> list[str]:
     """The addresses of the site itself. Replies to them go to the sender of the email."""
     return addresses_in(f"{settings.DEFAULT_FROM_EMAIL}, {settings.SERVER_EMAIL}")
