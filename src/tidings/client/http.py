@@ -325,10 +325,10 @@ class ServiceHttp:
         for name, value in sent.items():
             if _CONTROLS.search(value):
                 raise Unsendable(f"The value for the header {name} contains a control character")
-        has_limit = (self._seconds or 0) > 0  # as in aiohttp, 0 and None mean no limit
+        has_timeout = (self._seconds or 0) > 0  # as in aiohttp, 0 and None mean no limit
         try:
             async with (
-                steady_timeout(self._seconds * longer) if has_limit else asyncio.timeout(None) as limit
+                steady_timeout(self._seconds * longer) if has_timeout else asyncio.timeout(None) as timeout
             ):
                 response = await self._session.request(
                     method,
@@ -337,7 +337,7 @@ class ServiceHttp:
                     params=params,
                     headers=sent,
                     timeout=_NO_TIMEOUT,
-                    trace_request_ctx={"limit": limit},
+                    trace_request_ctx={"timeout": timeout},
                     allow_redirects=False,
                 )
                 async with response:

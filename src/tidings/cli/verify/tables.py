@@ -50,10 +50,10 @@ class StepPrinter:
             click.echo(f"{_INDENT}{text}", err=self._to_stderr)
         self._next_progress_at = 0.0
 
-    def show_wait(self, awaited: str, waited: float, limit: float) -> None:
+    def show_wait(self, awaited: str, waited: float, timeout: float) -> None:
         """Show now and then that the command is still waiting."""
         if waited >= FIRST_PROGRESS_SECONDS and monotonic() >= self._next_progress_at:
-            click.echo(f"Waiting for {awaited} ({waited:.0f} of {limit:g} s)", err=True)
+            click.echo(f"Waiting for {awaited} ({waited:.0f} of {timeout:g} s)", err=True)
             self._next_progress_at = monotonic() + PROGRESS_SECONDS
 
 

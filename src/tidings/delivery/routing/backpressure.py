@@ -49,8 +49,8 @@ class Backpressure:
         """Whether all messages of a lane may pass, so that `enter` is not needed."""
         return self._routes.capacity(lane) == inf
 
-    async def enter(self, lane: Priority, limit: float, messages: int = 1) -> GateResult:
-        """Wait for at most `limit` seconds until a provider can be tried.
+    async def enter(self, lane: Priority, timeout: float, messages: int = 1) -> GateResult:
+        """Wait for at most `timeout` seconds until a provider can be tried.
 
         Meanwhile, `messages` is added to the gauge of waiting messages.
         """
@@ -60,7 +60,7 @@ class Backpressure:
         self._waiting.inc(messages)
         self._callers[lane] += 1
         try:
-            return await self._wait_for_provider(lane, limit)
+            return await self._wait_for_provider(lane, timeout)
         finally:
             self._waiting.dec(messages)
             self._callers[lane] -= 1
@@ -80,8 +80,8 @@ class Backpressure:
         self.is_stopping = True
         self._routes.wake()
 
-    async def _wait_for_provider(self, lane: Priority, limit: float) -> GateResult:
-        until = monotonic() + limit
+    async def _wait_for_provider(self, lane: Priority, timeout: float) -> GateResult:
+        until = monotonic() + timeout
         while (remaining := until - monotonic()) > 0:
             # Read this before the state. Otherwise a pause could end between the two, and the wait would
             # miss it.

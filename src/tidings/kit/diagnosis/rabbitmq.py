@@ -81,8 +81,8 @@ async def _read_management_api(session: aiohttp.ClientSession, api_url: str, wha
     base = URL(api_url)
     login = {"Authorization": aiohttp.encode_basic_auth(base.user or "guest", base.password or "guest")}
     url = URL(f"{str(base.with_user(None)).rstrip('/')}/api/{what}", encoded=True)
-    limit = aiohttp.ClientTimeout(total=CHECK_TIMEOUT)
-    async with session.get(url, headers=login, timeout=limit, raise_for_status=True) as response:
+    timeout = aiohttp.ClientTimeout(total=CHECK_TIMEOUT)
+    async with session.get(url, headers=login, timeout=timeout, raise_for_status=True) as response:
         return msgspec.json.decode(await response.read(), type=kind)
 
 

@@ -36,7 +36,7 @@ from tidings.kit.postgres.session_limits import CANCEL_SECONDS
 from tidings.kit.postgres.urls import CONNECT_SHARE, close_pool, create_pool
 
 _POOL_SIZE = 4
-_CLOSE_LIMIT = 3.0
+_CLOSE_TIMEOUT = 3.0
 
 
 class PostgresBroker(Broker):
@@ -113,7 +113,7 @@ class PostgresBroker(Broker):
         for consumer in self._consumers:
             await consumer.stop(timeout=0)
         await self._watch.close()
-        await close_pool(self._pool, _CLOSE_LIMIT)
+        await close_pool(self._pool, _CLOSE_TIMEOUT)
 
     def _require_known_queue(self, queue: str) -> None:
         if queue not in self._queues:

@@ -16,7 +16,7 @@ from tidings.kit.concurrency.background import start_supervised, stop_supervised
 
 _RENEW_INTERVAL = 10.0
 _KEEP_SESSION = 20.0  # seconds without work
-_FLUSH_LIMIT = 5.0
+_FLUSH_TIMEOUT = 5.0
 
 
 @dataclass(eq=False, repr=False)
@@ -56,7 +56,7 @@ class PostgresConsumer:
         self._finished.set()
         if self._session is not None:
             self._session.wake.set()
-            await asyncio.wait([self._loop], timeout=_FLUSH_LIMIT)
+            await asyncio.wait([self._loop], timeout=_FLUSH_TIMEOUT)
         await stop_supervised(self._loop)
         self.watch.remove(self.subscriber)
 

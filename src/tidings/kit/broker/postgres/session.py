@@ -41,7 +41,7 @@ changes by hand, and connections that a firewall has dropped."""
 
 _SHORTEST_WAIT = 0.01  # another consumer may be claiming the message that is due
 _RESPONSE_TIMEOUT = 10.0
-_CLOSE_LIMIT = 3.0
+_CLOSE_TIMEOUT = 3.0
 _FIRST_PAUSE = 0.2
 _LONGEST_PAUSE = 2.0
 
@@ -208,7 +208,7 @@ async def open_connection(url: str, name: str) -> AsyncIterator[Connection]:
         yield connection
     finally:
         with suppress(*CONNECTION_ERRORS):
-            await connection.close(timeout=_CLOSE_LIMIT)
+            await connection.close(timeout=_CLOSE_TIMEOUT)
 
 
 async def prepare_connection(connection: Connection, *, seconds: float) -> None:

@@ -12,7 +12,7 @@ from tidings.kit.broker.postgres.session import IDLE_POLL, ReconnectBackoff, che
 from tidings.kit.concurrency.background import start_supervised, stop_supervised
 from tidings.kit.jobs import Wakeup
 
-_CLOSE_LIMIT = 1.0
+_CLOSE_TIMEOUT = 1.0
 
 _log = structlog.get_logger(__name__)
 
@@ -72,7 +72,7 @@ class QueueWatcher:
         self._closing = True
         self._poll.wake()
         if self._pings is not None:  # Interrupting a statement would need another connection.
-            await asyncio.wait([self._task], timeout=_CLOSE_LIMIT)
+            await asyncio.wait([self._task], timeout=_CLOSE_TIMEOUT)
         await stop_supervised(self._task)
 
     async def _watch_with_reconnects(self) -> None:

@@ -37,7 +37,7 @@ RESPONSE_TIMEOUT = 10.0
 
 _HEARTBEAT = 12  # seconds; the client gives up on a silent broker after three heartbeats
 _ABORT_SECONDS = 2.0
-_CLOSE_LIMIT = 3.0
+_CLOSE_TIMEOUT = 3.0
 CONNECT_SECONDS = 10.0
 DECLARE_SECONDS = 30.0
 """Each new quorum queue elects a leader, which is slow in a cluster that has just lost a node."""
@@ -178,7 +178,7 @@ class _Connection(aio_pika.Connection):
         """Close within seconds. With unsent data, the library waits for a silent broker even if cancelled."""
         aborting = self.loop.call_later(_ABORT_SECONDS, self.kwargs["transport_factory"].abort)
         with suppress(BrokerUnavailable):
-            async with errors_as_unavailable("closing", _CLOSE_LIMIT):
+            async with errors_as_unavailable("closing", _CLOSE_TIMEOUT):
                 await super().close(exc)
             aborting.cancel()
 
@@ -251,7 +251,7 @@ async def _closing_reason(channel: Channel) -> BaseException | None:
     If it closes the channel early, aiormq raises an error about a timeout for the commands that follow.
     """
     closing = channel.closing
-    await asyncio.wait([closing], timeout=_CLOSE_LIMIT)
+    await asyncio.wait([closing], timeout=_CLOSE_TIMEOUT)
     return closing.exception() if closing.done() and not closing.cancelled() else None
 
 

@@ -52,5 +52,5 @@ async def _end_request_span(
 async def _fail_request_span(
     _session: aiohttp.ClientSession, call: SimpleNamespace, failed: aiohttp.TraceRequestExceptionParams
 ) -> None:
-    limit = (call.trace_request_ctx or {}).get("limit")  # aiohttp only sees that it cancels the call
-    call.span.__exit__(TimeoutError if limit and limit.expired() else type(failed.exception))
+    timeout = (call.trace_request_ctx or {}).get("timeout")  # aiohttp only sees that it cancels the call
+    call.span.__exit__(TimeoutError if timeout and timeout.expired() else type(failed.exception))

@@ -15,7 +15,7 @@ from tidings.lab.prove.network.disruptions import Disruptions
 from tidings.lab.prove.network.injector import FaultInjector
 from tidings.lab.prove.network.plan import FaultKind, PlannedFault
 from tidings.lab.prove.network.topology import Network
-from tidings.lab.prove.network.verdict import RESUME_LIMIT, Outage
+from tidings.lab.prove.network.verdict import RESUME_TIMEOUT, Outage
 from tidings.lab.prove.network.workload import Workload
 from tidings.lab.prove.receiving import ReceivingEnd
 from tidings.lab.prove.records import STALL_SECONDS, find_unfinished
@@ -83,7 +83,7 @@ class FaultRunner:
             await injector.inject()
             self.now = []
             ended = monotonic()
-            resumed_after = _seconds_since(ended) if await injector.probe_delivery(RESUME_LIMIT) else None
+            resumed_after = _seconds_since(ended) if await injector.probe_delivery(RESUME_TIMEOUT) else None
             if resumed_after is None:
                 await self._restart_services(fault)
         # The next fault has to wait, because a reset or a kill could free notifications that are stuck.

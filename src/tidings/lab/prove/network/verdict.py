@@ -10,7 +10,7 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification
 from tidings.lab.prove.network.disruptions import Disruptions
 
-RESUME_LIMIT = 60.0
+RESUME_TIMEOUT = 60.0
 
 
 class NeverRecovered(Exception):
@@ -61,7 +61,7 @@ class Outage(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def has_resumed(self) -> bool:
-        return self.resumed_after is not None and self.resumed_after <= RESUME_LIMIT
+        return self.resumed_after is not None and self.resumed_after <= RESUME_TIMEOUT
 
 
 class NetworkFindings(msgspec.Struct, frozen=True, kw_only=True):
@@ -95,7 +95,7 @@ class NetworkFindings(msgspec.Struct, frozen=True, kw_only=True):
             "{} arrived twice in spite of give_up": len(self.give_up_twice),
             "{} arrived without a 202": len(self.unaccepted),
             "{} of the responses had the status 500": len(self.server_errors),
-            f"delivery did not resume within {RESUME_LIMIT:.0f} s after {{}} of the faults": late,
+            f"delivery did not resume within {RESUME_TIMEOUT:.0f} s after {{}} of the faults": late,
             "notifications were stuck after {} of the faults": stalled,
             "{} of the faults missed a step": missed,
         }
