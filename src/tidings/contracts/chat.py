@@ -43,7 +43,7 @@ class ChatContent(Incoming, frozen=True, kw_only=True):
     may_be_empty: ClassVar[frozenset[str]] = frozenset()
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return cards.card_fields(self)
 
     def with_fields(self, sources: Mapping[str, str]) -> Self:
@@ -92,7 +92,7 @@ class ChatForm(Outgoing, frozen=True, kw_only=True):
     text_made: ClassVar[bool] = False
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return cards.card_fields(self)
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedChat":

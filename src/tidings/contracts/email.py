@@ -84,7 +84,7 @@ class EmailContent(Incoming, frozen=True, kw_only=True):
             structs.force_setattr(self, "markdown", UNSET)
 
     def fields(self) -> dict[str, str]:
-        """The sources of the fields that are set."""
+        """The template source of each field that is set, by the field's name."""
         return _drop_missing_fields(
             subject=self.subject,
             html=self.html,
@@ -144,7 +144,7 @@ class EmailForm(Outgoing, frozen=True, kw_only=True):
     unsubscribes_by_link: ClassVar[bool] = True
 
     def fields(self) -> dict[str, str]:
-        """The sources of the fields that are set."""
+        """The template source of each field that is set, by the field's name."""
         return _drop_missing_fields(subject=self.subject, html=self.html, text=self.text)
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedEmail":

@@ -58,7 +58,7 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
     may_be_empty: ClassVar[frozenset[str]] = frozenset({"icon"})
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return _flatten_fields(self)
 
     def with_fields(self, sources: Mapping[str, str]) -> Self:
@@ -107,7 +107,7 @@ class InboxForm(Outgoing, frozen=True, kw_only=True):
     text_made: ClassVar[bool] = False
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return _flatten_fields(self)
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedInbox":

@@ -78,7 +78,7 @@ class PushContent(Incoming, frozen=True, kw_only=True):
     may_be_empty: ClassVar[frozenset[str]] = _MAY_BE_EMPTY
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return _flatten_fields(self)
 
     def with_fields(self, sources: Mapping[str, str]) -> Self:
@@ -129,7 +129,7 @@ class PushForm(Outgoing, frozen=True, kw_only=True):
     text_made: ClassVar[bool] = False
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return _flatten_fields(self)
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedPush":

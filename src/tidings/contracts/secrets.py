@@ -62,7 +62,10 @@ def hidden_variables(
 
 
 def hidden_address(address: str | None) -> str | None:
-    """The address of a message with secrets, which would tell whose account they open. Its domain stays."""
+    """An address with only its domain visible, for showing a notification that contains secrets.
+
+    The whole address would tell whose account the secrets open. A phone number is hidden completely.
+    """
     return address and HIDDEN + "".join(address.rpartition("@")[1:] if "@" in address else "")
 
 

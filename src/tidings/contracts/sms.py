@@ -40,7 +40,7 @@ class SmsContent(Incoming, frozen=True, kw_only=True):
     may_be_empty: ClassVar[frozenset[str]] = frozenset()
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return {"text": self.text}
 
     def with_fields(self, sources: Mapping[str, str]) -> Self:
@@ -79,7 +79,7 @@ class SmsForm(Outgoing, frozen=True, kw_only=True):
     text_made: ClassVar[bool] = False
 
     def fields(self) -> dict[str, str]:
-        """The source of each field that is set."""
+        """The template source of each field that is set, by the field's name."""
         return {"text": self.text}
 
     def filled(self, texts: Mapping[str, str]) -> "RenderedSms":

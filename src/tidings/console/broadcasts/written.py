@@ -40,7 +40,7 @@ class WrittenText:
 
     @property
     def fields(self) -> dict[str, str]:
-        """The fields of the form."""
+        """The form values that represent this text, by the name of each input."""
         texts = {f"{OWN}.{name}": text for name, text in self.texts.items()}
         return texts | {"source": OWN, "category": self.category, "language": self.language}
 

@@ -28,7 +28,7 @@ class Event:
 
     @property
     def fields(self) -> dict[str, Any]:
-        """Its request, without its channel. It names no recipients."""
+        """The fields of the request that sends this event, without a channel. The topic gives the users."""
         return {
             "template_id": EVENT_TEMPLATE,
             "topic": self.topic,

@@ -62,7 +62,10 @@ async def require_preferences_scope(
 
 
 async def require_unmerged_user(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
-    """Check the newest merges too, because the user service would follow one to the remaining user."""
+    """Reject the token of a user who was merged into another user, even if that has only just happened.
+
+    The user service would otherwise apply the request to the user who remains.
+    """
     recipients = collaborator(connection.scope, RecipientTokenVerifier)
     with requiring_service("users", to="check the token"):
         await recipients.merged_users.feed.catch_up()

@@ -183,8 +183,13 @@ class ReplacePlan:
         others = (slot._replace(owner=one) for one in sorted(self._owners - {slot.owner}))
         return [self._histories[one] for one in others if one in self._histories]
 
-    def _also_replaced(self, request: ResolvedRequest, recipient: ResolvedRecipient) -> list[KeyHistory]:
-        """The histories of guests and of other API keys, in which a request replaces notifications too."""
+    def _find_related_histories(
+        self, request: ResolvedRequest, recipient: ResolvedRecipient
+    ) -> list[KeyHistory]:
+        """Find the other histories of a `replace_key` whose notifications the request also replaces.
+
+        They belong to the recipient's guests and, with `covers_all_keys`, to other API keys.
+        """
         wanted = _replacement_of(request)
         own = slot_of(request, recipient, self._persons)
         guests = {self._persons.get(one, one) for one in wanted.guests.get(recipient.user_id, ())}
@@ -205,7 +210,7 @@ class ReplacePlan:
         """Add one recipient's result to `decision`; returns their rows with the columns of the key."""
         wanted = _replacement_of(request)
         history = self._history_of(request, recipient)
-        others = self._also_replaced(request, recipient)
+        others = self._find_related_histories(request, recipient)
         newest = KeyHistory([one for each in (history, *others) for one in each.latest]).newest
         first = recipient.rows[0].message
         ids = [row.message.notification_id for row in recipient.rows]
