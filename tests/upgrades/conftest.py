@@ -26,11 +26,12 @@ SECOND_FORMAT = "e590bf7"
 """The last commit that stores data in the second format."""
 THIRD_FORMAT = "cc78712"
 FOURTH_FORMAT = "ec478a4"
-"""The oldest release that can run beside the current one. Older ones are stopped before that starts."""
 FIFTH_FORMAT = "f75ddc97"
 """Release 1.0.0."""
 SIXTH_FORMAT = "e903566f"
 """Release 1.1.0."""
+PREVIOUS = SIXTH_FORMAT
+"""The only release that can run beside the current one. Older ones are stopped before that starts."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"
@@ -61,7 +62,7 @@ async def first_database(postgres_admin_url):
 
 @pytest.fixture
 def valkey():
-    """A Valkey server for this test alone: the report of an earlier release closes the upgrade gate."""
+    """A Valkey server for this test alone: other tests must not see the report of an earlier release."""
     node = ValkeyNode()
     yield node
     node.stop()
@@ -75,8 +76,8 @@ def valkey_url(valkey):
 
 @pytest.fixture
 def release():
-    """The release whose processes run beside the current ones: the oldest that can."""
-    return FOURTH_FORMAT
+    """The earlier release of a test. By default, it is the one that can run beside the current one."""
+    return PREVIOUS
 
 
 @pytest.fixture
@@ -170,16 +171,16 @@ def users_service(users_settings, service_token):
 
 
 @pytest.fixture
-def earlier_users_service(users_settings, process_of_then, service_token):
-    """Starts the user service of the earlier `release` on the same database."""
+def earlier_users_service(users_settings, tmp_path_factory, service_token):
+    """Starts the user service of an earlier release on the same database."""
 
     @asynccontextmanager
-    async def started():
+    async def started(release):
         settings = msgspec.structs.replace(users_settings, port=free_port(), environment="development")
         headers = {"Authorization": f"Bearer {service_token('users')}"}
         url = f"http://127.0.0.1:{settings.port}"
         async with (
-            service_process("users", settings, process_of_then),
+            service_process("users", settings, process_of_release(tmp_path_factory, release)),
             httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as client,
         ):
             yield client

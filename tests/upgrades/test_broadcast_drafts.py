@@ -1,35 +1,22 @@
-"""Drafts of broadcasts, which release 1.0 lacks: during an upgrade, and before a rollback."""
+"""Drafts of broadcasts beside the template service of the previous release."""
 
-from datetime import timedelta
-from functools import partial
-
-import msgspec
 import pytest
 
 from gateway.conftest import API_KEY, Gateway
-from support.commands import run_command
 from support.migrated import create_migrated_database
-from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.serving import service_process
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.ids import now
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.settings import UsersSettings
-from upgrades.conftest import FIFTH_FORMAT
 from upgrades.third_format import call
 
 DRAFT = {"values": {"text": "Hi"}}
 TEXT = {
     "source": {"content": {"en": {"email": {"subject": "Hi", "text": "Hi"}}}, "expires_after": {"hours": 1}}
 }
-
-
-@pytest.fixture
-def release():
-    return FIFTH_FORMAT
 
 
 @pytest.fixture
@@ -62,54 +49,19 @@ async def settings(postgres_admin_url, valkey_url):
     return {"users": users, "templates": templates, "gateway": gateway}
 
 
-@pytest.fixture
-async def gateway(settings):
+async def test_draft_is_published_and_sent(settings, process_of_then):
+    """That service stores the hidden template, and the broadcast can use it."""
     async with (
-        service_process("templates", settings["templates"]),
+        service_process("templates", settings["templates"], process_of_then),
+        service_process("users", settings["users"]),
         open_app(settings["gateway"], background=False) as app,
-        Gateway(app) as client,
+        Gateway(app) as gateway,
     ):
-        yield client
-
-
-async def test_drafts_wait_for_release_1_0(settings, gateway, process_of_then):
-    """No draft is created or published while a process of 1.0 runs."""
-    draft = await call(gateway, "POST", "broadcasts/drafts", DRAFT)
-    requests = [("broadcasts/drafts", DRAFT), (f"broadcasts/drafts/{draft['id']}/publish", TEXT)]
-
-    async def codes_are(expected):
-        responses = [await gateway.post(f"/v1/{path}", json=body) for path, body in requests]
-        return {one.json().get("code") for one in responses} == {expected}
-
-    earlier = msgspec.structs.replace(settings["templates"], port=free_port())
-    async with service_process("templates", earlier, process_of_then):
-        await eventually(partial(codes_are, "upgrade_in_progress"))
-    await eventually(partial(codes_are, None))
-
-
-async def test_rollback_list(settings, gateway):
-    """It counts unsent drafts, their unfinished broadcasts, and hidden templates apart from others."""
-    sent, _, deleted = [await call(gateway, "POST", "broadcasts/drafts", DRAFT) for _ in range(3)]
-    (await gateway.delete(f"/v1/broadcasts/drafts/{deleted['id']}")).raise_for_status()
-    await call(gateway, "POST", f"broadcasts/drafts/{sent['id']}/publish", TEXT)
-    broadcast = {
-        "request_id": "news",
-        "audience": "everyone",
-        "send_at": (now() + timedelta(days=1)).isoformat(),
-        "notification": {"channel": "email", "template_id": sent["template_id"]},
-    }
-    async with service_process("users", settings["users"]):
-        await call(gateway, "POST", "broadcasts", broadcast)
-
-    shown = ""
-    for name in ("gateway", "templates"):
-        environment = {f"TIDINGS_{name.upper()}_DATABASE_URL": settings[name].database_url}
-        shown += (await run_command("migrate", name, "--prepare-rollback", env=environment))[1]
-
-    for kind in (
-        "drafts of broadcasts",
-        "unfinished broadcasts from drafts",
-        "hidden templates of broadcasts",
-    ):
-        assert f"{kind}: 1." in shown
-    assert "expires_after" not in shown
+        draft = await call(gateway, "POST", "broadcasts/drafts", DRAFT)
+        await call(gateway, "POST", f"broadcasts/drafts/{draft['id']}/publish", TEXT)
+        notification = {"channel": "email", "template_id": draft["template_id"]}
+        request = {"request_id": "news", "audience": "everyone", "notification": notification}
+        broadcast = await call(gateway, "POST", "broadcasts", request)
+        assert (await call(gateway, "GET", f"broadcasts/drafts/{draft['id']}"))["broadcast_id"] == broadcast[
+            "id"
+        ]

@@ -1,10 +1,9 @@
-"""Closed digests beside a gateway that knows nothing of their events."""
+"""Closed digests beside a gateway of the previous release."""
 
 from functools import partial
 from uuid import UUID, uuid4
 
 import msgspec
-import pytest
 
 from gateway.conftest import API_KEY, Gateway, step
 from gateway.sending.digests.conftest import DIGEST, DIGESTED, WAITING, Site, new_comments
@@ -23,16 +22,18 @@ from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
-from upgrades.conftest import FOURTH_FORMAT
 
 
 async def have(comments, ids, state):
     return await comments.states(*ids) == [state] * len(ids)
 
 
-@pytest.mark.parametrize("release", [FOURTH_FORMAT])
+async def has_replacement(comments):
+    return len(await comments.digests()) == 2
+
+
 async def test_earlier_gateway_loses_no_event(postgres_admin_url, service_token, process_of_then):
-    """It stores the request for a replacement, which ours builds. It closes the digest of the fallbacks."""
+    """Either gateway can build the replacement of a digest. The earlier one closes that of the fallbacks."""
     database = await create_migrated_database(postgres_admin_url)
     async with open_world(postgres_admin_url, service_token) as world, storing(database) as stored:
         await world.add_template("comments-digest", DIGEST)
@@ -60,6 +61,7 @@ async def test_earlier_gateway_loses_no_event(postgres_admin_url, service_token,
                 await eventually(partial(have, comments, [digest], DIGESTED))
                 assert await have(comments, fallbacks, WAITING)
                 await ours.run("digest_changes")
+                await eventually(partial(has_replacement, comments))
                 assert [one["id"] for one in (await comments.digests())[1]["variables"]["events"]] == events
                 await comments.make_due(*fallbacks)
                 await eventually(partial(have, comments, fallbacks, DIGESTED))

@@ -1,23 +1,17 @@
-"""Users that an earlier release stored twice, and changes that it makes beside this one."""
+"""Users that an earlier release stored twice, and changes that the previous release makes beside ours."""
 
 import msgspec
 import pytest
 
 from tidings.kit.ids import now
-from upgrades.conftest import FOURTH_FORMAT
+from upgrades.conftest import FOURTH_FORMAT, PREVIOUS
 
 ADDRESS = "ada@example.com"
 
 
 @pytest.fixture
-def release():
-    """The last release in which PUT stores a second user for an address."""
-    return FOURTH_FORMAT
-
-
-@pytest.fixture
 def users_settings(users_settings):
-    """The operator has turned takeovers on, which are off for the data of that release."""
+    """The operator has turned takeovers on, which are off for data from before 1.0."""
     return msgspec.structs.replace(users_settings, take_over_guests=True)
 
 
@@ -29,7 +23,8 @@ async def test_pairs_of_an_earlier_release(users_service, earlier_users_service)
         (await client.post("/recipients", json={"recipients": [wanted]})).raise_for_status()
         return (await client.get(f"/users/{to['external_id']}")).json()["email"]
 
-    async with earlier_users_service() as earlier:
+    # This is the last release in which PUT stores a second user for an address.
+    async with earlier_users_service(FOURTH_FORMAT) as earlier:
         alone = (await earlier.post("/users", json={"email": ADDRESS})).json()["id"]
         own = (await earlier.put("/users/external/ada", json={"email": ADDRESS})).json()["id"]
         await earlier.post(f"/users/{alone}/tokens", json={"provider": "fcm", "token": "of-ada"})
@@ -41,7 +36,7 @@ async def test_pairs_of_an_earlier_release(users_service, earlier_users_service)
         before_upgrade = now()
         await earlier.put("/users/external/bo", json={"email": "bo@new.example.com"})
 
-    async with users_service() as client, earlier_users_service() as earlier:
+    async with users_service() as client, earlier_users_service(PREVIOUS) as earlier:
         for user, other in zip(stored, (own, alone), strict=True):
             assert (await client.get(f"/users/{user['id']}")).json() == user | {"paired_with": [other]}
             contact = (await client.get(f"/users/{user['id']}/contact")).json()

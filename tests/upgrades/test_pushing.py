@@ -1,14 +1,33 @@
 """Today's `tidings templates push` with the template service of release 1.0."""
 
+import pytest
+
 from cli.test_templates_sync import _email, _push, _write
-from support.servers import PATIENCE
+from support.ports import free_port
+from support.servers import PATIENCE, SERVICE_SECRET, create_database, provision
 from support.serving import service_process
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import ServiceHttp, open_session
-from upgrades import test_templates
+from tidings.templates.settings import TemplatesSettings
+from upgrades.conftest import FIFTH_FORMAT
 
-release = test_templates.release
-settings = test_templates.settings
+
+@pytest.fixture
+def release():
+    return FIFTH_FORMAT
+
+
+@pytest.fixture
+async def settings(postgres_admin_url, valkey_url):
+    """The settings of a template service on an empty database."""
+    return TemplatesSettings(
+        port=free_port(),
+        environment="development",
+        service_secret=SERVICE_SECRET,
+        database_url=await provision(await create_database(postgres_admin_url), "templates"),
+        cache_url=valkey_url,
+        database_seconds=PATIENCE,
+    )
 
 
 async def test_push_to_a_server_without_hashes(settings, process_of_then, service_token, tmp_path, capsys):

@@ -18,9 +18,9 @@ from upgrades.conftest import (
     DESTINATION,
     FIFTH_FORMAT,
     FOURTH_FORMAT,
+    PREVIOUS,
     RELEASE,
     SECOND_FORMAT,
-    SIXTH_FORMAT,
     THIRD_FORMAT,
     first_database,
 )
@@ -28,8 +28,7 @@ from upgrades.installation import API_KEY, open_installation
 from upgrades.third_format import assert_whole, call, has, stock, use, within
 
 RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
-STOPPED_FIRST = (RELEASE, SECOND_FORMAT, THIRD_FORMAT)
-RUNNING_BESIDE = (FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT)
+STOPPED_FIRST = (RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT)
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 ORDERS = {
@@ -178,7 +177,6 @@ async def assert_sent_once(http, simulator, ids, others):
 
 
 @pytest.mark.parametrize("broker", [RABBITMQ])
-@pytest.mark.parametrize("release", RUNNING_BESIDE)
 @pytest.mark.parametrize("order", ORDERS.values(), ids=ORDERS)
 async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http, order):
     """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
@@ -203,7 +201,7 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
 
 
 @pytest.mark.parametrize("broker", ["postgres", RABBITMQ])
-@pytest.mark.parametrize("release", [*STOPPED_FIRST, *RUNNING_BESIDE])
+@pytest.mark.parametrize("release", [*STOPPED_FIRST, PREVIOUS])
 async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release, capsys):
     """A release's data opens whole, and its queued messages arrive once. An outdated process is noticed."""
     await installation.start(process_of_then)
@@ -236,7 +234,7 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     await assert_sent_once(http, simulator, ids, others)
     account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
     assert (account["id"] == user_id) == (release == FIFTH_FORMAT), "PUT keeps the effect that it had"
-    if release in RUNNING_BESIDE:
+    if release == PREVIOUS:
         return
 
     await installation.stop("email")
@@ -251,9 +249,7 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
 
 async def is_told_to_stop(http):
     findings = (await call(http, "GET", "diagnosis"))["findings"]
-    return any(
-        one["severity"] == "error" and "Only the previous release" in one["remedy"] for one in findings
-    )
+    return any(one["severity"] == "error" and "upgrade to 1.1 first" in one["remedy"] for one in findings)
 
 
 async def has_reported(http, processes):

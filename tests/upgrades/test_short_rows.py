@@ -33,7 +33,6 @@ async def test_previous_gateway_reads_short_rows(postgres_admin_url, service_tok
             look_up_seconds=PATIENCE,
         )
         async with open_app(settings, background=False) as app, Gateway(app) as gateway:
-            await gateway.run("old_callbacks")
             sent = await broadcast(gateway, world, stored)
             await sent.report(settings.database_url)
             await stored.connection.execute("update broadcasts set due_at = null")

@@ -29,7 +29,7 @@ from tidings.email.receipts.references import read_reference
 from tidings.email.return_path import ReturnPath
 from tidings.kit.broker.port import Acknowledge, Delay
 from tidings.kit.ids import now
-from upgrades.conftest import process_of_release
+from upgrades.conftest import PREVIOUS, process_of_release
 
 
 @pytest.fixture
@@ -228,8 +228,8 @@ async def test_copy_that_is_sent_apart_is_retried_alone(*, handler, simulator, n
 async def test_earlier_worker_drops_no_copy(
     *, ways, broker, simulator, reports, newsletter, copy, arrived, tmp_path_factory, own_valkey, kind, fault
 ):
-    """It sends a waiting copy over SMTP. With an HTTP API, it leaves the copy to a current worker."""
-    # Its report would close the upgrade gate of other tests.
+    """A worker of the previous release sends the copy that ours has left waiting."""
+    # Other tests must not see the report of another release.
     settings = msgspec.structs.replace(
         ways(provider_of(kind, simulator)), max_attempts=100, cache_url=own_valkey.url
     )
@@ -243,10 +243,7 @@ async def test_earlier_worker_drops_no_copy(
         await publish(broker, newsletter)
         await eventually(lambda: has_step(status=Status.RETRYING))
     await misbehave(simulator)
-    async with service_process("email", settings, process_of_release(tmp_path_factory, "ec478a4")):
-        step = {"status": Status.SENT} if kind == "smtp" else {"reason": Reason.PROVIDER_THROTTLED}
-        await eventually(lambda: has_step(**step))
-    async with open_app(settings):
+    async with service_process("email", settings, process_of_release(tmp_path_factory, PREVIOUS)):
         await eventually(lambda: has_step(status=Status.SENT))
     assert await arrived() == [1, 1, 1]
 
