@@ -1741,8 +1741,7 @@ components:
       description: |-
         Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
-        Only builds before 1.0 fill `accepted`, with the receipts of that kind. Release 1.0 skips `by_address`
-        and `opt_outs`, as its webhooks skip those events.
+        Only builds before 1.0 fill `accepted`, with the receipts of that kind.
       type: object
       properties:
         schema:
