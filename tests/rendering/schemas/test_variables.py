@@ -36,6 +36,12 @@ def test_messages_never_repeat_a_value() -> None:
     assert [fault.message for fault in faults] == ['the value is not of type "integer"']
 
 
+@pytest.mark.parametrize(("pattern", "text"), [("^.+$", "one\rtwo"), ("(?s)^.+$", "one\ntwo")])
+def test_dot_in_a_pattern_keeps_its_meaning(pattern: str, text: str) -> None:
+    """A dot matches a carriage return, and with `(?s)` a line break. Stored schemas may rely on both."""
+    assert check_variables({"properties": {"note": {"pattern": pattern}}}, {"note": text}) == []
+
+
 WORDS = {"properties": {"v": {"items": {"type": "string"}}}}
 
 
