@@ -21,6 +21,7 @@ from support.ports import free_port_base
 from support.programs import require_program
 from support.servers import PATIENCE
 from support.stack import PATIENT, Stack
+from support.timeouts import TIMEOUT
 from typescript.package import PACKAGE, TSC, build
 
 pytestmark = pytest.mark.long
@@ -120,17 +121,25 @@ def installed_from_dist(dist, constraints, folder):
     (folder / "main.mjs").write_text(JAVASCRIPT)
 
 
-@pytest.fixture
-def version_from_git(constraints, folder):
-    """Install the last commit from a clone without tags and history. Returns the version that it prints."""
+def install_from_git(folder, *more, **environ):
+    """Install the last commit from a clone without tags and history. Returns the version that it prints.
+
+    The commands in `more` run before the clone is deleted.
+    """
     git(folder, "clone", "--depth", "1", "--no-tags", ROOT.as_uri(), "clone")
     pin = read_commands("install.md", "COMMIT=")
     command = read_commands("install.md", "git+")
-    client = read_commands("python.md", "git+")
     # Git 2.39 starts processes without end when pip reads a shallow clone, so stop before that.
     require_history = "test ! -f .git/shallow || { echo 'The clone is still shallow'; exit 1; }"
-    steps = ("cd clone", pin, require_history, "cd ..", command, ENTER_APPLICATION, client, "rm -rf clone")
-    return run_commands(folder, *steps, PIP_CONSTRAINT=constraints).splitlines()[0]
+    steps = ("cd clone", pin, require_history, "cd ..", command, *more, "rm -rf clone")
+    return run_commands(folder, *steps, **environ).splitlines()[0]
+
+
+@pytest.fixture
+def version_from_git(constraints, folder):
+    """Install the command and the Python client from Git URLs, with the locked libraries."""
+    client = read_commands("python.md", "git+")
+    return install_from_git(folder, ENTER_APPLICATION, client, PIP_CONSTRAINT=constraints)
 
 
 @asynccontextmanager
@@ -178,6 +187,19 @@ async def test_git_urls_deliver_an_email(version_from_git, folder):
     assert installed == {f"tidings-{version_from_git}", f"tidings_client-{version_from_git}"}
     async with start_installed(folder) as stack:
         await assert_email_arrives(stack, folder)
+
+
+async def test_git_url_works_with_the_newest_libraries(folder):
+    """Without the lock file, Tidings starts and sends a ready-made template."""
+    await asyncio.to_thread(install_from_git, folder)
+    # A new release of a library can break this test, so a failure shows the versions.
+    print(await asyncio.to_thread(run, folder / "tidings/bin/pip", "freeze"))  # noqa: T201
+    async with start_installed(folder) as stack:
+        send = ("send", "--to", "newest@example.com", "--template", "welcome", "--wait")
+        variables = ("--var", "name=Ada", "--var", "link=https://example.com/start")
+        await run_client(stack, folder / "tidings/bin/tidings", *send, *variables, "--timeout", TIMEOUT)
+        (email,) = await stack.inbox("newest@example.com")
+        assert email["subject"] == "Welcome, Ada"
 
 
 def test_git_url_installs_the_typescript_client(folder):
