@@ -457,21 +457,22 @@ _LINKS = (
 )
 
 
-_CLAIM = """
-insert into idempotency_keys as held
-    (owner, key, fingerprint, notification_id, accepted_at, request_id, expires_at)
-select owner, key, fingerprint, id, accepted_at, request_id, accepted_at + {6}::interval
-from unnest({0}::text[], {1}::text[], {2}::bytea[], {3}::uuid[], {4}::timestamptz[], {5}::text[])
-    as incoming (owner, key, fingerprint, id, accepted_at, request_id)
-where key is not null
+# An idempotency key that has expired is free again.
+_TAKE_OVER_IF_EXPIRED = """
 on conflict (owner, key) do update
     set fingerprint = excluded.fingerprint, notification_id = excluded.notification_id,
         accepted_at = excluded.accepted_at, request_id = excluded.request_id,
         expires_at = excluded.expires_at, deduplicated = false
-    where held.expires_at <= excluded.accepted_at
+    where idempotency_keys.expires_at <= excluded.accepted_at
+"""
+_CLAIM_KEYS = f"""
+insert into idempotency_keys (owner, key, fingerprint, notification_id, accepted_at, request_id, expires_at)
+select owner, key, fingerprint, id, accepted_at, request_id, accepted_at + $7::interval
+from unnest($1::text[], $2::text[], $3::bytea[], $4::uuid[], $5::timestamptz[], $6::text[])
+    as incoming (owner, key, fingerprint, id, accepted_at, request_id)
+{_TAKE_OVER_IF_EXPIRED}
 returning notification_id
 """
-_CLAIM_KEYS = _CLAIM.format(*(f"${number}" for number in range(1, 8)))
 _READ_KEYS = "select *, is_cancelled(notification_id) as cancelled from receipts_of($1, $2)"
 _FREE_KEYS = """
 update idempotency_keys k set expires_at = '-infinity'
@@ -490,6 +491,7 @@ with kept as (
 insert into stored_responses select owner, key, expires_at, response
 from kept join idempotency_keys using (owner, key)
 """
+# $10 is `DISPATCH_GRACE`. Each line of parameters belongs to the same line of names below it.
 _INSERT_NOTIFICATIONS = """
 insert into notifications
     (id, owner, request_id, channel, user_id, template_id, message, headers,
@@ -503,20 +505,34 @@ select id, owner, request_id, channel, user_id, template_id, message::jsonb, hea
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
      broadcast_id, shared_part, digest_key, topic, actor_id,
      replace_key, replace_fingerprint, written_at
-from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[],
-            $8::text[], $9::timestamptz[],
-            $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[], $16::uuid[], $17::uuid[],
-            $18::uuid[], $19::bigint[], $20::bytea[], $21::text[], $22::text[],
-            $23::text[], $24::bytea[], $25::timestamptz[])
-    as incoming (id, owner, request_id, channel, user_id, template_id, message, headers, accepted_at,
-                 replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id,
-                 schedule_id, broadcast_id, shared_part, digest_key, topic, actor_id,
-                 replace_key, replace_fingerprint, written_at)
+from unnest(
+    $1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[],
+    $6::text[], $7::text[], $8::text[], $9::timestamptz[],
+    $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[],
+    $16::uuid[], $17::uuid[], $18::uuid[], $19::bigint[], $20::bytea[],
+    $21::text[], $22::text[], $23::text[], $24::bytea[], $25::timestamptz[]
+) as incoming (
+    id, owner, request_id, channel, user_id,
+    template_id, message, headers, accepted_at,
+    replay_of, send_at, group_id, fallback_of, fallback_unless,
+    fallback_id, schedule_id, broadcast_id, shared_part, digest_key,
+    topic, actor_id, replace_key, replace_fingerprint, written_at
+)
 """
-# Both in one statement, which spares the accept path three round trips. Of a request for several channels,
-# the rows share the claim of the first. The result lists the first rows whose keys were taken.
+# Both in one statement, which spares the accept path three round trips. $1 to $25 are the parameters of
+# `_INSERT_NOTIFICATIONS`, and $28 is the lifetime of keys. Only the first row of each request has a key in
+# $26, and its other rows share that claim. The result lists the first rows whose keys were taken.
 _CLAIM_AND_INSERT = f"""
-with claimed as ({_CLAIM.format("$2", "$26", "$27", "$1", "$9", "$3", "$28")}), added as (
+with claimed as (
+    insert into idempotency_keys
+        (owner, key, fingerprint, notification_id, accepted_at, request_id, expires_at)
+    select owner, key, fingerprint, id, accepted_at, request_id, accepted_at + $28::interval
+    from unnest($2::text[], $26::text[], $27::bytea[], $1::uuid[], $9::timestamptz[], $3::text[])
+        as incoming (owner, key, fingerprint, id, accepted_at, request_id)
+    where key is not null
+    {_TAKE_OVER_IF_EXPIRED}
+    returning notification_id
+), added as (
     {_INSERT_NOTIFICATIONS}
     where coalesce(group_id, id) in (select notification_id from claimed)
 )
