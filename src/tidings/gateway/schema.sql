@@ -1080,6 +1080,22 @@ end
 $$;
 
 
+CREATE FUNCTION included_in(digest uuid, its_message jsonb, its_user text) RETURNS SETOF notifications
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $_$
+    select e.* from (
+        select id from notifications where digest_id = digest
+        union
+        select (listed #>> '{}')::uuid from jsonb_path_query(
+            its_message,
+            '$.variables.events[*].id ? (@ like_regex "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")'
+        ) as listed
+    ) as included (event_id)
+    cross join lateral (select * from notifications where id = event_id offset 0) as e
+    where e.digest_id is not null and e.user_id = its_user
+$_$;
+
+
 CREATE FUNCTION is_cancelled(asked uuid) RETURNS boolean
     LANGUAGE plpgsql STABLE
     SET search_path TO 'gateway'
@@ -1179,6 +1195,31 @@ end
 $$;
 
 
+CREATE FUNCTION other_notification_in(broadcast uuid, person text, original uuid) RETURNS TABLE(description
+        text)
+    LANGUAGE sql STABLE
+    AS $$
+    select min(coalesce(
+        (
+            select format('the notification %s (%s)', id, status)
+            from notifications cross join reach_of(id, status, reason)
+            where user_id = person_id
+                and coalesce(
+                    broadcast_id, retried_in, case when replay_of is not null then broadcast_of(id) end
+                ) = broadcast
+                and may_reach and (id > original or is_sent_or_waiting)
+            limit 1
+        ),
+        (
+            select 'a notification left to send' from broadcast_recipients
+            where user_id = person_id::uuid and broadcast_id is not distinct from broadcast
+                and due_at is not null
+        )
+    ))
+    from unnest(person || other_user_ids(person)) as person_id
+$$;
+
+
 CREATE FUNCTION other_user_ids(asked text) RETURNS text[]
     LANGUAGE plpgsql STABLE
     SET search_path TO 'gateway'
@@ -1188,6 +1229,27 @@ declare
 begin
     return array_remove(remaining || array(select user_id from merges where merged_into = remaining), asked);
 end
+$$;
+
+
+CREATE FUNCTION reach_of(notification uuid, its_status text, its_reason text) RETURNS TABLE(is_sent_or_waiting
+        boolean, may_have_arrived boolean, may_reach boolean)
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    select is_sent_or_waiting, may_have_arrived,
+        is_sent_or_waiting or its_status <> 'bounced' and (
+            coalesce(its_reason, '') in ('outcome_unknown', 'delivery_limit', 'handler_failed')
+            or may_have_arrived
+        ) as may_reach
+    from (
+        select
+            its_status not in ('failed', 'bounced', 'dead_lettered', 'suppressed', 'expired', 'cancelled')
+                as is_sent_or_waiting,
+            (
+                select true from events e
+                where e.notification_id = notification and e.reason = 'outcome_unknown' limit 1
+            ) is true as may_have_arrived
+    ) as known
 $$;
 
 
@@ -1212,6 +1274,22 @@ begin
         select * from idempotency_keys i where (i.owner, i.key) = (wanted.owner, wanted.key) limit 1
     ) as k;
 end
+$$;
+
+
+CREATE FUNCTION recipient_in(broadcast uuid, person text) RETURNS TABLE(round integer, revision bigint,
+        details jsonb, shared_address uuid, holder_notification uuid)
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    select r.round,
+        case when r.round is not null then 1 + (
+            select count(*) from broadcast_revisions where broadcast_id = broadcast and last_round < r.round
+        ) end as revision,
+        r.details, r.shared_address, r.holder_notification
+    from (select case when length(person) = 36 then person end::uuid as user_id) as wanted
+    join broadcast_recipients r on r.user_id = wanted.user_id
+        and (r.user_id, r.broadcast_id) >= (wanted.user_id, broadcast)
+        and (r.user_id, r.broadcast_id) <= (wanted.user_id, broadcast)
 $$;
 
 
@@ -1247,6 +1325,20 @@ begin
     insert into past_removals select unnest(new.user_ids), new.id, new.topic, new.removed_at;
     return null;
 end
+$$;
+
+
+CREATE FUNCTION repeats_of(original uuid) RETURNS TABLE(id uuid, may_reach boolean)
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    with recursive repeats as (
+        select id, status, reason from notifications where replay_of = original
+        union all
+        select later.* from repeats cross join lateral (
+            select id, status, reason from notifications where replay_of = repeats.id offset 0
+        ) as later
+    )
+    select id, may_reach from repeats cross join reach_of(id, status, reason)
 $$;
 
 

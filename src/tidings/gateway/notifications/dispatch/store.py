@@ -30,11 +30,14 @@ id, channel, message ->> 'priority' as priority, headers, {SOURCE_OF_ROW} as sou
     when fallback_of is null then message || jsonb_build_object('due_at', send_at)
     else message || jsonb_build_object('due_at', send_at, 'is_fallback', true) end)::text as body
 """
-UNDECIDED = f"""(
-    select {HELD} or digest_id in (select digest_id from digest_changes)
-    from notifications where id = n.fallback_of
-)"""
-"""SQL for whether the fallback `n` must wait: its event's digest is late, or has an outcome to apply."""
+
+
+def undecided_sql(fallback: str) -> str:
+    """SQL for whether the row `fallback` must wait: its event's digest is late or has an outcome to apply."""
+    return f"""(
+        select {HELD} or digest_id in (select digest_id from digest_changes)
+        from notifications where id = {fallback}.fallback_of
+    )"""
 
 
 class Dispatch(msgspec.Struct, frozen=True):
@@ -160,7 +163,7 @@ order by dispatch_at
 _FIND_DUE = f"""
 with due as (
     select * from (({_DUE} limit {OLDEST}) union all ({_DUE} desc limit {NEWEST})) n
-    where source <> all($2::text[]) and (fallback_of is null or {UNDECIDED} is not true) limit $3
+    where source <> all($2::text[]) and (fallback_of is null or {undecided_sql("n")} is not true) limit $3
 )
 select channel, source, array_agg(id) filter (where is_new_fallback) as fallbacks,
     array_agg(id order by dispatch_at, id) as ids
@@ -173,7 +176,7 @@ update notifications leased set dispatch_at = $6 where id between $2 and $3 and 
     select id from notifications n
     where id = any($1::uuid[]) and id between $2 and $3 and ({HELD}) is not true
         and case when {UNTOUCHED} then dispatch_at <= $4 else dispatch_at <= $5 end
-        and (fallback_of is null or {UNDECIDED} is not true)
+        and (fallback_of is null or {undecided_sql("n")} is not true)
     for update skip locked
 ))
 returning {DISPATCHED_COLUMNS}, case

@@ -24,44 +24,6 @@ from tidings.kit.postgres.stores import SqlStore
 
 TIMEOUT: Final = 5.0
 
-# These comparisons only fit the primary key (migrations/0035_recipients_by_key.sql). Erased users have no id.
-_USER = "(case when length(n.user_id) = 36 then n.user_id end)::uuid"
-ITS_RECIPIENT: Final = f"""
-broadcast_recipients r where r.user_id = {_USER}
-    and (r.user_id, r.broadcast_id) >= ({_USER}, $1) and (r.user_id, r.broadcast_id) <= ({_USER}, $1)
-"""
-"""SQL that follows `from`, for the recipient `r` of the notification `n` in the broadcast `$1`."""
-ROUND: Final = f"(select r.round from {ITS_RECIPIENT})"  # noqa: S608 - a constant of ours
-"""SQL for the broadcast's `round` in which the notification `n` was created."""
-MAY_HAVE_ARRIVED: Final = """
-(select true from events e where e.notification_id = n.id and e.reason = 'outcome_unknown' limit 1) is true
-"""
-"""SQL for whether the outcome of any attempt to send the notification `n` was unknown."""
-SENT_OR_WAITING: Final = """
-n.status not in ('failed', 'bounced', 'dead_lettered', 'suppressed', 'expired', 'cancelled')
-"""
-MAY_REACH: Final = f"""(
-    {SENT_OR_WAITING} or n.status <> 'bounced' and (
-        coalesce(n.reason, '') in ('outcome_unknown', 'delivery_limit', 'handler_failed')
-        or {MAY_HAVE_ARRIVED}
-    )
-)"""
-"""SQL for whether the notification `n` was sent, may have arrived, or is still on its way."""
-REPEATS: Final = """(
-    with recursive repeats as (
-        select id, status, reason from notifications where replay_of = n.id
-        union all
-        select later.* from repeats cross join lateral (
-            select id, status, reason from notifications where replay_of = repeats.id offset 0
-        ) as later
-    )
-    select * from repeats
-)"""
-"""SQL for the replays and repeats of the notification `n`, and for theirs."""
-WAS_REPEATED: Final = f"""
-(select true from {REPEATS} as n where {MAY_REACH} limit 1) is true
-"""  # noqa: S608 - constants of ours
-"""SQL for whether a replay or a repeat of the notification `n` may reach the user."""
 WAITING_COPIES: Final = """
 select id from notifications
 where request_id = (select key from broadcasts where id = $1) and replay_of is not null
@@ -161,58 +123,61 @@ def _recipient_from_row(row: asyncpg.Record) -> BroadcastRecipient:
 
 # Each part follows the order of an index, so a page with a rare outcome reads few rows. With `status =`,
 # PostgreSQL expects many rows for each status, and may search all notifications in the order of their ids.
-_RECIPIENTS = """
-(
-    select found.id as position, found.user_id, found.id as notification_id, found.status, found.reason,
-        found.updated_at
-    from unnest($2::text[]) as its_status (status) cross join lateral (
-        select id, user_id, status, reason, updated_at from notifications
-        where broadcast_id = $1 and (status, id) > (its_status.status, $3) and status <= its_status.status
-            and ($5::text is null or coalesce(reason, status) = $5)
-        order by status, id limit $4
-    ) as found
+# The page follows the position $3 and has $4 rows, all with the reason $5 if it is given. It includes the
+# notifications in the states $2, skipped recipients if $6, and pending ones if $7, whose reason is $8.
+_PAGE = """
+with page as (
+    (
+        select found.id as position, found.user_id, found.id as notification_id, found.status, found.reason,
+            found.updated_at
+        from unnest($2::text[]) as its_status (status) cross join lateral (
+            select id, user_id, status, reason, updated_at from notifications
+            where broadcast_id = $1 and (status, id) > (its_status.status, $3) and status <= its_status.status
+                and ($5::text is null or coalesce(reason, status) = $5)
+            order by status, id limit $4
+        ) as found
+        order by position limit $4
+    )
+    union all (
+        select user_id, case when skipped = 'erased' then skipped else user_id::text end, null, null, skipped,
+            null
+        from broadcast_recipients r
+        where $6 and broadcast_id = $1 and skipped is not null and user_id > $3
+            and ($5::text is null or skipped = $5)
+        order by r.user_id limit $4
+    )
+    union all (
+        select user_id, user_id::text, null, null, $8::text, null from broadcast_recipients r
+        where $7 and broadcast_id = $1 and due_at is not null and user_id > $3
+            and ($5::text is null or $8 = $5)
+        order by r.user_id limit $4
+    )
     order by position limit $4
 )
-union all (
-    select user_id, case when skipped = 'erased' then skipped else user_id::text end, null, null, skipped,
-        null
-    from broadcast_recipients r
-    where $6 and broadcast_id = $1 and skipped is not null and user_id > $3
-        and ($5::text is null or skipped = $5)
-    order by r.user_id limit $4
-)
-union all (
-    select user_id, user_id::text, null, null, $8::text, null from broadcast_recipients r
-    where $7 and broadcast_id = $1 and due_at is not null and user_id > $3
-        and ($5::text is null or $8 = $5)
-    order by r.user_id limit $4
-)
-order by position limit $4
+select position as id, page.*,
+    (select revision from recipient_in($1, page.user_id) where page.notification_id is not null) as revision
+from page order by position
 """
-_ONE = """
-select coalesce(n.id, r.user_id) as position, r.user_id::text, n.id as notification_id, n.status,
-    case when n.id is null then coalesce(r.skipped, $3) else n.reason end as reason, n.updated_at
-from broadcast_recipients r left join lateral (
-    select * from notifications
-    where user_id = r.user_id::text and broadcast_id is not distinct from $1 order by id desc limit 1
-) as n on true
-where r.user_id = any($2::uuid || other_user_ids($2::uuid::text)::uuid[])
-    and r.broadcast_id is not distinct from $1
-order by n.id desc nulls last, r.due_at limit 1
+_OF_USER = """
+with found as (
+    select coalesce(n.id, r.user_id) as position, r.user_id::text, n.id as notification_id, n.status,
+        case when n.id is null then coalesce(r.skipped, $3) else n.reason end as reason, n.updated_at
+    from broadcast_recipients r left join lateral (
+        select * from notifications
+        where user_id = r.user_id::text and broadcast_id is not distinct from $1 order by id desc limit 1
+    ) as n on true
+    where r.user_id = any($2::uuid || other_user_ids($2::uuid::text)::uuid[])
+        and r.broadcast_id is not distinct from $1
+    order by n.id desc nulls last, r.due_at limit 1
+)
+select position as id, found.*,
+    (select revision from recipient_in($1, found.user_id) where found.notification_id is not null) as revision
+from found
 """
-_WITH_REVISION = f"""
-select position as id, n.*, (
-    select 1 + (select count(*) from broadcast_revisions where broadcast_id = $1 and last_round < r.round)
-    from {ITS_RECIPIENT} and r.round is not null and n.notification_id is not null
-) as revision
-from ({{}}) as n order by position
-"""  # noqa: S608 - constants of ours
-_PAGE = _WITH_REVISION.format(_RECIPIENTS)
-_OF_USER = _WITH_REVISION.format(_ONE)
-_WITHOUT_DETAILS = f"""
-select n.user_id from unnest($2::text[]) as n (user_id)
-where (select r.details is null from {ITS_RECIPIENT})
-"""  # noqa: S608 - the same
+_WITHOUT_DETAILS = """
+select user_id from unnest($2::text[]) as user_id
+where (select details is null from recipient_in($1, user_id))
+"""
 _NEXT = """
 select user_id from broadcast_recipients where broadcast_id = $1 and due_at <= now()
 order by due_at, user_id limit $2

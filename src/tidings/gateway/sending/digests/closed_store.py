@@ -18,7 +18,6 @@ from tidings.gateway.sending.digests.store import (
     MAX_KEYS,
     HeldNotification,
     covers_sql,
-    events_of_sql,
 )
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
@@ -130,19 +129,24 @@ async def move_events(connection: Connection, digests: Mapping[UUID, UUID]) -> N
     await connection.execute(_MOVE, *span, [digests[one] for one in span.ids], _UNSENT)
 
 
+def _is_removed_sql(event: str) -> str:
+    """SQL for whether the user of the row `event` was removed from its topic after it was accepted."""
+    return f"""exists (
+        select from past_removals r
+        where r.user_id = {event}.user_id and {event}.accepted_at <= r.removed_at
+            and {covers_sql("r.topic", f"{event}.topic")}
+    )"""
+
+
 _DIGEST = """
 select id, template_id, replay_of, message ->> 'address' is not null as has_address,
     exists (select from events where notification_id = $1 and trace @> '[["render", "stopped"]]') as is_unfit
 from notifications where id = $1 and redacted_at is null
 """
-_IS_REMOVED = f"""exists (
-    select from past_removals r
-    where r.user_id = e.user_id and e.accepted_at <= r.removed_at and {covers_sql("r.topic", "e.topic")}
-)"""
 _EVENTS = f"""
 select found.* from notifications digest cross join lateral (
-    select {_IS_REMOVED} as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
-    from {events_of_sql("digest")} order by id
+    select {_is_removed_sql("e")} as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
+    from included_in(digest.id, digest.message, digest.user_id) as e order by id
 ) as found
 where digest.id = $1
 """
@@ -158,7 +162,7 @@ select digest.* from unnest($1::uuid[]) as changed (id) cross join lateral (
         expects_no_receipt, its.*, reason = 'digested'
             or status = 'cancelled' and redacted_at is not null and true = any(removed) as is_replaced
     from notifications, (
-        select array_agg(fallback_id) as fallback_ids, array_agg({_IS_REMOVED}) as removed
+        select array_agg(fallback_id) as fallback_ids, array_agg({_is_removed_sql("e")}) as removed
         from notifications e where digest_id = changed.id
     ) as its
     where id = changed.id offset 0

@@ -14,7 +14,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.digests import BRAND
 from tidings.contracts.messages import DeliveryMessage
-from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, UNDECIDED, Dispatch
+from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, Dispatch, undecided_sql
 from tidings.gateway.notifications.states import HELD, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.store import DISPATCH_GRACE
@@ -38,7 +38,6 @@ fallback_id, fallback_of, group_id
 """
 """SQL for the fields of a `HeldNotification`."""
 
-_LISTED_IDS = '$.variables.events[*].id ? (@ like_regex "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")'
 _WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].address is None]
 
 
@@ -75,22 +74,6 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
 def covers_sql(name: str, topic: str) -> str:
     """An SQL condition: `name` is `topic`, or a prefix of it that ends in `/` (`contracts.topics.covers`)."""
     return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
-
-
-def events_of_sql(digest: str) -> str:
-    """SQL that follows `from`, for the notifications `e` that are included in the digest row `digest`.
-
-    If a digest is sent again, its notifications still point to the original, so the ids listed in its message
-    count too. The user must also match, because that list can be edited in a dead letter.
-    """
-    # Without `offset 0`, PostgreSQL may search the user's history or the events of all digests.
-    return f"""(
-        select id from notifications where digest_id = {digest}.id
-        union
-        select (listed #>> '{{}}')::uuid from jsonb_path_query({digest}.message, '{_LISTED_IDS}') as listed
-    ) as included (event_id)
-    cross join lateral (select * from notifications where id = event_id offset 0) as e
-    where e.digest_id is not null and e.user_id = {digest}.user_id"""
 
 
 async def due_keys(connection: Connection) -> dict[bytes, str]:
@@ -221,7 +204,7 @@ _OF_KEYS = f"""
 select held.* from unnest($1::bytea[]) as key cross join lateral (
     select id, fallback_id, digest_key from notifications n
     where {HELD} and digest_key = key
-        and (fallback_of is null or message ->> 'due_at' is not null or {UNDECIDED} is not true)
+        and (fallback_of is null or message ->> 'due_at' is not null or {undecided_sql("n")} is not true)
     order by digest_key, send_at, id limit $2
 ) as held limit $2
 """

@@ -8,7 +8,7 @@ from uuid import UUID
 
 from tidings.contracts.codes import Channel
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
-from tidings.gateway.sending.digests.store import covers_sql, events_of_sql
+from tidings.gateway.sending.digests.store import covers_sql
 from tidings.kit.ids import now
 from tidings.kit.postgres.planner import PLAN_EACH_TIME
 from tidings.kit.postgres.stores import SqlStore
@@ -77,6 +77,7 @@ where id = (
 returning {_COLUMNS}
 """
 _SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"
+# The users $1 were removed from the topic $2 at the time $3. The result has up to $6 ids, and none of $5.
 # Each part of the union fits an index (migrations/indexes.sql).
 _WAITING = f"""
 with of_users as (
@@ -91,7 +92,8 @@ with of_users as (
     where id <> all($5::uuid[]) and case
         when accepted_at <= $3 and {covers_sql("$2::text", "topic")} then true
         when starts_with(request_id, 'digest-') then exists (
-            select from {events_of_sql("n")} and e.accepted_at <= $3 and {covers_sql("$2::text", "e.topic")}
+            select from included_in(n.id, n.message, n.user_id) as e
+            where e.accepted_at <= $3 and {covers_sql("$2::text", "e.topic")}
         )
     end
     limit $6

@@ -6,7 +6,7 @@ new one is an extra copy, which does not count in the progress.
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
-from typing import Final, Literal, NamedTuple
+from typing import Literal, NamedTuple
 from uuid import UUID
 
 import msgspec
@@ -19,7 +19,6 @@ from tidings.gateway.access.merges.store import map_other_ids
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.addresses import deduplicate_addresses
 from tidings.gateway.sending.broadcasts.corrections.retrying import FAILURES, read_sendable
-from tidings.gateway.sending.broadcasts.recipients import MAY_REACH, SENT_OR_WAITING
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.broadcasts.states import reopen
@@ -27,17 +26,6 @@ from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_quot
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Connection, Database
 
-OTHER_NOTIFICATION: Final = f"""(select min(coalesce(
-    (select format('the notification %s (%s)', id, status) from notifications n where user_id = person_id
-        and coalesce(broadcast_id, retried_in, case when replay_of is not null then broadcast_of(id) end)
-            = {{broadcast}} and {MAY_REACH} and (id > {{original}} or {SENT_OR_WAITING}) limit 1),
-    (select 'a notification left to send' from broadcast_recipients where user_id = person_id::uuid
-        and broadcast_id is not distinct from {{broadcast}} and due_at is not null)
-)) from unnest({{user}} || other_user_ids({{user}})) as person_id)"""  # noqa: S608 - a constant of ours
-"""SQL for the words for a notification with which a `broadcast` may reach a `user`; null if there is none.
-
-The caller has decided to send the `original` again, although its outcome, or an earlier one, may be unknown.
-"""
 Edited = Literal["text", "person"]
 """What the edits of a dead letter change: only its text, or also the details in `person`."""
 
@@ -240,18 +228,18 @@ from broadcasts where id = $1
 _LOCK_BROADCASTS = "select from broadcasts where id = any($1::uuid[]) order by id for no key update"
 _LOCK_ORIGINALS = "select from notifications where id = any($1::uuid[]) order by id for update"
 # `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast.
-_EXISTING = f"""
-select {OTHER_NOTIFICATION.format(user="wanted.id", broadcast="$1", original="original")}, its.id, its.status,
+_EXISTING = """
+select (select description from other_notification_in($1, wanted.id, original)) as other, its.id, its.status,
     (select address from broadcast_recipients
-     where user_id = wanted.id::uuid and broadcast_id is not distinct from $1),
+     where user_id = wanted.id::uuid and broadcast_id is not distinct from $1) as held,
     (select user_id::text <> wanted.id from broadcast_recipients
-     where broadcast_id = $1 and address = present)
+     where broadcast_id = $1 and address = present) as is_shared
 from unnest($2::text[], $3::uuid[], $4::uuid[]) with ordinality as wanted (id, original, present, place)
 left join lateral (
     select id, status from notifications
     where user_id = wanted.id and broadcast_id is not distinct from $1 order by id desc limit 1
 ) as its on true order by place
-"""  # noqa: S608 - a constant of ours
+"""
 # The new notifications replace the old ones, so the number of created ones does not change.
 _REPLACE = """
 with released as (update notifications set broadcast_id = null, retried_in = $1 where id = any($2::uuid[]))

@@ -6,7 +6,7 @@ A pause cancels them too, but only until the broadcast is resumed, which may be 
 from typing import Final
 
 from tidings.gateway.notifications.states import WAITING
-from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND, WAITING_COPIES
+from tidings.gateway.sending.broadcasts.recipients import WAITING_COPIES
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.postgres.planner import BY_INDEX, planned
@@ -48,11 +48,13 @@ where id = any(array(
 returning id, revision
 """
 _OUTDATED = f"""
-select id, status = 'retrying' and {MAY_HAVE_ARRIVED} as in_doubt from notifications n
+select id, status = 'retrying' and may_have_arrived as in_doubt
+from notifications n cross join reach_of(id, status, reason)
 where broadcast_id = $1 and status = any($2::text[])
-    and {ROUND} <= (select max(last_round) from broadcast_revisions where broadcast_id = $1)
+    and (select round from recipient_in($1, n.user_id))
+        <= (select max(last_round) from broadcast_revisions where broadcast_id = $1)
 union all select id, false from ({WAITING_COPIES}
     and accepted_at < (select max(replaced_at) from broadcast_revisions where broadcast_id = $1)) as copies
 order by id
-"""  # noqa: S608 - constants of ours
+"""  # noqa: S608 - a constant of ours
 _DONE = "update broadcasts set replacing_at = null where id = $1 and revision = $2"

@@ -19,13 +19,6 @@ from tidings.gateway.notifications.storage.id_spans import LOCK_SPAN, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.broadcasts.counts import change_counts, counts_of
-from tidings.gateway.sending.broadcasts.recipients import (
-    ITS_RECIPIENT,
-    MAY_HAVE_ARRIVED,
-    REPEATS,
-    ROUND,
-    WAS_REPEATED,
-)
 from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING
 from tidings.gateway.sending.broadcasts.states import REOPEN, BroadcastStates, broadcast_ended_error
 from tidings.gateway.sending.broadcasts.warm_up import keep_quota_used
@@ -225,52 +218,66 @@ select id, status = 'stopped', retry_after, retry_up_to from broadcasts where re
 order by id limit 1 for no key update skip locked
 """
 _MOVE_ON = "update broadcasts set retry_after = $2, retry_up_to = $3 where id = $1"
-# Each state is read in the order of the index, as in recipients.py. Without `offset 0`, each use of `other`
+# A page has $6 failures with ids above $4 and up to $5, except those with the reasons $3. Each of the states
+# $2 is read in the order of the index, as in recipients.py. Without `offset 0`, each use of `other_obstacle`
 # would repeat its look-ups.
 _FAILED = f"""
-select id, user_id, channel, reason, has_same_content,
-    coalesce(other, case when is_hard then 'hard_bounce' end) as obstacle,
-    case when is_hard and other is null then {RECIPIENT.format(row="n")} ->> 'address' end as bounced_at
-from (select *, reason in ('hard_bounce', 'recipient_refused') as is_hard, case
-    when (select true from {ITS_RECIPIENT}) is null then 'erased'
-    when {MAY_HAVE_ARRIVED} then 'outcome_unknown'
-    when {WAS_REPEATED} then 'already_repeated'
-    when (select true from events e where e.notification_id = n.id and e.reason = 'complained' limit 1)
-        then 'complained'
-    else (
-        select case when e.reason in ('complained', 'outcome_unknown') then e.reason else 'hard_bounce' end
-        from {REPEATS} as again cross join lateral (
-            select reason from events where notification_id = again.id
-                and reason in ('complained', 'outcome_unknown', 'hard_bounce', 'recipient_refused')
-            limit 1
-        ) as e limit 1
-    )
-end as other, case when reason in ('render_failed', 'content_refused') then
-    {ROUND} > all(select last_round from broadcast_revisions where broadcast_id = $1)
-end as has_same_content
-from (
+with page as (
     select found.* from unnest($2::text[]) as its (status) cross join lateral (
-        select id, user_id, channel, message, reason from notifications
+        select id, user_id, channel, message, status, reason from notifications
         where broadcast_id = $1 and (status, id) > (its.status, $4) and (status, id) <= (its.status, $5)
             and status between its.status and its.status and coalesce(reason, '') <> all($3::text[])
         order by status, id limit $6
     ) as found
     order by id limit $6
-) as n offset 0) as n
-order by id
-"""  # noqa: S608 - constants of ours
-_THEIR_REPEATS = f"""
-select array(select again.id from unnest($1::uuid[]) as n (id) cross join lateral {REPEATS} as again)
+), checked as (
+    select n.*, reason in ('hard_bounce', 'recipient_refused') as is_hard,
+        case
+            when (select true from recipient_in($1, n.user_id)) is null then 'erased'
+            when own.may_have_arrived then 'outcome_unknown'
+            when exists (select from repeats_of(n.id) as again where again.may_reach) then 'already_repeated'
+            when (select true from events where notification_id = n.id and reason = 'complained' limit 1)
+                then 'complained'
+            else (
+                select case when reason in ('complained', 'outcome_unknown') then reason
+                    else 'hard_bounce' end
+                from repeats_of(n.id) as again cross join lateral (
+                    select reason from events where notification_id = again.id
+                        and reason in ('complained', 'outcome_unknown', 'hard_bounce', 'recipient_refused')
+                    limit 1
+                ) as e limit 1
+            )
+        end as other_obstacle,
+        case when reason in ('render_failed', 'content_refused') then
+            (select round from recipient_in($1, n.user_id))
+                > all(select last_round from broadcast_revisions where broadcast_id = $1)
+        end as has_same_content
+    from page n cross join reach_of(n.id, n.status, n.reason) as own offset 0
+)
+select id, user_id, channel, reason, has_same_content,
+    coalesce(other_obstacle, case when is_hard then 'hard_bounce' end) as obstacle,
+    case when is_hard and other_obstacle is null then {RECIPIENT.format(row="checked")} ->> 'address' end
+        as bounced_at
+from checked order by id
 """  # noqa: S608 - a constant of ours
+_THEIR_REPEATS = """
+select array(select again.id from unnest($1::uuid[]) as original cross join repeats_of(original) as again)
+"""
 # Notifications are locked before dead letters, as in erasures. A replay only locks its dead letter.
 _LOCK_LETTERS = "select from dead_letters where notification_id = any($1::uuid[]) order by id for update"
 # Rows that an erasure has locked are left out, because the erasure removes their users. All rows exist, so
 # nothing is inserted. The dead letters are deleted, also those of failed repeats, because a replay would now
-# be a duplicate.
-_MAKE_DUE = f"""
+# be a duplicate. `chosen` cannot use `recipient_in`, because `for update` does not reach into a function.
+_MAKE_DUE = """
 with chosen as materialized (
-    select n.id, its.user_id from notifications n
-    cross join lateral (select r.user_id from {ITS_RECIPIENT} for update skip locked) as its
+    select n.id, recipient.user_id from notifications n
+    cross join lateral (select case when length(n.user_id) = 36 then n.user_id end::uuid as user_id) as its
+    cross join lateral (
+        select user_id from broadcast_recipients
+        where user_id = its.user_id
+            and (user_id, broadcast_id) >= (its.user_id, $1) and (user_id, broadcast_id) <= (its.user_id, $1)
+        for update skip locked
+    ) as recipient
     where n.id = any($2::uuid[]) and n.id between $3 and $4
 ), due as (
     insert into broadcast_recipients (user_id, broadcast_id) select user_id, $1 from chosen
@@ -280,10 +287,10 @@ with chosen as materialized (
     where id = any(array(select id from chosen)) and id between $3 and $4
 ), repeated as (
     update notifications set retried_in = $1
-    where id = any(array(select again.id from chosen n cross join lateral {REPEATS} as again)) returning id
+    where id = any(array(select again.id from chosen cross join repeats_of(chosen.id) as again)) returning id
 ), discarded as (
     delete from dead_letters
     where notification_id = any(array(select id from chosen union all select id from repeated))
 )
 select count(*) from chosen
-"""  # noqa: S608 - a constant of ours
+"""

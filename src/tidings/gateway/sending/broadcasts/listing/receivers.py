@@ -20,7 +20,6 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.sending.broadcasts.counts import counts_of
-from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, MAY_REACH, WAS_REPEATED
 from tidings.gateway.sending.broadcasts.states import IS_HALTED
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection, Database
@@ -201,41 +200,21 @@ update receiver_copies set due_at = clock_timestamp() + make_interval(secs => $2
 where broadcast_id = $1
 """
 # Repeats do not change the progress, so a checksum shows whether other notifications have one now.
-_REPEATED = f"""
+_REPEATED = """
 select sum(uuid_hash(n.id)) from unnest($2::text[]) as its (status) cross join lateral (
     select id from notifications where broadcast_id = $1 and status between its.status and its.status
     order by status, id limit $3
 ) as n
-where {WAS_REPEATED}
-"""  # noqa: S608 - a constant of ours
-# The address of the recipient `r` names its holder until the broadcast ends, and then `holder_notification`
-# does (ending.py). A retry may have replaced that notification. Builds before 1.0 may note none.
-_HOLDER_GOT = f"""
-select case when r.shared_address is null and r.holder_notification is null then true else (
-    select {MAY_REACH} or {WAS_REPEATED} from notifications n where id = coalesce((
-        select id from notifications where broadcast_id is not distinct from $1 and user_id = coalesce(
-            (select user_id from notifications where id = r.holder_notification and length(user_id) = 36),
-            (select user_id::text from broadcast_recipients
-             where broadcast_id = $1 and address = r.shared_address limit 1)
-        )
-        order by id desc limit 1
-    ), r.holder_notification)
-) is true end
-from broadcast_recipients r
-where r.user_id = n.position
-    and (r.user_id, r.broadcast_id) >= (n.position, $1) and (r.user_id, r.broadcast_id) <= (n.position, $1)
-"""  # noqa: S608 - constants of ours
-# `got` is null if there is nothing to tell. Each state is read in the order of the index.
-_PART = f"""
-select position, case when length(user_id) = 36 then user_id end::uuid as user_id, case
-    when length(user_id) <> 36 then null
-    when status = 'same_address' then ({_HOLDER_GOT})
-    when status in ('sent', 'delivered') then case when updated_at < $5 then null else true end
-    when status in ('accepted', 'scheduled', 'queued') then false
-    when status in ('retrying', 'parked') then {MAY_HAVE_ARRIVED} or {WAS_REPEATED}
-    else {MAY_REACH} or {WAS_REPEATED}
-end as got
-from (
+where exists (select from repeats_of(n.id) where may_reach)
+"""
+# A part has the $4 notifications and skipped duplicates that follow the position $3. Each of the states $2 is
+# read in the order of the index. `got` is null if there is nothing to tell, such as a send before $5.
+#
+# A duplicate got the broadcast if the holder of its address did. Its `shared_address` names that holder until
+# the broadcast ends, and then `holder_notification` does (ending.py). A retry may have replaced that
+# notification. Builds before 1.0 may note none.
+_PART = """
+with part as (
     select found.id as position, found.* from unnest($2::text[]) as its (status) cross join lateral (
         select id, user_id, status, reason, updated_at from notifications
         where broadcast_id = $1 and (status, id) > (its.status, $3) and status <= its.status
@@ -246,6 +225,32 @@ from (
         where broadcast_id = $1 and skipped = 'same_address' and user_id > $3 order by r.user_id limit $4
     )
     order by position limit $4
-) as n
+)
+select position, case when length(user_id) = 36 then user_id end::uuid as user_id, case
+    when length(user_id) <> 36 then null
+    when status in ('sent', 'delivered') then case when updated_at < $5 then null else true end
+    when status in ('accepted', 'scheduled', 'queued') then false
+    when status <> 'same_address' then
+        case when status in ('retrying', 'parked') then own.may_have_arrived else own.may_reach end
+        or exists (select from repeats_of(part.id) as again where again.may_reach)
+    else (
+        select case when r.shared_address is null and r.holder_notification is null then true else (
+            select holder.may_reach or exists (select from repeats_of(n.id) as again where again.may_reach)
+            from notifications n cross join reach_of(n.id, n.status, n.reason) as holder
+            where n.id = coalesce((
+                select id from notifications
+                where broadcast_id is not distinct from $1 and user_id = coalesce(
+                    (select user_id from notifications
+                     where id = r.holder_notification and length(user_id) = 36),
+                    (select user_id::text from broadcast_recipients
+                     where broadcast_id = $1 and address = r.shared_address limit 1)
+                )
+                order by id desc limit 1
+            ), r.holder_notification)
+        ) is true end
+        from recipient_in($1, part.user_id) as r
+    )
+end as got
+from part cross join reach_of(part.id, part.status, part.reason) as own
 order by position
-"""  # noqa: S608 - constants of ours
+"""

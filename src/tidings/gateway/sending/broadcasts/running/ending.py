@@ -17,7 +17,6 @@ from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.broadcasts.addresses import release_unused_addresses
-from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED
 from tidings.gateway.sending.broadcasts.rules import CREATED, SKIPPED, Counts, hash_address
 from tidings.gateway.sending.broadcasts.states import FINISH, BroadcastStates
 from tidings.kit.postgres.database import Connection
@@ -123,8 +122,7 @@ def _find_unused_addresses(
 # `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast for each holder.
 _SHARED = f"""
 select shared.address, n.id, n.status, n.reason, holder.user_id is null as is_erased,
-    {RECIPIENT.format(row="n")} ->> 'address' as recipient,
-    {MAY_HAVE_ARRIVED} as may_have_arrived
+    {RECIPIENT.format(row="n")} ->> 'address' as recipient, may_have_arrived
 from (
     select distinct on (shared_address) shared_address as address, holder_notification
     from broadcast_recipients where broadcast_id = $1 and shared_address is not null
@@ -141,6 +139,7 @@ left join lateral (
     select id, status, reason, message from notifications
     where id = case when holder.user_id is null then shared.holder_notification else its.id end limit 1
 ) as n on true
+cross join reach_of(n.id, n.status, n.reason)
 """  # noqa: S608 - a constant of ours
 # The users who still share these addresses stay skipped, and keep the holder's notification (receivers.py).
 # An erasure removes those whose rows it has locked.

@@ -5,7 +5,6 @@ from uuid import UUID
 
 from tidings.gateway.access.merges.store import map_other_ids
 from tidings.gateway.sending.broadcasts.addresses import count_skipped, requeue_skipped_duplicates
-from tidings.gateway.sending.broadcasts.recipients import MAY_REACH, WAS_REPEATED
 from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.planner import BY_INDEX, planned
@@ -49,14 +48,20 @@ async def skip_merged_duplicates(
 
 
 # `is not distinct from` keeps PostgreSQL from searching all notifications or recipients of the broadcast.
-_HOLDERS = f"""
-select other.user_id, n.id, not (n.status = 'cancelled' or {MAY_REACH} or {WAS_REPEATED}) as has_failed
-from unnest($2::text[]) as other (user_id) cross join lateral (
-    select id, status, reason from notifications
-    where user_id = other.user_id and broadcast_id is not distinct from $1 order by id desc limit 1
-) as n
-where n.status not in ('suppressed', 'expired') or {MAY_REACH} or {WAS_REPEATED}
-"""  # noqa: S608 - constants of ours
+_HOLDERS = """
+with newest as materialized (
+    select other.user_id, n.id, n.status, not (
+        n.status = 'cancelled' or own.may_reach
+        or exists (select from repeats_of(n.id) as again where again.may_reach)
+    ) as has_failed
+    from unnest($2::text[]) as other (user_id) cross join lateral (
+        select id, status, reason from notifications
+        where user_id = other.user_id and broadcast_id is not distinct from $1 order by id desc limit 1
+    ) as n
+    cross join reach_of(n.id, n.status, n.reason) as own
+)
+select user_id, id, has_failed from newest where not (has_failed and status in ('suppressed', 'expired'))
+"""
 _RETRIED = """
 select array(
     select user_id from notifications where user_id = any($2::text[]) and retried_in is not distinct from $1

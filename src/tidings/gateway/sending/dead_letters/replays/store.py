@@ -15,13 +15,11 @@ from tidings.contracts.dead_letters import ReplayJob as Job
 from tidings.gateway.notifications.storage.attachments import copy_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
-    OTHER_NOTIFICATION,
     BroadcastClaim,
     Repeat,
     lock_broadcasts_and_originals,
     predict_rejections,
 )
-from tidings.gateway.sending.broadcasts.recipients import SENT_OR_WAITING
 from tidings.gateway.sending.dead_letters.filters import LETTERS, filter_sql
 from tidings.gateway.sending.resend.preparer import add_repeats
 from tidings.kit.audit.store import record as audit
@@ -99,7 +97,7 @@ class ReplayStore:
         With `sandbox`, only dead letters of test keys count.
         """
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
-        statement = _PLAN.format(letters=LETTERS, where=where)
+        statement = _plan_sql(where)
         async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             async with planned(connection, PLAN_ONCE):
                 rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
@@ -127,7 +125,7 @@ class ReplayStore:
                 *(job_id, actor, sandbox, ReplayState.RUNNING, terms["filter"]),
                 *(wanted.rate, wanted.again, wanted.skip_expired, now(), wanted.to_current_address is True),
             )
-            await connection.execute(_MATCH.format(letters=LETTERS, where=where), job_id, *values)
+            await connection.execute(_match_sql(where), job_id, *values)
             await audit(connection, actor, "replay_job.started", str(job_id), terms)
         return job_id
 
@@ -276,56 +274,67 @@ async def _commit_replays(
     return fresh, {one.letter_id: error for one, error in judged if isinstance(error, Conflict)}
 
 
-_OTHER = OTHER_NOTIFICATION.format(
-    user="chosen.user_id", broadcast="origin", original="chosen.notification_id"
-)
-# Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one by
-# one, and so are those with the priority of broadcasts. If the filter matches few dead letters, only a part
-# of that list is read. A full join is never a nested loop, so it reads each list only once. Its extra rows
-# have no `otherwise`. Without `offset 0`, each use of `origin` would repeat its look-up.
-_PLAN = f"""
-with chosen as materialized (
-    select notification_id, user_id, edits - 'expires_at' <> '{{{{}}}}' as is_edited,
-        queue not like '%.queue' and queue not like '%.critical' as may_be_bulk,
-        case
-            when redacted_at is not null then 'redacted_dead_letter'
-            when notification_id is null then 'unreadable_dead_letter'
-            when not $1 and cardinality(replayed_as) > 0 then 'already_replayed'
-        end as verdict,
-        case when $2 and expires_at <= now() then 'already_expired' else 'replayed' end as otherwise
-    from {{letters}} where {{where}}
-), dead as materialized (
-    select id from notifications where status = 'dead_lettered' and not $1
-    order by id desc limit (select 3 * count(*) from chosen)
-)
-select coalesce(verdict, its.obstacle, otherwise) as verdict, its.origin as broadcast_id, count(otherwise)
-from chosen full join dead on dead.id = notification_id
-left join lateral (
-    select origin, case
-        when not $1 and status = any($3::text[]) then 'already_sent'
-        when not $1 and status = 'cancelled' then 'already_cancelled'
-        when origin is null then null
-        when is_edited and accepted_at < (
-            select max(replaced_at) from broadcast_revisions where broadcast_id = origin
-        ) then 'broadcast_changed'
-        when $1 or verdict is not null then null
-        when {SENT_OR_WAITING} or n.broadcast_id is null and {_OTHER} is not null then 'already_sent'
-    end as obstacle
-    from (
-        select id, status, accepted_at, broadcast_id, case
-            when message ->> 'priority' = 'bulk' then coalesce(broadcast_id, retried_in, broadcast_of(id))
-        end as origin
-        from notifications where id = notification_id and (may_be_bulk or dead.id is null and not $1) offset 0
-    ) as n
-) as its on true
-group by 1, 2 having count(otherwise) > 0
-"""
+def _plan_sql(where: str) -> str:
+    """SQL that counts the dead letters that match `where`, by the verdict of a replay and by broadcast.
+
+    `$1` is `again`, `$2` is `skip_expired`, and `$3` lists the states of notifications that have arrived.
+    """
+    # Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one
+    # by one, and so are those with the priority of broadcasts. If the filter matches few dead letters, only a
+    # part of that list is read. A full join is never a nested loop, so it reads each list only once. Its
+    # extra rows have no `otherwise`. Without `offset 0`, each use of `origin` would repeat its look-up.
+    return f"""
+    with chosen as materialized (
+        select notification_id, user_id, edits - 'expires_at' <> '{{}}' as is_edited,
+            queue not like '%.queue' and queue not like '%.critical' as may_be_bulk,
+            case
+                when redacted_at is not null then 'redacted_dead_letter'
+                when notification_id is null then 'unreadable_dead_letter'
+                when not $1 and cardinality(replayed_as) > 0 then 'already_replayed'
+            end as verdict,
+            case when $2 and expires_at <= now() then 'already_expired' else 'replayed' end as otherwise
+        from {LETTERS} where {where}
+    ), dead as materialized (
+        select id from notifications where status = 'dead_lettered' and not $1
+        order by id desc limit (select 3 * count(*) from chosen)
+    )
+    select coalesce(verdict, its.obstacle, otherwise) as verdict, its.origin as broadcast_id, count(otherwise)
+    from chosen full join dead on dead.id = notification_id
+    left join lateral (
+        select origin, case
+            when not $1 and status = any($3::text[]) then 'already_sent'
+            when not $1 and status = 'cancelled' then 'already_cancelled'
+            when origin is null then null
+            when is_edited and accepted_at < (
+                select max(replaced_at) from broadcast_revisions where broadcast_id = origin
+            ) then 'broadcast_changed'
+            when $1 or verdict is not null then null
+            when is_sent_or_waiting or n.broadcast_id is null and (
+                select description from other_notification_in(origin, chosen.user_id, chosen.notification_id)
+            ) is not null then 'already_sent'
+        end as obstacle
+        from (
+            select id, status, reason, accepted_at, broadcast_id, case
+                when message ->> 'priority' = 'bulk' then coalesce(broadcast_id, retried_in, broadcast_of(id))
+            end as origin
+            from notifications where id = notification_id and (may_be_bulk or dead.id is null and not $1)
+            offset 0
+        ) as n
+        cross join reach_of(n.id, n.status, n.reason)
+    ) as its on true
+    group by 1, 2 having count(otherwise) > 0
+    """
+
+
+def _match_sql(where: str) -> str:
+    return f"insert into replay_items (job_id, dead_letter_id) select $1, id from {LETTERS} where {where}"
+
+
 _START = """
 insert into replay_jobs
     (id, actor, sandbox, state, filter, rate, again, skip_expired, created_at, to_current_address, due_at)
 values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, clock_timestamp())
 """
-_MATCH = "insert into replay_items (job_id, dead_letter_id) select $1, id from {letters} where {where}"
 _READ_JOB = """
 select id, state, filter, rate, again, skip_expired, created_at, finished_at, to_current_address
 from replay_jobs where id = $1 and (sandbox or not $2::boolean)
