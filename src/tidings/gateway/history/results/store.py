@@ -44,7 +44,7 @@ class ResultStore(SqlStore):
         filters = [
             f"{name} = ${number} and {name} <> ''" for number, name in enumerate(wanted.filters, start=7)
         ]
-        statement = _READ.format(
+        statement = _read_sql(
             level=next(level for level, fields in _LEVELS.items() if needed <= fields),
             period="width_bucket(hour, $1::timestamptz[]) - 1" if len(periods) > 1 else "0",
             name=wanted.split or "''",
@@ -115,20 +115,12 @@ _LEVELS: Final = {
 """The fields that each level keeps. A query reads the first level that has the fields it needs."""
 _UNITS: Final = ("hour", "day")
 """Each level is stored by both. A day is in UTC, and its `hour` is its first one."""
-_WAS_SENT = "status in ('sent', 'delivered', 'bounced')"
-_COUNTED: Final = {
-    "waiting": "status in ('retrying', 'parked')",
-    "skipped": "status in ('suppressed', 'expired', 'cancelled')",
-    "digested": "is_digested",
-    "sent": _WAS_SENT,
-    "delivered": "status = 'delivered'",
-    "returned": "status = 'bounced'",
-    "refused": "status = 'failed' and is_refused",
-    "failed": "status = 'dead_lettered' or status = 'failed' and is_refused is not true",
-    **{one.value: f"reactions & {bit} <> 0" for one, bit in BITS.items()},
-}
-"""The columns of `results` that count notifications, with the condition for each. They can overlap."""
-_COLUMNS: Final = (*_COUNTED, "parts")
+_COLUMNS: Final = (
+    *("waiting", "skipped", "digested", "sent", "delivered", "returned", "refused", "failed"),
+    *(one.value for one in BITS),
+    "parts",
+)
+"""The columns of `results` that count. `_as_results_sql` has the condition for each. They can overlap."""
 _SHOWN: Final = tuple(name for name in _COLUMNS if name not in {"skipped", "sent", "returned", "refused"})
 
 
@@ -143,59 +135,92 @@ def _reaction_denominator_sql(reaction: Reaction) -> str:
     return f"sum(sent - returned) filter (where channel in ({channels})) as could_be_{reaction}"
 
 
-_FIELDS = _format_columns("{}", list(ResultSplit))
-_ROW = f"hour, {_FIELDS}, {_format_columns('{}')}"
-_INTEGER_SUMS = _format_columns("sum({0})::integer as {0}")
+_FIELDS = ", ".join(ResultSplit)
+_COUNTS = ", ".join(_COLUMNS)
 _SUMS = _format_columns("sum({0}) as {0}")
-# Changes in the form of `results`. The labels are in the order of `ResultLabels`.
-_AS_RESULTS = f"""
-select hour, sandbox, channel, template_id, coalesce(broadcast_id::text, '') as broadcast_id,
-    coalesce(split_part(labels, ' ', 2), '') as category,
-    coalesce(split_part(labels, ' ', 3), '') as sender,
-    coalesce(split_part(labels, ' ', 4), '') as mailbox_provider,
-    coalesce(split_part(labels, ' ', 5), '') as country,
-    {", ".join(f"case when {rule} then change else 0 end as {name}" for name, rule in _COUNTED.items())},
-    case when {_WAS_SENT} then change * coalesce(nullif(split_part(labels, ' ', 1), '')::integer, 0)
-        else 0 end as parts
-from changes
-"""
+_INTEGER_SUMS = _format_columns("sum({0})::integer as {0}")
 _TOTAL = "sum(waiting + skipped - digested + sent + refused + failed)"
-# One statement reads both tables, so that changes that are being added are counted once.
-_READ = f"""
-with changes as (select * from result_changes), summed as materialized (
-    select {{period}} as period, {{name}}::text as name, channel, {_INTEGER_SUMS} from (
-        select {_ROW} from results where level = '{{level}} hour' and hour < $5 and {{where}}
-        union all
-        select {_ROW} from results
-        where level = '{{level}} day' and hour >= $5 and hour < $6 and {{where}}
-        union all
-        select {_ROW} from results where level = '{{level}} hour' and hour >= $6 and {{where}}
-        union all
-        select {_ROW} from ({_AS_RESULTS}) as recent where {{where}}
-    ) as each
-    group by 1, 2, 3
-), largest as (
-    select name from summed group by name order by {_TOTAL} desc, name limit $3
+_WAS_SENT = "status in ('sent', 'delivered', 'bounced')"
+_REACTIONS = ", ".join(
+    f"case when reactions & {bit} <> 0 then change else 0 end as {name}" for name, bit in BITS.items()
 )
-select name, period, {_TOTAL} as total, {_SUMS}, {", ".join(map(_reaction_denominator_sql, Reaction))}
-from summed group by cube (name, period)
-having {_TOTAL} + sum(digested) > 0 and (name is null or name in (select name from largest))
-order by total desc, name
-"""
-_AT_LEVELS = " union all ".join(
-    f"""
-    select '{level} {unit}', date_trunc('{unit}', hour, 'UTC'), sandbox,
-        {", ".join(one if one in kept else "''" for one in ResultSplit)}, {_SUMS}
-    from added group by 2, sandbox, {_format_columns("{}", sorted(kept))}
+_DENOMINATORS = ", ".join(map(_reaction_denominator_sql, Reaction))
+
+
+def _as_results_sql(changes: str) -> str:
+    """SQL for the rows of `changes` in the form of `results`. Labels are in the order of `ResultLabels`."""
+    return f"""
+    select hour, sandbox, channel, template_id, coalesce(broadcast_id::text, '') as broadcast_id,
+        coalesce(split_part(labels, ' ', 2), '') as category,
+        coalesce(split_part(labels, ' ', 3), '') as sender,
+        coalesce(split_part(labels, ' ', 4), '') as mailbox_provider,
+        coalesce(split_part(labels, ' ', 5), '') as country,
+        case when status in ('retrying', 'parked') then change else 0 end as waiting,
+        case when status in ('suppressed', 'expired', 'cancelled') then change else 0 end as skipped,
+        case when is_digested then change else 0 end as digested,
+        case when {_WAS_SENT} then change else 0 end as sent,
+        case when status = 'delivered' then change else 0 end as delivered,
+        case when status = 'bounced' then change else 0 end as returned,
+        case when status = 'failed' and is_refused then change else 0 end as refused,
+        case when status = 'dead_lettered' or status = 'failed' and is_refused is not true
+            then change else 0 end as failed,
+        {_REACTIONS},
+        case when {_WAS_SENT} then change * coalesce(nullif(split_part(labels, ' ', 1), '')::integer, 0)
+            else 0 end as parts
+    from {changes}
     """
-    for level, kept in _LEVELS.items()
-    for unit in _UNITS
-)
+
+
+def _read_sql(*, level: str, period: str, name: str, where: str) -> str:
+    """SQL for the figures of the `$3` largest groups. Daily totals replace the hours from `$5` to `$6`."""
+    # One statement reads both tables, so that changes that are being added are counted once.
+    return f"""
+    with summed as materialized (
+        select {period} as period, {name}::text as name, channel, {_INTEGER_SUMS} from (
+            select hour, {_FIELDS}, {_COUNTS} from results
+            where level = '{level} hour' and hour < $5 and {where}
+            union all
+            select hour, {_FIELDS}, {_COUNTS} from results
+            where level = '{level} day' and hour >= $5 and hour < $6 and {where}
+            union all
+            select hour, {_FIELDS}, {_COUNTS} from results
+            where level = '{level} hour' and hour >= $6 and {where}
+            union all
+            select hour, {_FIELDS}, {_COUNTS} from ({_as_results_sql("result_changes")}) as recent
+            where {where}
+        ) as each
+        group by 1, 2, 3
+    ), largest as (
+        select name from summed group by name order by {_TOTAL} desc, name limit $3
+    )
+    select name, period, {_TOTAL} as total, {_SUMS}, {_DENOMINATORS}
+    from summed group by cube (name, period)
+    having {_TOTAL} + sum(digested) > 0 and (name is null or name in (select name from largest))
+    order by total desc, name
+    """
+
+
+def _at_each_level_sql(rows: str) -> str:
+    """SQL that sums up `rows` for each level and unit. Fields that a level does not keep are empty."""
+    return " union all ".join(
+        f"""
+        select '{level} {unit}', date_trunc('{unit}', hour, 'UTC'), sandbox,
+            {", ".join(one if one in kept else "''" for one in ResultSplit)}, {_SUMS}
+        from {rows} group by 2, sandbox, {", ".join(sorted(kept))}
+        """
+        for level, kept in _LEVELS.items()
+        for unit in _UNITS
+    )
+
+
 _ADD_UP = f"""
 with changes as (
     delete from result_changes where ctid = any(array(select ctid from result_changes limit $1)) returning *
-), added as ({_AS_RESULTS}), stored as (
-    insert into results (level, hour, sandbox, {_FIELDS}, {_format_columns("{}")}) {_AT_LEVELS}
+), added as (
+    {_as_results_sql("changes")}
+), stored as (
+    insert into results (level, hour, sandbox, {_FIELDS}, {_COUNTS})
+    {_at_each_level_sql("added")}
     on conflict on constraint results_pkey do update set {_format_columns("{0} = results.{0} + excluded.{0}")}
 )
 select count(*) from changes

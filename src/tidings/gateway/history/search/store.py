@@ -193,22 +193,27 @@ def _timeline_sort_key(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> t
     return (followed, True, step.at, _RECEIPTS.index(step.status), step.reason is not None)
 
 
-# Only the shown parts of a message, because its variables can have megabytes.
-_SHOWN = f"""
-id, request_id, status, reason, accepted_at, queued_at, updated_at, replay_of, send_at, schedule_id,
-broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, replace_key, redacted_at,
-{WHOLE_MESSAGE.format(row="page")} - '{{variables, key_order, email}}'::text[] as message,
-{RECIPIENT.format(row="page")} as recipient,
-(
-    select decision ->> 2
-    from events e, jsonb_array_elements({WHOLE_TRACE.format(event="e", row="page")}) as decision
-    where e.notification_id = page.id and decision ->> 0 = 'subject' order by e.attempt desc limit 1
-) as subject
+def _shown_sql(row: str) -> str:
+    """SQL for the shown columns of the notification in a `row`, without variables, which can be megabytes."""
+    return f"""
+    id, request_id, status, reason, accepted_at, queued_at, updated_at, replay_of, send_at, schedule_id,
+    broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, replace_key, redacted_at,
+    {WHOLE_MESSAGE.format(row=row)} - '{{variables, key_order, email}}'::text[] as message,
+    {RECIPIENT.format(row=row)} as recipient,
+    (
+        select decision ->> 2
+        from events e, jsonb_array_elements({WHOLE_TRACE.format(event="e", row=row)}) as decision
+        where e.notification_id = {row}.id and decision ->> 0 = 'subject' order by e.attempt desc limit 1
+    ) as subject
+    """
+
+
+_READ = f"""
+select {_shown_sql("page")}, deleted_secrets(message) as deleted_secrets from notifications page where id = $1
 """
-_READ = f"select {_SHOWN}, deleted_secrets(message) as deleted_secrets from notifications page where id = $1"
 # With one id at a time, PostgreSQL opens only its partition.
 _READ_SEVERAL = f"""
-select {_SHOWN} from unnest($1::uuid[]) as wanted_id
+select {_shown_sql("page")} from unnest($1::uuid[]) as wanted_id
 cross join lateral (select * from notifications where id = wanted_id limit 1) as page
 where channel = any($2::text[]) order by id desc
 """

@@ -209,11 +209,11 @@ set local synchronous_commit = off
 """
 _FIRST_DUE = """(
     select due_at from callback_deliveries
-    where endpoint_id = e.id and status = 'pending' and due_at is not null order by due_at limit 1
+    where endpoint_id = {endpoint}.id and status = 'pending' and due_at is not null order by due_at limit 1
 )"""
 NEXT_CALLBACK = f"""
 select min(greatest(e.rest_until, e.leased_until, d.due_at))
-from callback_endpoints e cross join lateral {_FIRST_DUE} d where e.status = 'active'
+from callback_endpoints e cross join lateral {_FIRST_DUE.format(endpoint="e")} d where e.status = 'active'
 """
 _LOCK = "select id, failures from callback_endpoints where id = any($1::uuid[]) order by id for update"
 # Waiting for a free endpoint could deadlock, because the round has already locked its own.
@@ -222,7 +222,7 @@ update callback_endpoints set leased_by = $1, leased_until = now() + $3
 where id = any(array(
     select id from callback_endpoints e
     where leased_by = $1 or status = 'active' and (leased_until > now() or rest_until > $2) is not true
-        and {_FIRST_DUE} <= $2
+        and {_FIRST_DUE.format(endpoint="e")} <= $2
     order by id for update skip locked
 ))
 returning id, url, secret, old_secret, older_secrets, old_secret_until, failures,

@@ -73,7 +73,7 @@ async def _select_by_filter(
 async def _select_by_name(connection: Connection, wanted: NewCancels, caller: Principal) -> Selection:
     """Select the notifications of a group, a schedule or some request ids, for a bulk cancel."""
     condition, terms = _selection_sql(wanted, caller)
-    rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
+    rows = await connection.fetch(_waiting_sql(condition), *terms, WAITING, MAX_CANCELS)
     remaining = MAX_CANCELS - len(rows)
     max_count = MAX_CANCELS + MAX_LEFT
     left = 0 if remaining else await _count_waiting(connection, condition, terms, max_count) - MAX_CANCELS
@@ -94,42 +94,48 @@ async def _select_by_name(connection: Connection, wanted: NewCancels, caller: Pr
 async def _count_waiting(
     connection: Connection, condition: str, terms: Sequence[object], max_count: int
 ) -> int:
-    statement = _COUNT.format(condition=condition)
+    statement = f"""
+    select count(*) from (
+        select from notifications where {condition} and {_REACHED} and status = any($4::text[]) limit $5
+    ) as waiting
+    """
     counted: int = await connection.fetchval(statement, *terms, WAITING, max_count)
     return counted
 
 
+def _waiting_sql(condition: str) -> str:
+    return f"""
+    select id, request_id from notifications
+    where {condition} and {_REACHED} and status = any($4::text[]) order by id limit $5
+    """
+
+
+def _of_name_sql(name: str) -> str:
+    # For finished notifications, only the fact is reported. So this does not read all of them.
+    return f"""
+    select id, owner, request_id, status, message from notifications where request_id = {name} limit 10000
+    """
+
+
 _OF_GROUP = "(id = $1 or group_id = $1)"
 _REACHED = "(not $2::boolean or (message ->> 'sandbox')::boolean) and ($3::text is null or owner = $3)"
-_WAITING = f"""
-select id, request_id from notifications
-where {{condition}} and {_REACHED} and status = any($4::text[]) order by id limit $5
-"""
-_COUNT = f"""
-select count(*) from (
-    select from notifications where {{condition}} and {_REACHED} and status = any($4::text[]) limit $5
-) as waiting
-"""
 _SETTLED_GROUP = f"""
 select id, request_id from notifications
 where {_OF_GROUP} and {_REACHED} and status <> all($4::text[]) order by id limit $5
 """
-# For finished notifications, only the fact is reported. So this does not read all notifications of a name.
-_OF_NAME = """
-    select id, owner, request_id, status, message from notifications
-    where request_id = wanted.name limit 10000
-"""
 _SETTLED_NAMES = f"""
 select found.id, found.request_id from (select distinct unnest($1::text[]) as name) as wanted
 cross join lateral (
-    select id, request_id from ({_OF_NAME}) as of_name
+    select id, request_id from ({_of_name_sql("wanted.name")}) as of_name
     where {_REACHED} and status <> all($4::text[]) limit $5
 ) as found
 order by id limit $5
 """
 _UNKNOWN = f"""
 select name from unnest($1::text[]) as wanted (name)
-left join lateral (select id from ({_OF_NAME}) as of_name where {_REACHED} limit 1) as found on true
+left join lateral (
+    select id from ({_of_name_sql("wanted.name")}) as of_name where {_REACHED} limit 1
+) as found on true
 where found.id is null
 """
 

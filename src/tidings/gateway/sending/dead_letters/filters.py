@@ -78,20 +78,22 @@ BY_QUERY = {"asked": Provide(DeadLetterQuery, sync_to_thread=False), "wanted": P
 
 LAST_PROVIDER = """(
     select e.provider from events e
-    where e.notification_id = d.notification_id and e.provider is not null
+    where e.notification_id = {letter}.notification_id and e.provider is not null
     order by e.attempt desc, e.at desc limit 1
 )"""
+"""SQL for the provider of the last attempt at the notification of a dead `letter`."""
 GROUP = "left(md5(concat_ws(chr(31), reason, coalesce(provider, ''), coalesce(template_id, ''), cause)), 12)"
 LETTERS = f"""
 (
     select *, {GROUP} as "group"
     from (
-        select d.*, case when last_provider is null then {LAST_PROVIDER}
+        select d.*, case when last_provider is null then {LAST_PROVIDER.format(letter="d")}
             else nullif(last_provider, '') end as provider
         from dead_letters d
     ) as with_provider
 ) as letters
 """  # noqa: S608 - a text of ours
+"""SQL for the table of dead letters, with the further columns `provider` and `group`."""
 # Not a join, for which PostgreSQL might read all notifications. An index contains only those of test keys.
 _IS_TEST = """
 (select true from notifications n where n.id = notification_id and (n.message ->> 'sandbox')::boolean)

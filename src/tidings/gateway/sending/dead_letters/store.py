@@ -118,18 +118,17 @@ class DeadLetterStore:
         self, wanted: DeadLetterFilter, *, before: UUID | None, limit: int, only_tests: bool
     ) -> list[DeadLetter]:
         """Matching dead letters, newest first, from the one that follows `before`."""
-        where, values = filter_sql(wanted, only_tests=only_tests)
-        statement = _PAGE.format(where=where, before=len(values) + 1, limit=len(values) + 2)
-        rows = await self._database.fetch(statement, *values, before, limit, timeout=BACKGROUND_TIMEOUT)
+        where, values = filter_sql(wanted, only_tests=only_tests, first=3)
+        statement = _page_sql(where)
+        rows = await self._database.fetch(statement, before, limit, *values, timeout=BACKGROUND_TIMEOUT)
         return [_summary_from_row(row) for row in rows]
 
     async def groups(
         self, wanted: DeadLetterFilter, *, limit: int, only_tests: bool
     ) -> list[DeadLetterGroup]:
         """Matching dead letters grouped by cause, the largest groups first."""
-        where, values = filter_sql(wanted, only_tests=only_tests)
-        statement = _GROUPS.format(where=where, limit=len(values) + 1)
-        rows = await self._database.fetch(statement, *values, limit, timeout=BACKGROUND_TIMEOUT)
+        where, values = filter_sql(wanted, only_tests=only_tests, first=2)
+        rows = await self._database.fetch(_groups_sql(where), limit, *values, timeout=BACKGROUND_TIMEOUT)
         return [msgspec.convert(dict(row), DeadLetterGroup) for row in rows]
 
     async def read_many(
@@ -162,7 +161,7 @@ class DeadLetterStore:
         """Delete matching dead letters permanently; returns how many."""
         where, values = filter_sql(wanted, only_tests=only_tests)
         async with self._database.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
-            count: int = await connection.fetchval(_DISCARD.format(letters=LETTERS, where=where), *values)
+            count: int = await connection.fetchval(_discard_sql(where), *values)
             detail = {"filter": msgspec.to_builtins(wanted), "discarded": count}
             await audit(connection, actor, "dead_letters.discarded", "dead_letters", detail)
         return count
@@ -222,24 +221,6 @@ _SUMMARY = """
     recorded_at, expires_at, edits is not null as edited, replayed_as, redacted_at,
     broadcast_of(notification_id) as broadcast_id
 """
-_PAGE = f"""
-select {_SUMMARY} from {LETTERS} where {{where}} and (${{before}}::uuid is null or id < ${{before}})
-order by id desc limit ${{limit}}
-"""
-# Without `materialized`, PostgreSQL expects as many groups as dead letters, and sorts all of them first.
-# The details of a group are looked up once for each group, not for each dead letter. PostgreSQL before 18 has
-# no max() for uuids, and an ordered aggregate would sort all dead letters.
-_GROUPS = f"""
-with chosen as materialized (
-    select id, reason, provider, template_id, cause, replayed_as, recorded_at from {LETTERS} where {{where}}
-)
-select {GROUP} as "group", reason, provider, template_id, cause, count(*) as count,
-       count(*) filter (where cardinality(replayed_as) > 0) as replayed,
-       min(recorded_at) as first_at, max(recorded_at) as last_at,
-       max(id::text collate "C")::uuid as example_id
-from chosen group by reason, provider, template_id, cause
-order by count desc, last_at desc limit ${{limit}}
-"""
 _READ = f"""
 select {_SUMMARY}, body, edits, revision, owner, status, address from {LETTERS}
 left join lateral (
@@ -254,20 +235,51 @@ with chosen as materialized (
     select id from dead_letters where last_provider is null and recorded_at < $1
     order by id limit $2 for update skip locked
 )
-update dead_letters d set last_provider = coalesce({LAST_PROVIDER}, '')
+update dead_letters d set last_provider = coalesce({LAST_PROVIDER.format(letter="d")}, '')
 where id = any(array(select id from chosen)) returning 1
 """
 _EDIT = """
 update dead_letters set edits = $3, expires_at = $4, revision = revision + 1
 where id = $1 and revision = $2 returning id
 """
-# Lock in the same order as replays, so that the two cannot deadlock.
-_DISCARD = """
-with meant as (select id from {letters} where {where}),
-    locked as (select d.id from dead_letters d join meant on meant.id = d.id order by d.id for update of d),
-    gone as (delete from dead_letters where id = any(array(select id from locked)) returning id)
-select count(*) from gone
-"""
+
+
+def _page_sql(where: str) -> str:
+    return f"""
+    select {_SUMMARY} from {LETTERS} where {where} and ($1::uuid is null or id < $1)
+    order by id desc limit $2
+    """
+
+
+def _groups_sql(where: str) -> str:
+    # Without `materialized`, PostgreSQL expects as many groups as dead letters, and sorts all of them first.
+    # The details of a group are looked up once for each group, not for each dead letter. PostgreSQL before 18
+    # has no max() for uuids, and an ordered aggregate would sort all dead letters.
+    return f"""
+    with chosen as materialized (
+        select id, reason, provider, template_id, cause, replayed_as, recorded_at from {LETTERS} where {where}
+    )
+    select {GROUP} as "group", reason, provider, template_id, cause, count(*) as count,
+        count(*) filter (where cardinality(replayed_as) > 0) as replayed,
+        min(recorded_at) as first_at, max(recorded_at) as last_at,
+        max(id::text collate "C")::uuid as example_id
+    from chosen group by reason, provider, template_id, cause
+    order by count desc, last_at desc limit $1
+    """
+
+
+def _discard_sql(where: str) -> str:
+    # Lock in the same order as replays, so that the two cannot deadlock.
+    return f"""
+    with meant as (
+        select id from {LETTERS} where {where}
+    ), locked as (
+        select d.id from dead_letters d join meant on meant.id = d.id order by d.id for update of d
+    ), gone as (
+        delete from dead_letters where id = any(array(select id from locked)) returning id
+    )
+    select count(*) from gone
+    """
 
 
 CAUSE_CHARS = 300

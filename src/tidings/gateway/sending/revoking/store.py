@@ -23,7 +23,7 @@ class KeyWorkStore(SqlStore):
         found = {}
         async with self._database.connection(timeout=CANCEL_MANY_TIMEOUT) as connection:
             for kind, source in _SOURCES.items():
-                count, ids = await connection.fetchrow(_SUMMARY.format(source), str(key_id)) or (0, None)
+                count, ids = await connection.fetchrow(_summary_sql(source), str(key_id)) or (0, None)
                 found[kind] = OngoingWork(count=count, ids=ids or [])
         return KeyWork(**found)
 
@@ -53,6 +53,16 @@ class KeyWorkStore(SqlStore):
         return [row["id"] for row in rows]
 
 
+def _summary_sql(source: str) -> str:
+    # Without `offset 0`, PostgreSQL may search all notifications in the order of their ids.
+    return f"""
+    select count(*), (array_agg(id order by id desc))[:{MAX_LISTED_WORK}]
+    from (
+        select id from (select id from {source} offset 0) as ongoing order by id desc limit {MAX_COUNTED_WORK}
+    ) as newest
+    """
+
+
 # The states are part of the text, so that a cached plan can use the index of unsent notifications.
 _IS_WAITING: Final = "status in ('{}')".format("', '".join(WAITING))
 # A stopped broadcast cancels its own notifications.
@@ -63,13 +73,7 @@ _SOURCES: Final[Mapping[str, str]] = {
     "replay_jobs": "replay_jobs where actor = $1 and state = 'running'",
     "callback_endpoints": "callback_endpoints where owner = $1 and status = 'active'",
 }
-# Without `offset 0`, PostgreSQL may search all notifications in the order of their ids.
-_SUMMARY = f"""
-select count(*), (array_agg(id order by id desc))[:{MAX_LISTED_WORK}]
-from (
-    select id from (select id from {{}} offset 0) as ongoing order by id desc limit {MAX_COUNTED_WORK}
-) as newest
-"""
+# As in `_summary_sql`, `offset 0` prevents a search in the order of ids.
 _NEXT_NOTIFICATIONS = f"""
 select id from (select id from {_SOURCES["notifications"]} offset 0) as waiting
 where id <> all($2::uuid[]) order by id desc limit {MAX_CANCELS}

@@ -188,9 +188,7 @@ async def _find_ids_to_keep(
     """The notifications that must survive the drop of a partition: unfinished or recently changed ones."""
     # Plain index scans mark the entries of dead rows, so a second search is quick even without a vacuum.
     async with planned(connection, BY_INDEX):
-        rows = await connection.fetch(
-            _KEPT.format(table=f"notifications_{partition.suffix}"), unchanged_since
-        )
+        rows = await connection.fetch(_kept_sql(f"notifications_{partition.suffix}"), unchanged_since)
     return [row["id"] for row in rows]
 
 
@@ -283,16 +281,19 @@ _ESTIMATE = """
 select coalesce(nullif(pg_stat_get_live_tuples(oid), 0), reltuples::bigint) from pg_class
 where oid = $1::text::regclass
 """
-# Each part has a partial index. The last one repeats the condition of `notifications_changed_late`.
-_KEPT = f"""
-select distinct id from (
-    (select id from {{table}} where status in ('{"', '".join(WAITING)}') limit {MAX_KEPT + 1})
-    union all (select id from {{table}} where dispatch_at is not null limit {MAX_KEPT + 1})
-    union all (
-        select id from {{table}}
-        where updated_at >= $1 and date_bin('7 days', updated_at, '2001-01-01 00:00+00')
-            > to_timestamp(('x' || translate(left(id::text, 13), '-', ''))::bit(48)::bigint / 1000)
-        limit {MAX_KEPT + 1}
-    )
-) as kept order by id
-"""  # noqa: S608 - our own constants
+
+
+def _kept_sql(table: str) -> str:
+    # Each part has a partial index. The last one repeats the condition of `notifications_changed_late`.
+    return f"""
+    select distinct id from (
+        (select id from {table} where status in ('{"', '".join(WAITING)}') limit {MAX_KEPT + 1})
+        union all (select id from {table} where dispatch_at is not null limit {MAX_KEPT + 1})
+        union all (
+            select id from {table}
+            where updated_at >= $1 and date_bin('7 days', updated_at, '2001-01-01 00:00+00')
+                > to_timestamp(('x' || translate(left(id::text, 13), '-', ''))::bit(48)::bigint / 1000)
+            limit {MAX_KEPT + 1}
+        )
+    ) as kept order by id
+    """  # noqa: S608 - our own constants

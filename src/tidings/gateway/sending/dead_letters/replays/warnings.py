@@ -84,7 +84,7 @@ class ReplayChecker:
 
     async def _read_newest(self, wanted: NewReplayJob, *, sandbox: bool) -> list[_Candidate]:
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
-        statement = _NEWEST.format(letters=LETTERS, where=where, recipient=RECIPIENT.format(row="n"))
+        statement = _newest_sql(where)
         with suppress(Unavailable):
             rows = await self.database.fetch(
                 statement, wanted.again, wanted.skip_expired, MAX_CHECKED, *values, timeout=CHECK_TIMEOUT
@@ -97,19 +97,22 @@ def _format_dead_letter_count(count: int, checked: int) -> str:
     return f"{'At least ' if checked == MAX_CHECKED else ''}{count:,} dead letter{'' if count == 1 else 's'}"
 
 
-# A notification with secret values keeps the address that it went to, even if its request named none.
-_NEWEST = """
-with newest as materialized (
-    select notification_id, user_id, channel from {letters}
-    where {where} and redacted_at is null and notification_id is not null
-        and ($1 or cardinality(replayed_as) = 0) and not ($2 and coalesce(expires_at <= now(), false))
-    order by id desc limit $3
-)
-select user_id, channel, its.address, coalesce(its.is_skipped, false) as is_skipped
-from newest left join lateral (
-    select not $1 and status in ('sent', 'delivered', 'cancelled') as is_skipped, coalesce(
-        message ->> 'address', case when message -> 'secrets' <> '[]' then {recipient} ->> 'address' end
-    ) as address
-    from notifications n where n.id = newest.notification_id limit 1
-) as its on true
-"""
+def _newest_sql(where: str) -> str:
+    """SQL for the `$3` newest dead letters that match `where`. `$1` is `again`, and `$2` `skip_expired`."""
+    # A notification with secret values keeps the address that it went to, even if its request named none.
+    return f"""
+    with newest as materialized (
+        select notification_id, user_id, channel from {LETTERS}
+        where {where} and redacted_at is null and notification_id is not null
+            and ($1 or cardinality(replayed_as) = 0) and not ($2 and coalesce(expires_at <= now(), false))
+        order by id desc limit $3
+    )
+    select user_id, channel, its.address, coalesce(its.is_skipped, false) as is_skipped
+    from newest left join lateral (
+        select not $1 and status in ('sent', 'delivered', 'cancelled') as is_skipped, coalesce(
+            message ->> 'address',
+            case when message -> 'secrets' <> '[]' then {RECIPIENT.format(row="n")} ->> 'address' end
+        ) as address
+        from notifications n where n.id = newest.notification_id limit 1
+    ) as its on true
+    """  # noqa: S608 - the filter binds its values as parameters
