@@ -138,6 +138,7 @@ nav:
           - Settings: reference/settings.md
           - Limits: reference/limits.md
           - errors.md
+          - Warnings: reference/warnings.md
           - States and reasons: reference/states.md
       - Clients:
           - Both clients: reference/clients.md

@@ -1,4 +1,4 @@
-"""Warnings in the responses to requests that were accepted."""
+"""Warnings in the responses to requests that were accepted. `warnings.toml` lists their codes."""
 
 import json
 from collections.abc import Iterable

@@ -192,14 +192,16 @@ class SmsGuard:
         listed_in = self.limits.listed_in
         detail = f"{listed_in} does not list the country of {recipients:,} of the recipients ({named})."
         if share:
-            code = "waits_for_country_limit"
             detail += f" The limit for other countries has room for {left:,}. "
             detail += describe_wait(recipients - left, share)
         else:
-            code = "country_not_allowed"
             detail += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
         return [
-            RequestWarning(code=code, field=AUDIENCE, message=f"{detail} {self._describe_remedy(ranked[0])}")
+            RequestWarning(
+                code="waits_for_country_limit" if share else "country_not_allowed",
+                field=AUDIENCE,
+                message=f"{detail} {self._describe_remedy(ranked[0])}",
+            )
         ]
 
     async def release(self, outbound: OutboundSms) -> None:

@@ -22,17 +22,24 @@ _NOT_STORED: Final = (
 def unstated_address_warnings(recipients: Sequence[ResolvedRecipient]) -> Iterator[RequestWarning]:
     """One warning for addresses without `confirmed` that take over a guest, and one for unstored ones."""
     if taking := [one for one in recipients if one.named.takes_over_guest]:
-        yield _warning_for(taking, "guest_taken_over", _TAKEOVER)
+        yield RequestWarning(
+            code="guest_taken_over", field=_path_of_first(taking), message=_TAKEOVER + _describe_count(taking)
+        )
     if keeping := [one for one in recipients if one.named.keeps_address]:
-        yield _warning_for(keeping, "address_not_stored", _NOT_STORED)
+        yield RequestWarning(
+            code="address_not_stored",
+            field=_path_of_first(keeping),
+            message=_NOT_STORED + _describe_count(keeping),
+        )
 
 
-def _warning_for(recipients: Sequence[ResolvedRecipient], code: str, message: str) -> RequestWarning:
-    if len(recipients) > 1:
-        message += f". This applies to {len(recipients):,} entries"
+def _path_of_first(recipients: Sequence[ResolvedRecipient]) -> str:
     index = recipients[0].index
-    path = "$.to" if index is None else f"$.to[{index}]"
-    return RequestWarning(code=code, field=f"{path}.confirmed", message=message)
+    return "$.to.confirmed" if index is None else f"$.to[{index}].confirmed"
+
+
+def _describe_count(recipients: Sequence[ResolvedRecipient]) -> str:
+    return f". This applies to {len(recipients):,} entries" if len(recipients) > 1 else ""
 
 
 def shared_address_warnings(
