@@ -3,11 +3,6 @@
 from tidings.contracts.codes import Step, Verdict
 from tidings.contracts.messages import Decision, RecordedRecipient, ResultLabels
 
-NO_CATEGORY = "There is no category "  # with the name, it ends the detail of a suppressed notification
-ON_SUPPRESSION_LIST = "The address is on the suppression list: "  # the reason of the entry follows
-ON_PROVIDERS_LIST = "The provider did not send the email, because the address is on its own suppression list."
-"""Begins the detail of such an email's event. The remedy and the provider's words follow."""
-
 
 class Trace:
     """The decisions about one notification, in order, and the recipient that they were about.

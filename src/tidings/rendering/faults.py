@@ -6,6 +6,9 @@ import msgspec
 
 _LOCATION = re.compile(r"(?:(?:\w+\.[^\n]*? \([\w-]+\)|the partial), )?(?:line (\d+): )?")
 _IN_PARTIAL = re.compile(r"partial (\S+), line (\d+): ")
+_PART = re.compile(r"the \w++ \([\w-]++\) ")
+CONVERTIBLE = "convertible_syntax"
+"""The code of an error in a source that `tidings templates convert` can translate."""
 
 
 class Fault(msgspec.Struct, frozen=True, kw_only=True):
@@ -18,6 +21,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True):
     path: str
     message: str
     variable: str | None = None
+    code: str | None = None
 
 
 class RenderError(ValueError):
@@ -36,6 +40,16 @@ def advice_for_missing(variables: Sequence[str]) -> str:
     """If the variable `user` is missing, a hint to write `person` instead; otherwise an empty string."""
     advice = ". For the recipient, write `person` in the template, as in `person.name`"
     return advice if "user" in variables else ""
+
+
+def name_part(part: str, locale: str) -> str:
+    """A part of a template as a warning names it, such as `the html (en)`."""
+    return f"the {part} ({locale})"
+
+
+def rename_part(message: str, words: str) -> str:
+    """A warning with other words, or none, in the place of those from `name_part`."""
+    return _PART.sub(f"{words} " if words else "", message, count=1)
 
 
 def split_line_number(message: str) -> tuple[int | None, str]:

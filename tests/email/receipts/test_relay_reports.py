@@ -18,7 +18,7 @@ from support.serving import serving
 from support.smtp_provider import email
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import AddressReceipt, ReceiptKind
-from tidings.contracts.tracing import ON_PROVIDERS_LIST
+from tidings.contracts.stored_details import ON_PROVIDERS_LIST
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.providers_file import read_providers
 from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook

@@ -9,6 +9,7 @@ from tidings.cli.verify.results import StepResult, failed, not_checked, passed
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.contracts.provider_tests import ProviderSetup
+from tidings.contracts.stored_details import CANNOT_REACH
 from tidings.kit.diagnosis.findings import Finding, Severity
 from tidings.kit.mail.setup_steps import find_setup_steps
 
@@ -64,7 +65,7 @@ def judge_send(notification: Notification, setup: ProviderSetup, recipient: str)
         detail = f"{recipient} is a test recipient of Tidings, whose messages reach no provider"
         return not_checked("not_sent", detail, "Use a real recipient")
     details = [event.detail for event in notification.timeline if event.detail]
-    if setup.channel is Channel.PUSH and any("does not reach this" in detail for detail in details):
+    if setup.channel is Channel.PUSH and any(CANNOT_REACH in detail for detail in details):
         remedy = f"Register a device for `{setup.kind}`, or name another user with --user"
         return failed("not_sent", f"{provider} reaches no device of {recipient}", remedy)
     detail = f"The message did not reach {provider}: {details[-1] if details else notification.status}"

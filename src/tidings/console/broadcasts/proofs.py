@@ -18,8 +18,8 @@ from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT, Rendered
-from tidings.rendering.faults import split_line_number
-from tidings.rendering.lint.mistakes import CONVERT
+from tidings.rendering.faults import CONVERTIBLE, rename_part, split_line_number
+from tidings.rendering.lint.date_patterns import mistaken_patterns
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE
@@ -30,11 +30,10 @@ MAX_NOTES: Final = 5
 MAX_NAMED: Final = 40
 """The number of placeholders in one message."""
 MAX_LINES: Final = 10
-_QUIET: Final = frozenset({"missing_text", "unused_variable", "missing_default", "unknown_category"})
+_QUIET: Final = frozenset({"missing_text", "unused_variable", "missing_default"})
 _VARIABLE: Final = re.compile(r"\$\.variables\.(\w++)")
 _TAG: Final = re.compile(r"\{[{%]([^{}]*+)")
 _NAME: Final = re.compile(r"(?<![\w.])\w++")
-_WHERE: Final = re.compile(r"the \w++ \([\w-]++\) ")
 _FILL_IN: Final = (
     "Delete each one with its braces. In its place, you can insert a field of the recipient, or write the "
     "words that everyone should read"
@@ -65,7 +64,7 @@ async def proofread(
     preview = BroadcastPreview(source=complete.source(), variables=dict(variables or {}))
     rendered = await submit(context.tidings.broadcast_drafts.preview(preview), unless=NO_ACCESS)
     if isinstance(rendered, Rejection):
-        wrong = (one for one in rendered.errors if CONVERT in one.message or _VARIABLE.match(one.field))
+        wrong = (one for one in rendered.errors if one.code == CONVERTIBLE or _VARIABLE.match(one.field))
         foreign = frozenset(_field_of(written, one.field) for one in wrong)
         return Proof(faults=await text_faults(written, rendered), foreign=foreign)
     notes: dict[str, list[str]] = {}
@@ -148,15 +147,16 @@ def _find_probable_mistakes(written: WrittenText, rendered: Rendered) -> Iterato
         if field_id in foreign and (tags := [f"`{tag}`" for tag in placeholders_in(text)]):
             found = f"{_name_field(written, field_id)} has placeholders that Tidings does not fill in"
             yield field_id, _start_with_capital(f"{found}: {_shorten_list(tags)}")
+        for mistaken in mistaken_patterns(normalize_source(text, markup=True)) if field_id in foreign else ():
+            yield field_id, _start_with_capital(f"{_name_field(written, field_id)} has {mistaken.describe()}")
         for lacking in _without_default(text, written.channel):
             tag = RecipientField(lacking, "", "…").tag
             effect = f"Users without a value for “{label_of(lacking)}” will not get this"
             yield field_id, f"{effect}. Give it a default: `{tag}`"
     for warning in rendered.warnings:
-        is_named_above = warning.code == "merge_tag" and "has the date pattern" not in warning.message
-        if warning.code not in _QUIET and not is_named_above:
+        if warning.code not in {*_QUIET, "merge_tag"}:  # tags and date patterns are named above
             field_id = written.field_at(warning.field)
-            message = _WHERE.sub(f"{_name_field(written, field_id)} ", in_console(warning.message), count=1)
+            message = rename_part(in_console(warning.message), _name_field(written, field_id))
             yield field_id, _start_with_capital(message)
 
 

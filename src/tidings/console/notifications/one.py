@@ -25,6 +25,7 @@ from tidings.contracts.codes import Channel, Reason, Status, Step
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.explaining import Explanation
 from tidings.contracts.notifications import Notification, Notifications
+from tidings.contracts.stored_details import read_sender
 from tidings.contracts.users import User
 from tidings.kit.ids import new_id, now
 
@@ -130,15 +131,16 @@ async def show_one(
     views = {
         name: label for name, label in VIEWS.items() if name != "headers" or one.channel is Channel.EMAIL
     }
+    summary = timeline.without_codes(explained.summary, one.reason)
+    if one.digest_id:  # the page has a link instead
+        summary = summary.replace(f" {one.digest_id}", "")
     return context.render(
         "notifications/one.html",
         status=422 if refused else 200,
         one=one,
         explained=explained,
         version=one.template_version or timeline.version_used(explained),
-        summary=timeline.without_codes(explained.summary, one.reason).replace(
-            f"the digest {one.digest_id}", "a digest"
-        ),
+        summary=summary,
         recipient=recipient,
         to_destinations=to_destinations,
         actor=people.get(one.actor_id or ""),
@@ -148,7 +150,7 @@ async def show_one(
         newer=newer,
         others_wait=one.status is Status.CANCELLED and await _others_wait(context, one),
         sender=_find_sender_name(explained),
-        scenes=list(timeline.story(explained)),
+        scenes=list(timeline.story(explained, one.note)),
         remarks=list(timeline.REMARKS),
         without_codes=timeline.without_codes,
         attempts=attempts,
@@ -217,8 +219,8 @@ async def _fetch_latest_repeat(context: RequestContext, found: Explanation) -> N
 
 def _find_sender_name(found: Explanation) -> str:
     """The named sender of an email, as the worker noted it last; empty for the installation's own sender."""
-    details = [step.detail or "" for step in found.steps if step.step == Step.RENDER]
-    return details[-1].removeprefix("from ") if details and details[-1].startswith("from ") else ""
+    details = [step.detail for step in found.steps if step.step == Step.RENDER]
+    return read_sender(details[-1]) if details else ""
 
 
 def _collect_sources(rendered: RenderedMessage) -> dict[str, str]:

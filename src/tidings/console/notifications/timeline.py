@@ -11,6 +11,7 @@ from tidings.console.layout.words import SUPPRESSED, in_words, label_of, plural
 from tidings.contracts.codes import Reason, Step, Verdict
 from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.notifications import TimelineEvent
+from tidings.contracts.stored_details import TAKEN, read_call, read_template_version
 from tidings.contracts.users import SuppressionReason
 
 _Entry = TypeVar("_Entry", ExplainedStep, TimelineEvent)
@@ -76,7 +77,7 @@ def version_used(found: Explanation) -> str | None:
     passed = (
         one for one in reversed(found.steps) if (one.step, one.verdict) == (Step.TEMPLATE, Verdict.PASSED)
     )
-    return next(((one.detail or "").partition(", version ")[2] for one in passed), None)
+    return next((read_template_version(one.detail) for one in passed), None)
 
 
 def once_for_each_target(steps: Sequence[_Entry]) -> list[_Entry]:
@@ -89,8 +90,8 @@ def once_for_each_target(steps: Sequence[_Entry]) -> list[_Entry]:
     return [step for step in steps if step.target or said(step) not in of_targets]
 
 
-def story(found: Explanation) -> Iterator[TimelineRow]:
-    """The steps in order. Unimportant ones are grouped."""
+def story(found: Explanation, note: str | None = None) -> Iterator[TimelineRow]:
+    """The steps in order. Unimportant ones are grouped. `note` is the reason for sending it again."""
     passed: list[tuple[str, ExplainedStep]] = []
     for step, following in zip_longest(found.steps, found.steps[1:]):
         if _is_quiet(step) or _says_the_same(step, following):
@@ -99,7 +100,7 @@ def story(found: Explanation) -> Iterator[TimelineRow]:
         yield from _taken_together(passed)
         passed = []
         link, text = _build_link(step, found.dead_letter_id)
-        yield TimelineRow(step, _name_step(step), _choose_tone(step), _describe_step(step), link, text)
+        yield TimelineRow(step, _name_step(step), _choose_tone(step), _describe_step(step, note), link, text)
     yield from _taken_together(passed)
 
 
@@ -113,14 +114,19 @@ def _says_the_same(step: ExplainedStep, following: ExplainedStep | None) -> bool
     return (
         following is not None
         and (step.step, step.verdict) == (Step.PROVIDER, Verdict.TRIED)
-        and (step.detail or "").startswith(f"{following.provider}: ")
+        and read_call(step.detail)[0] == following.provider
     )
 
 
 def _is_quiet(step: ExplainedStep) -> bool:
     went_on = step.verdict in {Verdict.PASSED, Verdict.SKIPPED}
-    taken = step.verdict is Verdict.TRIED and (step.detail or "").endswith(": taken")
+    taken = step.verdict is Verdict.TRIED and read_call(step.detail)[1] == TAKEN
     return step.step not in MATTERS and (went_on or taken)
+
+
+def _is_resend(step: ExplainedStep) -> bool:
+    """Whether a step `replay` names the original. Those that name later resends have no time."""
+    return step.at is not None
 
 
 def _name_step(step: ExplainedStep) -> str:
@@ -132,8 +138,7 @@ def _name_step(step: ExplainedStep) -> str:
         case Step.DIGEST if step.at and step.verdict is Verdict.WAITS:
             return "Held for a digest"
         case Step.REPLAY:
-            is_original = (step.detail or "").startswith("replayed")
-            return "Sent again" if is_original else "Resends an earlier notification"
+            return "Resends an earlier notification" if _is_resend(step) else "Sent again"
         case _:
             return NAMES.get(Step(step.step), "") if step.step in NAMES else in_words(step.step).capitalize()
 
@@ -144,14 +149,14 @@ def _choose_tone(step: ExplainedStep) -> str:
     return label_of(step.status, step.reason).tone if step.status else _TONES.get(step.verdict, "")
 
 
-def _describe_step(step: ExplainedStep) -> str:
+def _describe_step(step: ExplainedStep, note: str | None) -> str:
     """The text of a step. Ids that have a link are left out, and codes are written in words."""
     text = step.detail or ""
     match step.step:
         case Step.DEAD_LETTER:
             return "It is kept as a dead letter"
-        case Step.REPLAY:  # the id comes first, then the reason, if there is one
-            return text.partition(": ")[2]
+        case Step.REPLAY:
+            return note if note and _is_resend(step) else ""
         case Step.SUPPRESSION if text in SUPPRESSED:
             return SUPPRESSED[SuppressionReason(text)].capitalize()
         case Step.FALLBACK:

@@ -20,6 +20,7 @@ from tidings.contracts.email import PAGE_FIELDS, EmailContent
 from tidings.contracts.expiry import ExpiresAfter
 from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import Template, TemplateContent
+from tidings.kit.errors import FieldFault
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.rendering.faults import split_line_number
 
@@ -61,6 +62,7 @@ class SourceFault:
     message: str
     line: int | None = None
     variable: str = ""
+    code: str | None = None
 
 
 class UnreadableFields(ValueError):
@@ -175,16 +177,16 @@ def faults_in(rejection: Rejection) -> list[SourceFault]:
     """Errors from the template service, by form field."""
     if not rejection.errors:
         return [SourceFault("", rejection.detail)]
-    return [_at_field(error.field, error.message) for error in rejection.errors]
+    return [_at_field(error) for error in rejection.errors]
 
 
-def _at_field(path: str, message: str) -> SourceFault:
-    line, text = split_line_number(message)
-    field = field_at(path)
-    variable = _VARIABLE.match(path)
+def _at_field(error: FieldFault) -> SourceFault:
+    line, text = split_line_number(error.message)
+    field = field_at(error.field)
+    variable = _VARIABLE.match(error.field)
     if not field:  # otherwise the message follows the name of the field, and may begin with a name itself
         text = text[:1].upper() + text[1:]
-    return SourceFault(field, text, line, variable[1] if variable else "")
+    return SourceFault(field, text, line, variable[1] if variable else "", error.code)
 
 
 def field_at(path: str) -> str:

@@ -24,6 +24,7 @@ from tidings.kit.formats.language_tags import with_parents
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
 from tidings.rendering import TemplateReader
+from tidings.rendering.faults import rename_part
 
 MAX_RENDERS: Final = 5
 QUIET: Final = frozenset({"missing_text"})
@@ -31,7 +32,6 @@ QUIET: Final = frozenset({"missing_text"})
 MIN_WORDS: Final = 5
 """A text needs this many different words to be compared with its HTML."""
 _LONG_WORD: Final = re.compile(r"[^\W\d_]{4,}")
-_WHERE: Final = re.compile(r"the \w+ \([\w-]+\) ")
 
 routes = Routes("/templates/{template_id:str}")
 
@@ -69,7 +69,7 @@ class Appearance:
     def _collect_warnings(self) -> Iterator[tuple[str, SourceFault]]:
         for one in self.rendered.warnings if self.rendered else ():
             if one.code not in QUIET:
-                yield one.code, SourceFault(field_at(one.field), _WHERE.sub("", one.message, count=1))
+                yield one.code, SourceFault(field_at(one.field), rename_part(one.message, ""))
         yield from (("never_shown", fault) for fault in self.unshown)
         email = self.rendered.email if self.rendered else None
         if (

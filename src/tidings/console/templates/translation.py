@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from tidings.console.templates.fields import SourceFault, is_of_language
+from tidings.rendering.faults import CONVERTIBLE
 from tidings.rendering.handlebars.translation import dialect_of, translate
 from tidings.rendering.lint.merge_tags import translate_merge_tags
 from tidings.rendering.lint.mistakes import CONVERT
@@ -13,7 +14,7 @@ _MARKUP: Final = ("source", "preheader")
 
 def is_foreign(fault: SourceFault) -> bool:
     """Whether a field contains Handlebars, which can be translated."""
-    return bool(fault.field) and CONVERT in fault.message
+    return bool(fault.field) and fault.code == CONVERTIBLE
 
 
 def in_console(message: str) -> str:

@@ -9,7 +9,7 @@ from uuid import UUID
 from tidings.contracts.base import Outgoing
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.tracing import ON_SUPPRESSION_LIST
+from tidings.contracts.stored_details import ON_SUPPRESSION_LIST
 from tidings.contracts.users.categories import Category
 from tidings.contracts.users.people import Contact
 from tidings.contracts.users.suppressions import AllowedEmails, SuppressionReason, SuppressionTerms

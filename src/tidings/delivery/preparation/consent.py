@@ -8,7 +8,8 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import Decision, DeliveryMessage
 from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.senders import SenderChoice, choose_sender
-from tidings.contracts.tracing import NO_CATEGORY, Trace
+from tidings.contracts.stored_details import NO_CATEGORY
+from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.contracts.users.consent import (
     ANY_REQUIRED,

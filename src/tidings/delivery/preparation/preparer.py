@@ -15,6 +15,7 @@ from tidings.contracts.expiry import UnusableExpiry, with_pending_expiry
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, ResultLabels
 from tidings.contracts.notifications import MAX_OF_SUBJECT
 from tidings.contracts.secrets import hidden
+from tidings.contracts.stored_details import describe_template
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Category, Contact
@@ -186,7 +187,7 @@ class MessagePreparer(Generic[Content, Target]):
         if not isinstance(template, CompiledTemplate):
             return _trace_outcome(trace, Step.TEMPLATE, template)
         if message.content is None:
-            trace.note(Step.TEMPLATE, Verdict.PASSED, f"{template.id}, version {template.version}")
+            trace.note(Step.TEMPLATE, Verdict.PASSED, describe_template(template.id, template.version))
         else:
             trace.note(Step.TEMPLATE, Verdict.SKIPPED, "the content came with the request")
         category = await self.lookups.get_category(template.category)

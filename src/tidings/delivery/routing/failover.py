@@ -20,6 +20,7 @@ import msgspec
 from prometheus_client import Counter, Histogram
 
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
+from tidings.contracts.stored_details import CANNOT_REACH
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
 from tidings.delivery.ledger.claims import ALLOW_DUPLICATES, SendClaim
@@ -56,7 +57,6 @@ UNRESPONSIVE_HOLD = 5.0
 """How long a message waits in the broker if its provider does not respond."""
 KEPT_SENDER_ROUTES = 1_000
 TRIED_FIRST = "it would be tried first"
-CANNOT_REACH = "it does not reach this address or device"
 UNRESPONSIVE = "it is not responding, and cannot get more messages until it does"
 BUSY = "it has more messages than it can take now"
 NOT_SET_UP = "it is not in this worker's providers file"

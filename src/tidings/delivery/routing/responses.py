@@ -8,6 +8,7 @@ from msgspec import structs
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.secrets import without_secrets
+from tidings.contracts.stored_details import TAKEN, describe_call
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import DETAIL_CHARS, Evidence, ProviderAccepted, ProviderResponse, Refused
 
@@ -17,7 +18,9 @@ def short_result(response: ProviderResponse) -> str:
 
     The provider's own text is left out, because it often repeats the address. The timeline contains it.
     """
-    return f"{response.provider}: {'taken' if isinstance(response, ProviderAccepted) else response.owner}"
+    return describe_call(
+        response.provider, TAKEN if isinstance(response, ProviderAccepted) else response.owner
+    )
 
 
 def with_hidden_secrets(response: ProviderResponse, outbound: OutboundMessage[Any, Any]) -> ProviderResponse:

@@ -12,7 +12,7 @@ from tidings.contracts.messages import (
     ReceiptKind,
     SubscriptionChange,
 )
-from tidings.contracts.tracing import ON_PROVIDERS_LIST
+from tidings.contracts.stored_details import ON_PROVIDERS_LIST
 from tidings.delivery.receipts.webhook import ReadEvent, Unmatched, clamp_to_now, join_detail
 from tidings.email.receipts import verdicts
 from tidings.email.receipts.bounce_words import reply_in

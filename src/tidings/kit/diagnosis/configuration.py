@@ -29,7 +29,7 @@ def settings_check(checks: Mapping[str, Callable[[], Awaitable[None]]]) -> Diagn
 def fault_and_remedy(message: str) -> tuple[str, str]:
     """The problem with a setting, and what to do. The latter is the last sentence of the error."""
     fault, _, remedy = " ".join(message.split()).rpartition(". ")
-    if not fault or remedy == "Correct it":
+    if not fault:
         remedy = "Correct this setting (address, login and name), and start the service again"
     return fault or message, remedy
 

@@ -144,7 +144,12 @@ async def retry_until_available(
                 raise _unusable_url_error(schema, setting, address, f"{why}, with the same role") from error
             outage.log_failure(at=address, error=str(error) or type(error).__name__)
         except _REFUSED as error:
-            raise _unusable_url_error(schema, setting, address, f"{error}. Correct it") from error
+            raise _unusable_url_error(
+                schema,
+                setting,
+                address,
+                f"{error}. Correct this setting (address, login and name), and start the service again",
+            ) from error
         except asyncpg.InterfaceError as error:  # the connection ended within a transaction
             outage.log_failure(at=address, error=str(error))
         except _FORBIDDEN as error:

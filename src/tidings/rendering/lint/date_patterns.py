@@ -37,6 +37,10 @@ class MistakenPattern:
     why: str
     instead: str
 
+    def describe(self) -> str:
+        """The mistake and its correction, to follow "has" in a warning."""
+        return f"the date pattern {self.pattern}: {self.why}. Write {self.instead}"
+
 
 def mistaken_patterns(source: str) -> Iterator[MistakenPattern]:
     """The mistaken patterns in the date filters of a source, each once."""

@@ -1,8 +1,9 @@
 """Explains mistakes in a source to its author, including those that the engine does not notice."""
 
 import re
-from typing import Final
+from typing import Final, NamedTuple
 
+from tidings.rendering.faults import CONVERTIBLE, Fault
 from tidings.rendering.syntax.tags import STRING, tag_contents
 
 LARGEST_COUNT: Final = 100_000
@@ -12,37 +13,59 @@ CONVERT: Final = "`tidings templates convert` translates it"
 _LANGUAGES = "each language has its own files in Tidings"
 _ADDRESS = "the address is a variable: {{ link }}"
 
+
+class Mistake(NamedTuple):
+    """The explanation of an error, and whether translating the source would correct it."""
+
+    message: str
+    is_convertible: bool = False
+
+    def as_fault(self, path: str, place: str) -> Fault:
+        """The error at a JSONPath. `place` begins its message."""
+        code = CONVERTIBLE if self.is_convertible else None
+        return Fault(path=path, message=f"{place}, {self.message}", code=code)
+
+
+class _Language(NamedTuple):
+    pattern: re.Pattern[str]
+    name: str
+    advice: str
+    is_convertible: bool = False
+
+
 # Patterns for text that the engine cannot read; the first match counts. Each begins where the other language
 # begins.
 _OTHER_LANGUAGES = (
-    (
+    _Language(
         re.compile(r"\{\{\{|\{\{~?\s*+(?:[#/^>&@]|!(?!=)|\.\./|else\b)"),
         "Handlebars or Mustache",
         CONVERT,
+        is_convertible=True,
     ),
-    (re.compile(r"\{\{\s*+\.Subscriber\."), "listmonk's language", CONVERT),
-    (
+    _Language(re.compile(r"\{\{\s*+\.Subscriber\."), "listmonk's language", CONVERT, is_convertible=True),
+    _Language(
         re.compile(r"\{\{-?\s*+(?:\.\w|(?:range|with|if|template|block|define)\s++[.$\"])"),
         "a Go template",
         "write {{ name }}, and {% for item in items %}…{% endfor %}",
     ),
-    (re.compile(r"\{\{-?\s*+\$|\{!!"), "Blade, Smarty or PHP", "write {{ name }}"),
-    (re.compile(r"\{\{\s*+(?:var|data):"), "Mailjet's language", 'write {{ name|default("…") }}'),
-    (re.compile(r"\{\{\s*+pm:"), "Postmark's language", CONVERT),
-    (
+    _Language(re.compile(r"\{\{-?\s*+\$|\{!!"), "Blade, Smarty or PHP", "write {{ name }}"),
+    _Language(re.compile(r"\{\{\s*+(?:var|data):"), "Mailjet's language", 'write {{ name|default("…") }}'),
+    _Language(re.compile(r"\{\{\s*+pm:"), "Postmark's language", CONVERT, is_convertible=True),
+    _Language(
         re.compile(r"\{\{\s*+[A-Za-z]++(?:\s++[A-Za-z]++)++\s*+\}\}"),
         "not a variable name, because it contains spaces",
         f"write {{{{ first_name }}}}. Or if it calls a helper of Handlebars, {CONVERT}",
+        is_convertible=True,
     ),
-    (re.compile(r"\{\{\s*+\w++\s++[\w\"']"), "Handlebars", CONVERT),
-    (re.compile(r"\|\s*+default\s*+:"), "Liquid or Django", 'write default("friend")'),
-    (
+    _Language(re.compile(r"\{\{\s*+\w++\s++[\w\"']"), "Handlebars", CONVERT, is_convertible=True),
+    _Language(re.compile(r"\|\s*+default\s*+:"), "Liquid or Django", 'write default("friend")'),
+    _Language(
         re.compile(r"\|\s*+\w++\s*+:"),
         "Liquid or Django",
         'write it with parentheses: date("d MMMM y")',
     ),
-    (re.compile(r"&&|\|\||\?\?|\?:"), "JavaScript or Twig", "write and, or, default(…)"),
-    (re.compile(r"\{\{[^{}?]*+\?"), "JavaScript or Twig", 'write {{ "a" if b else "c" }}'),
+    _Language(re.compile(r"&&|\|\||\?\?|\?:"), "JavaScript or Twig", "write and, or, default(…)"),
+    _Language(re.compile(r"\{\{[^{}?]*+\?"), "JavaScript or Twig", 'write {{ "a" if b else "c" }}'),
 )
 _UNKNOWN = re.compile(r"unknown statement (?:end)?(\w++)|(\b\w++) is unknown\Z")
 _STATEMENTS = {
@@ -103,23 +126,21 @@ _STRING = re.compile(STRING)
 _COUNT = re.compile(r"(?:\*|[(,]|(?<![=!<>])=)\s*([\d_]+)(?![\d_.])|(?<![\d_.])([\d_]+)\s*\*")
 
 
-def explain_error(message: str, source: str, line: int | None) -> str:
+def explain_error(message: str, source: str, line: int | None) -> Mistake:
     """The engine's error message for a source, with advice on what to write instead."""
-    return (
-        _explain_foreign_syntax(message, source, line) or _explain_common_mistake(message, source) or message
-    )
+    foreign = _explain_foreign_syntax(message, source, line)
+    return foreign or Mistake(_explain_common_mistake(message, source) or message)
 
 
-def find_unnoticed_mistake(source: str) -> str | None:
+def find_unnoticed_mistake(source: str) -> Mistake | None:
     """A mistake that the engine accepts, with its line: another language, or too large a multiplication.
 
     The engine counts steps and output, but one step can make a hundred million characters. Only numbers that
     are written in the source are checked. Authors are trusted with what they multiply by a variable.
     """
     if found := _LINK_OF_POSTMARK.search(source):  # the engine reads it as an object
-        return (
-            f"line {_line_number_at(source, found.start())}: `{{{{{{ pm:…` is Postmark's language: {CONVERT}"
-        )
+        line = _line_number_at(source, found.start())
+        return Mistake(f"line {line}: `{{{{{{ pm:…` is Postmark's language: {CONVERT}", is_convertible=True)
     for begin, inner in tag_contents(source):
         if any(_FORMAT_WIDTH.search(text) for text in _STRING.findall(inner)):
             what = "a format width of four or more digits, or from a value"
@@ -129,25 +150,27 @@ def find_unnoticed_mistake(source: str) -> str | None:
             what = f"a count or factor above {LARGEST_COUNT:,}"
         else:
             continue
-        return (
+        return Mistake(
             f"line {_line_number_at(source, begin)}: {what} could use too much memory. "
             "Compute the value in your application"
         )
     return None
 
 
-def _explain_foreign_syntax(message: str, source: str, line: int | None) -> str | None:
+def _explain_foreign_syntax(message: str, source: str, line: int | None) -> Mistake | None:
     """Add advice to an error that the syntax of another template language, such as Liquid, has caused."""
     unknown = _UNKNOWN.search(message)
     if unknown:
         known = _STATEMENTS.get(unknown[1] or "") or _FILTERS.get(unknown[2] or "")
-        return f"{message}; that is {known[0]}: {known[1]}" if known else None
+        return Mistake(f"{message}; that is {known[0]}: {known[1]}") if known else None
     lines = source.split("\n")
     where = lines[line - 1] if line and line <= len(lines) else source
-    for pattern, language, here in _OTHER_LANGUAGES:
-        if found := pattern.search(where):
+    for language in _OTHER_LANGUAGES:
+        if found := language.pattern.search(where):
             shown = where[found.start() :][:30].partition("}}")[0].strip()
-            return f"{message}; `{shown}` is {language}: {here}"
+            return Mistake(
+                f"{message}; `{shown}` is {language.name}: {language.advice}", language.is_convertible
+            )
     return None
 
 

@@ -10,11 +10,11 @@ from tidings.contracts.senders import TEMPLATE_FIELDS
 from tidings.contracts.templates import MUTE_URL
 from tidings.rendering.engine.operators import lines_without_coercion
 from tidings.rendering.engine.sandbox import Engine, EngineError
-from tidings.rendering.faults import Fault
+from tidings.rendering.faults import Fault, name_part
 from tidings.rendering.lint.date_patterns import mistaken_patterns
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
-from tidings.rendering.lint.mistakes import explain_error, find_unnoticed_mistake
+from tidings.rendering.lint.mistakes import Mistake, explain_error, find_unnoticed_mistake
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
 from tidings.rendering.lint.unnamed_zones import find_unzoned_times, line_of_unnamed_zone
@@ -39,7 +39,7 @@ _NEVER_RIGHT = frozenset(
 )
 _USES_PARTIAL = re.compile(r"\{%[-+]?\s*(?:import|from|include|extends)\b")
 _TIME_FILTER = re.compile(r"\|\s*+(?:date\s*+\(|(?:date)?time\b)")
-_NUL = "it contains a NUL character, which cannot be stored"
+_NUL = Mistake("it contains a NUL character, which cannot be stored")
 
 
 class _Field(NamedTuple):
@@ -102,9 +102,9 @@ class TemplateReader:
         """
         engine = Engine(undefined="chainable")
         return [
-            Fault(path=field.path, message=f"{field.channel}.{field.name} ({field.locale}), {message}")
+            mistake.as_fault(field.path, f"{field.channel}.{field.name} ({field.locale})")
             for field in self._fields
-            if (message := _NUL if "\0" in field.name else self._find_fault(field, engine))
+            if (mistake := _NUL if "\0" in field.name else self._find_fault(field, engine))
         ]
 
     def required_variables(self) -> dict[Channel, list[str]]:
@@ -235,32 +235,33 @@ class TemplateReader:
         for field in self._fields:
             if field.is_generated or (locales is not None and locales.get(field.channel) != field.locale):
                 continue
+            part = name_part(field.name, field.locale)
             for message in _foreign_syntax_warnings(field.source):
                 yield RenderWarning(
                     code="merge_tag",
                     field=field.path,
-                    message=f"the {field.name} ({field.locale}) has {message}",
+                    message=f"{part} has {message}",
                 )
             html = field.source if is_html_field(field.name) else ""
             for problem in describe_empty_links(html, from_markdown=field.name == "markdown"):
-                message = f"the {field.name} ({field.locale}) {problem}"
+                message = f"{part} {problem}"
                 yield RenderWarning(code="empty_link", field=field.path, message=message)
             if self._variable_uses(field.source) and (lines := lines_without_coercion(field.source)):
                 message = (
-                    f"a tag in line {lines[0]} of the {field.name} ({field.locale}) is too complex to read "
+                    f"a tag in line {lines[0]} of {part} is too complex to read "
                     "nulls, imported cells and numbers in texts correctly. Split it with `set`"
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
             if line := line_of_ambiguous_sum(field.source):
                 message = (
-                    f"line {line} of the {field.name} ({field.locale}) uses a `+` that can make 205 or 25 "
+                    f"line {line} of {part} uses a `+` that can make 205 or 25 "
                     'of "20" and "5", depending on its use. To add, write `(a + b)|number`, without '
                     "quotation marks. To join, write `a ~ b`"
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
             if line := line_of_unnamed_zone(field.source, self._sources_of_message(field)):
                 message = (
-                    f"line {line} of the {field.name} ({field.locale}) shows a time in `recipient_time_zone` "
+                    f"line {line} of {part} shows a time in `recipient_time_zone` "
                     "without naming the zone. A user's zone can be unknown or outdated, so the hour can "
                     'mislead. Add `{{ at|time("zzzz", recipient_time_zone) }}`, with your variable for `at`. '
                     'For an event at a place, use the zone of that place instead, such as "Europe/London"'
@@ -294,7 +295,7 @@ class TemplateReader:
         uses = self._variable_uses(source)
         return {use.path[0] for use in uses} - {use.path[0] for use in uses if use.optional}
 
-    def _find_fault(self, field: _Field, engine: Engine) -> str | None:
+    def _find_fault(self, field: _Field, engine: Engine) -> Mistake | None:
         """The error that makes a template field fail whatever its variables are; None if there is none.
 
         The field is rendered without variables, so `engine` must tolerate undefined ones.
@@ -321,13 +322,13 @@ def check_partial(source: str) -> list[Fault]:
 
     The partials that it includes itself need not exist, because they may be stored later.
     """
-    message = _NUL if "\0" in source else None
+    mistake = _NUL if "\0" in source else None
     try:
         Engine(undefined="chainable").compile(source, html=True)
     except EngineError as error:
-        message = message or explain_error(str(error), source, error.line)
-    message = message or find_unnoticed_mistake(source)
-    return [Fault(path="$.source", message=f"the partial, {message}")] if message else []
+        mistake = mistake or explain_error(str(error), source, error.line)
+    mistake = mistake or find_unnoticed_mistake(source)
+    return [mistake.as_fault("$.source", "the partial")] if mistake else []
 
 
 @overload
@@ -380,4 +381,4 @@ def _foreign_syntax_warnings(source: str) -> Iterator[str]:
         effect = "Tidings does not fill in" if tag.startswith("{{") else "is sent unchanged"
         yield f"{tag} ({owner}), which {effect}. Write {instead}"
     for mistaken in mistaken_patterns(source):
-        yield f"the date pattern {mistaken.pattern}: {mistaken.why}. Write {mistaken.instead}"
+        yield mistaken.describe()

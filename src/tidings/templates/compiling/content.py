@@ -16,7 +16,7 @@ from tidings.contracts.expiry import StoredExpiresAfter
 from tidings.contracts.secrets import value_at
 from tidings.contracts.templates import ALWAYS_REQUIRED, CompiledTemplate, StoredFallback, TemplateContent
 from tidings.rendering import Fault, TemplateReader
-from tidings.rendering.faults import split_line_number
+from tidings.rendering.faults import name_part, split_line_number
 from tidings.rendering.lint.source import field_path
 from tidings.rendering.plaintext.conversion import text_from_html
 from tidings.rendering.syntax.markup import scan_markup
@@ -113,7 +113,7 @@ def not_compiled(forms: Mapping[str, LocalForms]) -> Iterator[RenderWarning]:
     """Warnings about the parts of the emails that could not be compiled."""
     for locale, local in forms.items():
         for words in local.email.ignored if local.email else ():
-            message = f"the email ({locale}) {words}"
+            message = f"{name_part('email', locale)} {words}"
             yield RenderWarning(code="not_compiled", field=f"$.content.{locale}.email", message=message)
 
 

@@ -10,6 +10,7 @@ from tidings.contracts.expiry import UNITS, UnusableExpiry
 from tidings.contracts.templates import TemplateContent
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.rendering import Fault, check_schema, check_variables
+from tidings.rendering.faults import name_part
 from tidings.rendering.lint.source import iter_forms
 from tidings.rendering.syntax.tags import normalize_source
 from tidings.templates.compiling.content import Compiled, compile_content, declared_variables
@@ -66,7 +67,7 @@ def check_partial(source: str) -> None:
 
 def field_faults(faults: Sequence[Fault]) -> list[FieldFault]:
     """Convert faults to the errors of an API response."""
-    return [FieldFault(field=fault.path, message=fault.message) for fault in faults]
+    return [FieldFault(field=fault.path, message=fault.message, code=fault.code) for fault in faults]
 
 
 def _refuse_invalid(faults: list[FieldFault]) -> None:
@@ -99,7 +100,9 @@ def _find_content_faults(content: TemplateContent) -> Iterator[FieldFault]:
             )
     for locale, channel, source in iter_forms(content.content):
         for field, message in source.faults():
-            yield _build_fault(f"$.content.{locale}.{channel}{field}", f"the {channel} ({locale}) {message}")
+            yield _build_fault(
+                f"$.content.{locale}.{channel}{field}", f"{name_part(channel, locale)} {message}"
+            )
     if (default := content.default_locale) not in by_locale:
         yield _build_fault("$.default_locale", f"the default locale {default} has no content")
         return

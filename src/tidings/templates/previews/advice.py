@@ -7,6 +7,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, Rendered, RenderWarning
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import PROVIDED, TemplateReader
+from tidings.rendering.faults import name_part
 from tidings.rendering.lint.source import field_path
 from tidings.templates.compiling.content import not_compiled
 
@@ -53,7 +54,7 @@ def _warn_about_forms(
             yield RenderWarning(
                 code="missing_text",
                 field=field_path(locale, channel, "text"),
-                message=f"the {channel} ({locale}) has no text, so it was generated from the html",
+                message=f"{name_part(channel, locale)} has no text, so it was generated from the html",
             )
         if not required:
             yield from missing_links(reader, form, locale, channel)
@@ -68,7 +69,7 @@ def missing_links(
             code="missing_unsubscribe_link",
             field=field_path(locale, channel, field),
             message=(
-                f"the {field} ({locale}) has no unsubscribe link, but recipients can turn "
+                f"{name_part(field, locale)} has no unsubscribe link, but recipients can turn "
                 "its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"
             ),
         )

@@ -8,6 +8,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import RENDERED, RenderWarning
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import Renderer, RenderError, TemplateReader
+from tidings.rendering.faults import name_part
 from tidings.rendering.lint.source import field_path, iter_forms, written_field
 from tidings.templates.previews.rendered import PLACEHOLDERS, with_provided
 
@@ -69,7 +70,7 @@ def _collect_render_errors(
 def _build_warning(name: str, locale: str, channel: Channel, part: str) -> RenderWarning:
     example = "there" if name in {"name", "first_name"} else "…"
     message = (
-        f"the {part} ({locale}) fails for users without `{PERSON}.{name}`, and makes a dead letter. "
+        f"{name_part(part, locale)} fails for users without `{PERSON}.{name}`, and makes a dead letter. "
         f'Write `{PERSON}.{name}|default("{example}")`'
     )
     return RenderWarning(code="missing_default", field=field_path(locale, channel, part), message=message)

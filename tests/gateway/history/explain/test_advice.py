@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
-from tidings.contracts.tracing import ON_PROVIDERS_LIST, ON_SUPPRESSION_LIST
+from tidings.contracts.stored_details import ON_PROVIDERS_LIST, ON_SUPPRESSION_LIST
 from tidings.gateway.history.explain.advice import advice
 from tidings.gateway.history.explain.summary import summary
 

@@ -13,7 +13,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.tracing import ON_PROVIDERS_LIST
+from tidings.contracts.stored_details import ON_PROVIDERS_LIST
 from tidings.delivery.outcome import Evidence
 from tidings.delivery.providers.http import JSON, AcceptedMessage, ApiReply, ApiRequest, RejectedMessage
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url

@@ -1,12 +1,12 @@
 """Advice on notifications that need a person's help to continue."""
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
-from tidings.contracts.tracing import NO_CATEGORY, ON_PROVIDERS_LIST, ON_SUPPRESSION_LIST
+from tidings.contracts.stored_details import NO_CATEGORY, ON_PROVIDERS_LIST, ON_SUPPRESSION_LIST
 from tidings.contracts.users.suppressions import SuppressionReason
 from tidings.gateway.history.explain.summary import is_skipped, left_out, unreached_targets
 
@@ -30,6 +30,24 @@ _NEEDS_NEW_CODE: Final = (
 
 _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.UNKNOWN_USER: "Check the id. It may be misspelt, or the user was erased.",
+    Reason.CHANNEL_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their preferences.",
+    Reason.CATEGORY_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their "
+    "preferences.",
+    Reason.TOPIC_MUTED: "Nothing. The user has muted the topic, and can change that in their preferences.",
+    Reason.NO_RECIPIENTS: "If you expected recipients, check the list in `to`. If the request has none, "
+    "check the followers of the topic.",
+    Reason.FREQUENCY_CAPPED: "Nothing. The user has received as many notifications as they allow.",
+    Reason.QUIET_HOURS: "Nothing for now. Notifications that cannot wait need the priority `critical`.",
+    Reason.CREDENTIAL_REFUSED: "Correct the provider's credentials or the providers file. `tidings doctor` "
+    "checks both. If other notifications are sent, the account may not be allowed to send to this recipient.",
+    Reason.PROVIDER_THROTTLED: f"{_AUTO_RETRY}. If it goes on, send more slowly or ask for a higher limit.",
+    Reason.PROVIDER_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` checks whether the provider responds.",
+    Reason.SERVICE_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` says which service is down.",
+    Reason.PACED: "Nothing for now. It is sent when it is its turn at the destination or provider.",
+    Reason.BUDGET_SPENT: "Nothing for now. It is sent when the provider's budget allows it.",
+    Reason.HARD_BOUNCE: "Ask the recipient for another address. This one is on the suppression list.",
+}
+_RESEND_BY_REASON: Final[Mapping[Reason, str]] = {
     **{
         kind.missing: f"Add {kind.with_article} for the user, {_REPLAY}."
         for one in CHANNELS.values()
@@ -37,20 +55,12 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     },
     Reason.NO_PUSH_TOKEN: f"Wait until the user's app or browser has registered, {_REPLAY}.",
     Reason.NO_PUSH_PROVIDER: f"Set up a provider for this kind of device, {_REPLAY}.",
-    Reason.CHANNEL_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their preferences.",
-    Reason.CATEGORY_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their "
-    "preferences.",
-    Reason.TOPIC_MUTED: "Nothing. The user has muted the topic, and can change that in their preferences.",
-    Reason.NO_RECIPIENTS: "If you expected recipients, check the list in `to`. If the request has none, "
-    "check the followers of the topic.",
     Reason.ADDRESS_SUPPRESSED: "If the address works and the recipient has agreed, delete its suppression. "
     "Then send the notification again.",
-    Reason.FREQUENCY_CAPPED: "Nothing. The user has received as many notifications as they allow.",
     Reason.COUNTRY_NOT_ALLOWED: _ALLOW_COUNTRY,
     Reason.COUNTRY_LIMIT: _ALLOW_COUNTRY,
     Reason.NUMBER_LIMIT: "Nothing. This limit protects you against fraud. You can send the notification "
     "again after an hour.",
-    Reason.QUIET_HOURS: "Nothing for now. Notifications that cannot wait need the priority `critical`.",
     Reason.UNKNOWN_SENDER: f"Add the sender, {_REPLAY}.",
     Reason.SENDER_NOT_ALLOWED: f"Give the category a sender that the API key can use, {_REPLAY}.",
     Reason.UNKNOWN_TEMPLATE: f"Publish the template, {_REPLAY}.",
@@ -59,22 +69,20 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     "letter.",
     Reason.RECIPIENT_REFUSED: f"Correct the address, {_REPLAY} to the current address.",
     Reason.CONTENT_REFUSED: f"Change the content that the provider rejects, {_REPLAY}.",
-    Reason.CREDENTIAL_REFUSED: "Correct the provider's credentials or the providers file. `tidings doctor` "
-    "checks both. If other notifications are sent, the account may not be allowed to send to this recipient.",
-    Reason.PROVIDER_THROTTLED: f"{_AUTO_RETRY}. If it goes on, send more slowly or ask for a higher limit.",
-    Reason.PROVIDER_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` checks whether the provider responds.",
-    Reason.SERVICE_UNAVAILABLE: f"{_AUTO_RETRY}. `tidings doctor` says which service is down.",
     Reason.OUTCOME_UNKNOWN: "Ask the recipient whether it arrived before you send it again.",
     Reason.ATTEMPTS_EXHAUSTED: f"Solve the problem that the provider reports, {_REPLAY}.",
     Reason.DELIVERY_LIMIT: f"Check the log of the channel's service, {_REPLAY}.",
     Reason.HANDLER_FAILED: f"Check the log of the channel's service, {_REPLAY}.",
     Reason.EXPIRED: "If it is still useful, send it again without its expiry.",
-    Reason.PACED: "Nothing for now. It is sent when it is its turn at the destination or provider.",
-    Reason.BUDGET_SPENT: "Nothing for now. It is sent when the provider's budget allows it.",
     Reason.ATTACHMENT_REFUSED: f"Make sure that the file can be fetched, {_REPLAY}.",
     Reason.SOFT_BOUNCE: "Send it again later. The mailbox rejected it only temporarily.",
-    Reason.HARD_BOUNCE: "Ask the recipient for another address. This one is on the suppression list.",
 }
+"""The advice that ends with sending the notification again."""
+
+
+class _Advice(NamedTuple):
+    text: str | None
+    is_about_resending: bool = False
 
 
 def advice(found: Notification, outage: Reason | None = None) -> str | None:
@@ -82,25 +90,28 @@ def advice(found: Notification, outage: Reason | None = None) -> str | None:
 
     Returns None if there is nothing to do.
     """
-    text = _advice_for_state(found, outage)
-    if text and "$.content" in found.deleted_secrets and ("again" in text or "replay" in text):
+    text, is_about_resending = _advice_for_state(found, outage)
+    if is_about_resending and "$.content" in found.deleted_secrets:
         return f"{text} Its content was deleted, so send it from your application with a new `request_id`."
     return text
 
 
-def _advice_for_state(found: Notification, outage: Reason | None) -> str | None:
+def _advice_for_state(found: Notification, outage: Reason | None) -> _Advice:
     reason = outage or found.reason
     if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
-        return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
+        text = "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
+        return _Advice(text, is_about_resending=True)
     if found.status is Status.EXPIRED and found.deleted_secrets:
-        return _NEEDS_NEW_CODE
+        return _Advice(_NEEDS_NEW_CODE)
     if misses := unreached_targets(found):
         return _partial_delivery_advice(found, misses[0])
     if found.status is Status.SENT and reason is None:
         reports = CHANNELS[found.channel].has_webhooks
-        return "Nothing. Some providers report later whether it has arrived." if reports else "Nothing."
+        return _Advice(
+            "Nothing. Some providers report later whether it has arrived." if reports else "Nothing."
+        )
     if outage is None and (own := _channel_advice(found, reason)):
-        return f"{own} Then replay its dead letter." if found.settled else own
+        return _Advice(f"{own} Then replay its dead letter." if found.settled else own, found.settled)
     return _default_advice(found, reason)
 
 
@@ -115,32 +126,45 @@ def _channel_advice(found: Notification, reason: Reason | None, target: str | No
     return CHANNELS[found.channel].advice.get(reason) if reason else None
 
 
-def _partial_delivery_advice(found: Notification, miss: TimelineEvent) -> str:
+def _partial_delivery_advice(found: Notification, miss: TimelineEvent) -> _Advice:
     """The advice if only some of the user's addresses were reached. There is no dead letter then."""
     own = _channel_advice(found, miss.reason, miss.target)
     if not miss.status.settled:
-        return own or f"{_AUTO_RETRY}."
+        return _Advice(own or f"{_AUTO_RETRY}.")
     if miss.provider is None and CHANNELS[found.channel].single_kind:
-        return "If the reader of the copy needs the email, send them a notification of their own."
+        return _Advice("If the reader of the copy needs the email, send them a notification of their own.")
     remedy = own or "Solve the problem that the provider reports."
-    return f"{remedy} If you send the notification again, the others get it twice."
+    text = f"{remedy} If you send the notification again, the others get it twice."
+    return _Advice(text, is_about_resending=True)
 
 
-def _default_advice(found: Notification, reason: Reason | None) -> str | None:
+def _default_advice(found: Notification, reason: Reason | None) -> _Advice:
     if is_skipped(found):
-        return "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
+        return _Advice(
+            "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
+        )
     stops = (one.detail or "" for one in found.timeline if one.status is Status.SUPPRESSED)
     stop = next(stops, "")
     if name := stop.partition(NO_CATEGORY)[2]:
-        return f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
+        return _Advice(
+            f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
+        )
     if any(ON_PROVIDERS_LIST in (one.detail or "") for one in found.timeline if one.status is found.status):
-        return "Remove the address from the provider's own suppression list. Then send the email again."
+        text = "Remove the address from the provider's own suppression list. Then send the email again."
+        return _Advice(text, is_about_resending=True)
     reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
-        return f"{_AUTO_RETRY}."
+        return _Advice(f"{_AUTO_RETRY}.")
     if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
-        return "Nothing for now. It is sent when the limit against fraud allows it."
-    usual = _BY_REASON.get(reason) if reason else None
+        return _Advice("Nothing for now. It is sent when the limit against fraud allows it.")
+    return _advice_for_reason(found, reason, stop)
+
+
+def _advice_for_reason(found: Notification, reason: Reason | None, stop: str) -> _Advice:
+    if left_out(found):
+        return _Advice(_ALL_LEFT_OUT)
     if f"{ON_SUPPRESSION_LIST}{SuppressionReason.STOPPED}" in stop:
-        usual = _ASK_FOR_START
-    return _ALL_LEFT_OUT if left_out(found) else usual
+        return _Advice(_ASK_FOR_START, is_about_resending=True)
+    if reason and reason in _RESEND_BY_REASON:
+        return _Advice(_RESEND_BY_REASON[reason], is_about_resending=True)
+    return _Advice(_BY_REASON.get(reason) if reason else None)

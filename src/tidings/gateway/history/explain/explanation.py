@@ -10,6 +10,7 @@ from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.messages import Decision
 from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.contracts.stored_details import describe_template
 from tidings.gateway.history.explain.advice import advice
 from tidings.gateway.history.explain.store import ExplanationFacts
 from tidings.gateway.history.explain.summary import UNHINDERED, WaitingConditions, describe_wait, summary
@@ -96,7 +97,7 @@ def _explain_acceptance(
     if found.template_version == INLINE_VERSION:
         yield step(Step.TEMPLATE, Verdict.SKIPPED, INLINE)
     elif found.template_version is not None:
-        detail = f"{found.template_id}, version {found.template_version}"
+        detail = describe_template(found.template_id, found.template_version)
         yield step(Step.TEMPLATE, Verdict.PASSED, detail)
     elif facts.event_count is None:  # a digest always uses the newest version, which the worker names
         yield step(Step.TEMPLATE, Verdict.UNKNOWN, f"{found.template_id} will be checked by the worker")

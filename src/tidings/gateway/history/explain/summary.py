@@ -6,7 +6,7 @@ from datetime import datetime
 from tidings.contracts.channels import CHANNELS, MISSING_ADDRESS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
-from tidings.contracts.tracing import ON_PROVIDERS_LIST
+from tidings.contracts.stored_details import ON_PROVIDERS_LIST
 from tidings.gateway.history.explain.outages import Outage
 from tidings.gateway.history.explain.store import MAX_AHEAD, ExplanationFacts
 from tidings.kit.formats.datetimes import format_time

@@ -1,0 +1,54 @@
+"""The words that programs recognise in the `detail` of stored events and decisions.
+
+These rows have no field for the facts below, and earlier releases have written them too. So never change
+these words. Everywhere else, programs decide by codes and fields.
+"""
+
+from typing import Final
+
+NO_CATEGORY: Final = "There is no category "
+"""With the category's id, it ends the detail of a suppressed notification."""
+ON_SUPPRESSION_LIST: Final = "The address is on the suppression list: "
+"""The reason of the entry follows."""
+ON_PROVIDERS_LIST: Final = (
+    "The provider did not send the email, because the address is on its own suppression list."
+)
+"""Begins the detail of such an email's event. The remedy and the provider's words follow."""
+CANNOT_REACH: Final = "it does not reach this address or device"
+"""Says why a provider was left out."""
+TAKEN: Final = "taken"
+"""The result of a call that the provider has accepted."""
+
+_VERSION: Final = ", version "
+_FROM: Final = "from "
+
+
+def describe_call(provider: str, result: str) -> str:
+    """The detail of the step `provider`, for a call."""
+    return f"{provider}: {result}"
+
+
+def read_call(detail: str | None) -> tuple[str, str]:
+    """The provider and the result of a call."""
+    provider, _, result = (detail or "").rpartition(": ")
+    return provider, result
+
+
+def describe_template(template_id: str, version: int) -> str:
+    """The detail of the step `template`."""
+    return f"{template_id}{_VERSION}{version}"
+
+
+def read_template_version(detail: str | None) -> str:
+    """The version in the detail of the step `template`; empty if it names none."""
+    return (detail or "").partition(_VERSION)[2]
+
+
+def describe_sender(sender_id: str, address: str) -> str:
+    """The detail of the step `render`, for an email with a named sender."""
+    return f"{_FROM}{sender_id}, {address}"
+
+
+def read_sender(detail: str | None) -> str:
+    """The id and the address of the sender in the detail of the step `render`; empty if it names none."""
+    return detail.removeprefix(_FROM) if detail and detail.startswith(_FROM) else ""
