@@ -16,8 +16,8 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.dead_letters.filters import LETTERS, filter_sql
-from tidings.gateway.sending.resend.preparer import has_other_address
-from tidings.kit.errors import Unavailable
+from tidings.gateway.sending.resend.preparer import TO_CURRENT, has_other_address
+from tidings.kit.errors import Unavailable, suggest
 from tidings.kit.postgres.database import Database
 
 MAX_CHECKED: Final = 500
@@ -65,9 +65,13 @@ class ReplayChecker:
             return []
         message = (
             f"{_format_dead_letter_count(count, len(found))} would go to an address that the user no "
-            "longer has. To send to the current addresses, set `to_current_address`"
+            f"longer has. To send to the current addresses, {TO_CURRENT}"
         )
-        return [RequestWarning(code=OUTDATED_ADDRESS, field="$.to_current_address", message=message)]
+        return [
+            RequestWarning(
+                code=OUTDATED_ADDRESS, field="$.to_current_address", message=message, remedies=(TO_CURRENT,)
+            )
+        ]
 
     async def _warn_of_unknown_outcomes(self, wanted: NewReplayJob, *, sandbox: bool) -> list[RequestWarning]:
         unknown = replace(wanted, filter=replace(wanted.filter, reason=Reason.OUTCOME_UNKNOWN))
@@ -75,12 +79,13 @@ class ReplayChecker:
         count = sum(not one.is_skipped for one in found)
         if not count:
             return []
+        narrow = suggest("filter.reason", "<reason>", "filter by `reason`")
         message = (
             f"{_format_dead_letter_count(count, len(found))} with the reason {Reason.OUTCOME_UNKNOWN} "
-            "may have arrived, so a replay can be a duplicate. To decide for each reason separately, filter "
-            "by `reason`"
+            "may have arrived, so a replay can be a duplicate. To decide for each reason separately, "
+            f"{narrow}"
         )
-        return [RequestWarning(code=MAY_HAVE_ARRIVED, field="$.filter", message=message)]
+        return [RequestWarning(code=MAY_HAVE_ARRIVED, field="$.filter", message=message, remedies=(narrow,))]
 
     async def _read_newest(self, wanted: NewReplayJob, *, sandbox: bool) -> list[_Candidate]:
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=4)
