@@ -26,7 +26,7 @@ from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.notifications.redaction import RedactionStore
 from tidings.gateway.notifications.secrets import SecretsStore
-from tidings.gateway.notifications.states import NotificationStates
+from tidings.gateway.notifications.states import NotificationStates, mark_queued
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.ids import MAX_OTHERS, sibling_id
@@ -224,7 +224,7 @@ async def all_at_once(stores: Stores, ids: list[UUID], user_id: UUID) -> None:
         *(stores.tracking.track(events(some(ids))) for _ in range(4)),
         *(cancel(some(ids)) for _ in range(3)),
         *(stores.letters.record(letters(some(ids), user_id)) for _ in range(2)),
-        *(stores.sending.mark_queued(chosen := some(ids), at=[now()] * len(chosen)) for _ in range(2)),
+        *(mark_queued(stores.database, chosen := some(ids), at=[now()] * len(chosen)) for _ in range(2)),
         *(stores.sending.release(some(ids), after=timedelta(0)) for _ in range(2)),
         lease(),
         stores.letters.discard(DeadLetterFilter(user_id=str(user_id)), actor="somebody", only_tests=False),

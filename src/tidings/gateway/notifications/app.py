@@ -16,7 +16,7 @@ from tidings.gateway.notifications.callbacks.lease_store import NEXT_CALLBACK
 from tidings.gateway.notifications.dispatch.dispatcher import LINGER_SECONDS, NotificationDispatcher
 from tidings.gateway.notifications.dispatch.losses import CONFIRM_SECONDS, LossRecovery, QueueInspector
 from tidings.gateway.notifications.dispatch.overdue_store import NEXT_OVERDUE, OverdueStore
-from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dispatch
+from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.replacing.store import BlockSends, Replacer
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
@@ -45,10 +45,7 @@ async def open_notifications(
     database = connections.database
     broker = connections.broker
     dispatcher = NotificationDispatcher(
-        DispatchStore(database),
-        broker,
-        bundled=settings.bundle_notifications,
-        window_size=settings.window_size,
+        database, broker, bundled=settings.bundle_notifications, window_size=settings.window_size
     )
     recovery = LossRecovery(OverdueStore(database), QueueInspector(broker, settings.cache_url))
     delete_secrets = SecretsStore(database).delete_due

@@ -13,7 +13,6 @@ from tidings.gateway.history.tracking.store import TrackingStore
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
-from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.sending.cancel.store import CancelStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
@@ -25,7 +24,6 @@ class Stores:
     """The stores that change states, and those that count them."""
 
     database: Database
-    sending: DispatchStore
     tracking: TrackingStore
     cancelling: CancelStore
     letters: DeadLetterStore
@@ -43,7 +41,6 @@ async def stores(postgres_admin_url: str) -> AsyncIterator[Stores]:
         )
         yield Stores(
             database,
-            DispatchStore(database),
             TrackingStore(states),
             CancelStore(database, states),
             DeadLetterStore(database, states),

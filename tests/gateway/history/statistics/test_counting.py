@@ -15,6 +15,7 @@ from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.statistics import Split
 from tidings.gateway.history.statistics.store import StatisticsQuery
+from tidings.gateway.notifications.states import mark_queued
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.cancel.store import CancelTerms
@@ -87,7 +88,7 @@ async def happen(stores: Stores, messages: Sequence[DeliveryMessage], what: tupl
         case ("dead lettered", _):
             await stores.letters.record([letter(one) for one in chosen])
         case ("queued", _):
-            await stores.sending.mark_queued(ids, at=[now()] * len(ids))
+            await mark_queued(stores.database, ids, at=[now()] * len(ids))
         case _:
             await stores.outcomes.add_up()
 

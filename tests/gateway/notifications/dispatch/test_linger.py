@@ -10,7 +10,7 @@ from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
 from tidings.gateway.notifications.app import dispatch_jobs
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
-from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
+from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.kit.broker import open_broker
 from tidings.kit.ids import new_id, now
 from tidings.kit.jobs import Jobs
@@ -27,7 +27,7 @@ async def test_only_later_normal_notifications_wait(settings, world):
         taking(world.broker_url, NORMAL) as normal,
         taking(world.broker_url, CRITICAL) as critical,
     ):
-        dispatcher = NotificationDispatcher(DispatchStore(database), broker, bundled=False, window_size=0)
+        dispatcher = NotificationDispatcher(database, broker, bundled=False, window_size=0)
 
         def enqueue(queue):
             dispatch = Dispatch(new_id(), queue, b"{}", {}, now() + timedelta(hours=1))

@@ -16,7 +16,7 @@ from tidings.contracts.queues import topology, work_queue
 from tidings.gateway.notifications.app import dispatch_jobs
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.marks import MANY, QueuedStatusWriter
-from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
+from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.broker import open_broker
 from tidings.kit.ids import new_id, now
@@ -40,7 +40,7 @@ async def test_old_backlog_needs_a_lease(settings: GatewaySettings, world: World
         open_broker(world.broker_url, topology()) as broker,
         taking(world.broker_url, QUEUE) as taken,
     ):
-        dispatcher = NotificationDispatcher(DispatchStore(database), broker, bundled=False, window_size=0)
+        dispatcher = NotificationDispatcher(database, broker, bundled=False, window_size=0)
         dispatcher.enqueue(published(old, seconds=1))
         dispatcher.enqueue(published(new, seconds=60))
         await Jobs("gateway", dispatch_jobs(dispatcher)).run(f"publish.{QUEUE}")
@@ -68,7 +68,7 @@ async def test_late_confirms_are_marked_first(
         return bool(await admin.fetchval(query, ids))
 
     async with open_schema(settings.database_url, "gateway", pool_size=2) as database:
-        marks = QueuedStatusWriter(DispatchStore(database))
+        marks = QueuedStatusWriter(database)
         marks.add([published(one, seconds=60) for one in others], at=now())
         marks.add([published(late, seconds=1)], at=now())
         await marks.write_due()

@@ -27,6 +27,7 @@ from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
 from tidings.kit.errors import Unavailable
 from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import new_id, now
+from tidings.kit.postgres.database import Database
 
 BURST = 500
 LEASE_BATCH_SIZE = 125
@@ -58,14 +59,14 @@ log = structlog.get_logger(__name__)
 class NotificationDispatcher:
     """Publishes committed notifications, and has them marked as `queued`."""
 
-    def __init__(self, store: DispatchStore, broker: Broker, *, bundled: bool, window_size: int) -> None:
-        self._store = store
+    def __init__(self, database: Database, broker: Broker, *, bundled: bool, window_size: int) -> None:
+        self._store = DispatchStore(database)
         self._bundled = bundled
         self._broker = broker
         self._next_poll: dict[str, float] = {}
         self._stalled_at: dict[str, float] = {}
-        self._fallbacks = FallbackTimer(store, broker)
-        self.marks = QueuedStatusWriter(store)
+        self._fallbacks = FallbackTimer(database, broker)
+        self.marks = QueuedStatusWriter(database)
         self.backlogs = {queue: QueueBacklog(window_size) for queue in WORK_QUEUES}
 
     def enqueue(self, dispatch: Dispatch) -> None:

@@ -10,9 +10,10 @@ from uuid import UUID
 
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import STATUS_QUEUE, work_queue
-from tidings.gateway.notifications.dispatch.store import DispatchStore
+from tidings.gateway.notifications.states import postpone_early_fallbacks
 from tidings.kit.broker.port import Broker, BrokerUnavailable
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Database
 
 TIME_TO_TRACK: Final = timedelta(seconds=3)
 """The time that a gateway gets to store the reports that it has taken from the status queue."""
@@ -27,8 +28,8 @@ class FallbackTimer:
     its windows, and in `refused_since` if the broker takes no messages for it.
     """
 
-    def __init__(self, store: DispatchStore, broker: Broker) -> None:
-        self._store = store
+    def __init__(self, database: Database, broker: Broker) -> None:
+        self._database = database
         self._broker = broker
         self.full_since: dict[str, datetime] = {}
         self.refused_since: dict[str, datetime] = {}
@@ -40,7 +41,7 @@ class FallbackTimer:
         await self._check_broker()
         starts = {channel: self._stuck_since(work_queue(channel, priority)) for channel in Channel}
         earliest = min(self._behind_at + TIME_TO_TRACK, self._catch_up_until)
-        return await self._store.postpone_early_fallbacks(ids, starts, earliest)
+        return await postpone_early_fallbacks(self._database, ids, starts, earliest)
 
     def _stuck_since(self, queue: str) -> datetime:
         """The time since which a queue has taken no notifications; now if it is moving."""

@@ -16,10 +16,12 @@ from uuid import UUID
 
 import structlog
 
-from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
+from tidings.gateway.notifications.dispatch.store import Dispatch
+from tidings.gateway.notifications.states import mark_queued
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
+from tidings.kit.postgres.database import Database
 
 WAIT_SECONDS = 0.5
 LONG_WAIT_SECONDS = 5.0
@@ -40,8 +42,8 @@ class QueuedStatusWriter:
     Updates wait briefly and are written in batches, because a worker's report often makes them unnecessary.
     """
 
-    def __init__(self, store: DispatchStore) -> None:
-        self._store = store
+    def __init__(self, database: Database) -> None:
+        self._database = database
         self._waiting: OrderedDict[UUID, tuple[datetime, float]] = OrderedDict()
         self.wakeup = Wakeup()
 
@@ -81,7 +83,7 @@ class QueuedStatusWriter:
         locked: dict[UUID, datetime] = {}
         while due := {one: self._waiting[one][0] for one in self._due_ids(moment)}:
             try:
-                left = await self._store.mark_queued(list(due), at=list(due.values()), waits=waits)
+                left = await mark_queued(self._database, list(due), at=list(due.values()), waits=waits)
                 locked |= {one: due[one] for one in left}
             except Unavailable:
                 raise

@@ -1,6 +1,6 @@
-"""SQL of the dispatcher: leases and marks notifications for the broker, and deletes expired keys."""
+"""SQL of the dispatcher: leases notifications for the broker, and deletes expired keys."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from uuid import UUID
 
@@ -11,7 +11,7 @@ from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.messages import REPUBLISHED, REQUEUED, SOURCE
 from tidings.contracts.queues import work_queue
 from tidings.gateway.notifications.dispatch.overdue_store import WITH_BROKER
-from tidings.gateway.notifications.states import HELD, UNTOUCHED, mark_queued, postpone_early_fallbacks
+from tidings.gateway.notifications.states import HELD, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import DISPATCH_GRACE
@@ -74,16 +74,7 @@ class Dispatch(msgspec.Struct, frozen=True):
 
 
 class DispatchStore(SqlStore):
-    """SQL that finds and leases notifications to publish, and marks the published ones as `queued`."""
-
-    async def mark_queued(
-        self, ids: Sequence[UUID], *, at: Sequence[datetime], waits: bool = True
-    ) -> list[UUID]:
-        """Set the status of published notifications to `queued`.
-
-        With `waits=False`, rows that another transaction has locked are skipped, and their ids are returned.
-        """
-        return await mark_queued(self._database, ids, at=at, waits=waits)
+    """SQL that finds and leases notifications to publish."""
 
     async def find_due(
         self, priority: Priority, *, without: Sequence[str], limit: int
@@ -97,12 +88,6 @@ class DispatchStore(SqlStore):
         return await self._database.fetch(
             _FIND_DUE, now(), without, limit, priority, list(Channel), timeout=BACKGROUND_TIMEOUT
         )
-
-    async def postpone_early_fallbacks(
-        self, ids: Sequence[UUID], starts: Mapping[Channel, datetime], earliest: datetime
-    ) -> set[UUID]:
-        """Move the fallbacks whose first notifications need more time; returns those that stay due."""
-        return await postpone_early_fallbacks(self._database, ids, starts, earliest)
 
     async def lease(self, ids: Sequence[UUID], lease: timedelta) -> list[Dispatch]:
         """Lease those of the notifications that are still unpublished, and return their messages in order.
