@@ -34,6 +34,7 @@ from tidings.gateway.notifications.storage.resolved import (
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.fair_queuing import TrafficClass, current_traffic_class
 from tidings.kit.errors import Unavailable
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database, sparse
 
@@ -282,8 +283,8 @@ class NotificationStore:
         """Insert the notifications and attachments of new requests."""
         rows = [row for one in created for row in one.rows]
         step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
-        for start in range(0, len(rows), step):
-            await add_notifications(connection, rows[start : start + step])
+        for chunk in in_chunks(rows, step):
+            await add_notifications(connection, chunk)
         files = [pair for one in created if one.files for pair in one.attachment_files()]
         if files:
             await add_files(connection, files)

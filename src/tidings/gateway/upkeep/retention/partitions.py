@@ -13,6 +13,7 @@ import asyncpg
 from tidings.gateway.notifications.states import WAITING
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.audit.store import record as audit
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import first_id_at
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.planner import BY_INDEX, planned
@@ -196,10 +197,10 @@ async def _copy_kept_rows(connection: Connection, table: str, part: str, ids: Se
     """Lock the rows of these notifications in a partition, and copy them to a new table, `kept_<part>`."""
     await connection.execute(f"create table kept_{part} (like {table} including all)")
     chosen = f"select * from {part} where {_KEYS[table]} = any($1::uuid[]) for update"  # noqa: S608 - our own names
-    for start in range(0, len(ids), COPY_BATCH):
+    for chunk in in_chunks(ids, COPY_BATCH):
         rows = BytesIO()
         async with planned(connection, BY_INDEX):
-            await connection.copy_from_query(chosen, ids[start : start + COPY_BATCH], output=rows)
+            await connection.copy_from_query(chosen, chunk, output=rows)
         # Without `freeze`, a reader with an older snapshot would find the new table empty.
         await connection.copy_to_table(f"kept_{part}", source=BytesIO(rows.getvalue()), freeze=True)
 
