@@ -1,8 +1,10 @@
 """Serves a service's OpenAPI description, for programs and for people."""
 
+import tomllib
 from collections.abc import Callable, Mapping
 from functools import cache
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -16,7 +18,6 @@ from litestar.routes import HTTPRoute
 from litestar.serialization import encode_json
 
 from tidings.kit.http.api_page.page import CONTENT_SECURITY_POLICY, page_of
-from tidings.kit.http.field_descriptions import add_field_descriptions
 from tidings.kit.http.problems import error_responses, merge_error_responses
 from tidings.kit.http.query_parameters import has_known_parameters
 from tidings.kit.http.schemas import client_name, fix_for_generators
@@ -98,7 +99,7 @@ def document_of(app: Litestar, webhooks: Mapping[str, DescribedWebhook]) -> dict
         for name, schema in sorted({**types_of(webhooks), **components["schemas"]}.items())
     }
     whole = msgspec.json.decode(encode_json({**document, "components": {**components, "schemas": schemas}}))
-    add_field_descriptions(whole)
+    _add_field_descriptions(whole)
     return dict(fix_for_generators(whole))
 
 
@@ -127,3 +128,39 @@ def complete_descriptions(app: Litestar) -> None:
                         handler.security = guard.security(SERVICE if only_services in guards else BEARER)
                 for response in (handler.responses or {}).values():
                     response.generate_examples = False  # they are random, and change with each start
+
+
+@cache
+def _load_field_descriptions() -> dict[tuple[str, str, str], str]:
+    """Load the OpenAPI descriptions of fields and parameters from their TOML files.
+
+    The keys are `("fields", type, name)` and `("parameters", operation, name)`. A description for all types
+    or operations has `"shared"` in the middle.
+    """
+    return {
+        ("parameters" if file.stem == "parameters" else "fields", owner, name): text
+        for file in (Path(__file__).parents[2] / "contracts" / "descriptions").glob("*.toml")
+        for owners, section in tomllib.loads(file.read_text("utf-8")).items()
+        for owner in owners.split()
+        for name, text in section.items()
+    }
+
+
+def _add_field_descriptions(document: dict[str, Any]) -> None:
+    """Describe each field and parameter that the code does not describe, from `contracts/descriptions`."""
+    for owner, schema in document["components"]["schemas"].items():
+        for name, field in schema.get("properties", {}).items():
+            _set_missing_description(field, "fields", owner, name)
+    for operation in (one for item in document["paths"].values() for one in item.values()):
+        for parameter in operation.get("parameters", ()):
+            for node in (parameter["schema"], parameter):  # our pages read the schema's description
+                _set_missing_description(node, "parameters", operation["operationId"], parameter["name"])
+
+
+def _set_missing_description(node: dict[str, Any], kind: str, owner: str, name: str) -> None:
+    text = _load_field_descriptions().get((kind, owner, name)) or _load_field_descriptions().get(
+        (kind, "shared", name)
+    )
+    # If a field can be unset, Litestar puts its description into its only alternative.
+    if text and not any("description" in one for one in (node, *node.get("oneOf", ()))):
+        node["description"] = text

@@ -25,15 +25,15 @@ from tidings.gateway.sending.accept.template_warnings import (
     warn_of_misleading_times,
 )
 from tidings.gateway.sending.accept.warnings import nested_field_path
-from tidings.gateway.sending.broadcasts.unset_variables import unset_variable_warnings
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
 from tidings.gateway.sending.time_zones import BROADCAST_IN_UTC
 from tidings.kit.errors import suggest
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
-from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
+from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, PROVIDED, TemplateReader, uses_partials
 from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE, VariableUse
+from tidings.rendering.syntax.tags import tag_contents
 
 READ_ONLY: Final = RequestWarning(
     code="read_only", field="$", message="Only its creator and admins can change this broadcast"
@@ -45,6 +45,12 @@ _PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){_LINK.p
 _COMMENT: Final = re.compile(r"<!--.*?(?:-->|\Z)", re.DOTALL)
 _NULLABLE: Final = {"name", "locale", "external_id"}
 """Details that are null, and not missing, for users without them."""
+MAX_NAMED: Final = 20
+_NOTHING: Final = r"""(?:""|''|\[\]|\{\}|\)|[nN]one\b)"""
+_WRITTEN_DEFAULT: Final = re.compile(
+    rf"""(?:\|\s*+(?:default|d)\s*+\(|\b(?:or|else)\s++(?=["']))\s*+(?!{_NOTHING})"""
+)
+_ZERO_DEFAULT: Final = re.compile(r"\|\s*+(?:default|d)\s*+\(\s*+0\s*+\)")
 
 
 def broadcast_warnings(
@@ -56,7 +62,7 @@ def broadcast_warnings(
         found += _unfilled_tag_warnings(request.content, request.channels[0], {one.field for one in found})
     if template is not None:
         found += example_brand_warnings(request, template, sender_id)
-        found += unset_variable_warnings(request, template)
+        found += _unset_variable_warnings(request, template)
         reader = TemplateReader(template.forms, template.partials)
         if reader.formats_times():
             found += warn_of_misleading_times(request.variables, reader.shown_times())
@@ -322,3 +328,44 @@ def missing_value_warnings(
         else:
             continue
         yield RequestWarning(code="missing_value", field="$.notification.template_id", message=message)
+
+
+def _unset_variable_warnings(
+    request: NewNotification, template: CompiledTemplate
+) -> Iterator[RequestWarning]:
+    """A warning that names the variables without a value, unless the template says what to show instead."""
+    forms = [form for local in template.forms.values() if (form := local.on(request.channels[0]))]
+    sources = [source for form in forms for source in form.fields().values()]
+    reader = TemplateReader(template.forms, template.partials)
+    unset = {name for source in sources for name in reader.used_variables(source)}
+    unset -= {*request.variables, *template.provided, *PROVIDED}
+    if not unset:
+        return
+    if any(map(uses_partials, sources)):
+        sources += template.partials.values()
+    if names := sorted(unset - _with_written_default(sources)):
+        listed = ", ".join(f"`{name}`" for name in names[:MAX_NAMED])
+        more = f" and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else ""
+        message = (
+            f"There is no value for {listed}{more}, so recipients see nothing there. Give a value for all "
+            "recipients, or change the template: a recipient's own details are in `person`, such as "
+            '`person.first_name | default("there")`'
+        )
+        yield RequestWarning(code="unset_variable", field="$.variables", message=message)
+
+
+def _with_written_default(sources: list[str]) -> set[str]:
+    """The variables that have a default that is not empty, and are never printed without one."""
+    with_default = set[str]()
+    printed_without = set[str]()
+    for source in sources:
+        for begin, code in tag_contents(source):
+            names = {use.path[0] for use in find_variable_uses(source[begin : begin + len(code) + 4])}
+            is_printed = source.startswith("{{", begin)
+            # In a condition, 0 only keeps a comparison from failing, and chooses one branch for everyone.
+            is_condition = not is_printed and code.strip("-+ \n").startswith(("if", "elif"))
+            if _WRITTEN_DEFAULT.search(_ZERO_DEFAULT.sub("", code) if is_condition else code):
+                with_default |= names
+            elif is_printed:
+                printed_without |= names
+    return with_default - printed_without
