@@ -25,7 +25,10 @@ class RevisionReplacer:
         self._canceller = canceller
 
     async def cancel_outdated(self) -> bool:
-        """Cancel the outdated notifications of a broadcast; returns whether any broadcast was due."""
+        """Cancel the waiting notifications that one corrected broadcast created from an earlier revision.
+
+        If a notification may have arrived, only its retries are stopped. Returns whether a broadcast was due.
+        """
         claimed = await self._database.fetchrow(_CLAIM, RECHECK_SECONDS, timeout=BACKGROUND_TIMEOUT)
         if claimed is None:
             return False
