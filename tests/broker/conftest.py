@@ -83,8 +83,8 @@ def queue(topology: BrokerTopology) -> str:
 def open_another(engine: Engine, topology: BrokerTopology) -> OpenAnother:
     """Opens another broker on the same queues, like a second process."""
 
-    def open_it(*, publish_limit: float = PATIENCE) -> AbstractAsyncContextManager[Broker]:
-        return open_broker(engine.url, topology, publish_limit=publish_limit)
+    def open_it(*, publish_timeout: float = PATIENCE) -> AbstractAsyncContextManager[Broker]:
+        return open_broker(engine.url, topology, publish_timeout=publish_timeout)
 
     return open_it
 

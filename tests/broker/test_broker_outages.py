@@ -96,7 +96,7 @@ async def test_publishing_to_hanging_broker_fails_in_time(
     engine: Engine, open_another: OpenAnother, queue: str
 ) -> None:
     """If a broker accepts connections but does not respond, publishing fails within its time limit."""
-    async with open_another(publish_limit=0.5) as broker:
+    async with open_another(publish_timeout=0.5) as broker:
         await _publish_confirmed(broker, queue, Message("m0", b"{}"))
         engine.node.pause()
         try:

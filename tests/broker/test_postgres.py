@@ -35,7 +35,7 @@ async def test_idle_consumers_share_one_connection(url, topology, queue, postgre
         """
         return await admin.fetchval(query, urlsplit(url).path[1:])
 
-    async with open_broker(url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(url, topology, publish_timeout=PATIENCE) as broker:
         for name in (queue, topology.failed_queue):
             await broker.consume(name, script, concurrency=1)
         await eventually(is_watching)
@@ -60,7 +60,7 @@ async def test_ping_and_poll_share_one_statement(url, topology, queue):
     calls, counts = [], []
     async with (
         tap(url, "broker", calls) as tapped,
-        open_broker(tapped, topology, publish_limit=PATIENCE) as broker,
+        open_broker(tapped, topology, publish_timeout=PATIENCE) as broker,
     ):
         await start_idle_consumer(broker, queue)
         for _ in range(5):
@@ -72,7 +72,7 @@ async def test_ping_and_poll_share_one_statement(url, topology, queue):
 
 async def test_ping_of_idle_consumer_needs_write_access(url, topology, queue):
     """A broker that can still poll is unhealthy if it could not publish."""
-    async with open_broker(url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(url, topology, publish_timeout=PATIENCE) as broker:
         await start_idle_consumer(broker, queue)
         await broker.ping()
         owner = await asyncpg.connect(url)
@@ -84,7 +84,7 @@ async def test_ping_of_idle_consumer_needs_write_access(url, topology, queue):
 
 async def test_abandoned_publish_ends_in_server(url, topology, queue):
     """A publish that gets no lock in time leaves no waiting session behind."""
-    async with open_broker(url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(url, topology, publish_timeout=PATIENCE) as broker:
         await broker.ping()
     holder = await asyncpg.connect(url)
     await holder.execute("begin; lock table broker.message")
@@ -93,7 +93,7 @@ async def test_abandoned_publish_ends_in_server(url, topology, queue):
         query = "select from pg_locks where not granted and pg_backend_pid() = any(pg_blocking_pids(pid))"
         return not await holder.fetch(query)
 
-    async with open_broker(url, topology, publish_limit=1) as broker:
+    async with open_broker(url, topology, publish_timeout=1) as broker:
         with pytest.raises(BrokerUnavailable):
             await broker.publish(queue, messages(1))
         await eventually(nothing_waits)
@@ -103,7 +103,7 @@ async def test_abandoned_publish_ends_in_server(url, topology, queue):
 async def test_pooler_is_named(url, topology, queue):
     """If the session has lost its prepared statements, the error names the setting."""
     with pgbouncer(url, ["tidings_broker"], sessions=1) as port:
-        async with open_broker(through(port, url), topology, publish_limit=PATIENCE) as broker:
+        async with open_broker(through(port, url), topology, publish_timeout=PATIENCE) as broker:
             await broker.depth(queue)
             other = await asyncpg.connect(through(port, url))
             await other.execute("deallocate all")

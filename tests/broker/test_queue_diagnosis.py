@@ -24,7 +24,7 @@ async def test_diagnosis_of_queue_without_consumers(engine):
     work, failed = f"{namespace}.queue", f"{namespace}.failed"
     queues = (QueueSpec(name=work, routing_key="work", service="gateway"),)
     topology = BrokerTopology(namespace=namespace, queues=queues, failed_queue=failed, delays=(1.0,))
-    async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(engine.url, topology, publish_timeout=PATIENCE) as broker:
         check = queues_check(broker, topology)
         (found,) = await check.examine()
         assert found.severity == "ok"

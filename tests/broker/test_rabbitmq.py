@@ -34,7 +34,7 @@ async def test_consumer_declares_deleted_queue_again(
 ) -> None:
     """A consumer whose queue is deleted declares it again and continues."""
     script = Script()
-    async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(engine.url, topology, publish_timeout=PATIENCE) as broker:
         await broker.publish(queue, messages(1))
         await broker.consume(queue, script, concurrency=1)
         await eventually(lambda: len(script.deliveries) == 1)
@@ -47,7 +47,7 @@ async def test_publisher_declares_deleted_queue_again(
     engine: Engine, topology: BrokerTopology, queue: str
 ) -> None:
     """A message without a queue is not confirmed, and the next call declares the missing queue."""
-    async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(engine.url, topology, publish_timeout=PATIENCE) as broker:
         await broker.publish(queue, messages(1))
         await _delete(engine, queue)
         with pytest.raises(BrokerUnavailable, match=r"1 of 1 messages not confirmed.*NO_ROUTE"):
@@ -64,7 +64,7 @@ async def test_rejected_connection_names_setting(
 ) -> None:
     """If the user, the password or the vhost is wrong, the error names the setting and what to do."""
     url = "amqp://" + wrong.format(engine.url.rpartition("@")[2].rstrip("/"))
-    async with open_broker(url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(url, topology, publish_timeout=PATIENCE) as broker:
         with pytest.raises(BrokerUnavailable, match=rf"TIDINGS_BROKER_URL.*{remedy}"):
             await broker.ping()
 
@@ -85,7 +85,7 @@ async def test_user_without_permission_for_a_new_channel(engine: Engine) -> None
     url = f"amqp://earlier:secret@{engine.url.rpartition('@')[2]}"
     script = Script()
     with capture_logs() as lines:
-        async with open_broker(url, topology, publish_limit=PATIENCE) as broker:
+        async with open_broker(url, topology, publish_timeout=PATIENCE) as broker:
             await broker.publish("work.queue", messages(1))
             await broker.consume("work.queue", script, concurrency=1)
             await eventually(lambda: len(script.deliveries) == 1)
@@ -104,7 +104,7 @@ async def test_message_of_other_program_is_delivered(
     """A message from another program, without an id and with unusual headers, is delivered."""
     script = Script()
     async with (
-        open_broker(engine.url, topology, publish_limit=PATIENCE) as broker,
+        open_broker(engine.url, topology, publish_timeout=PATIENCE) as broker,
         await aio_pika.connect(engine.url) as stranger,
     ):
         await broker.ping()
@@ -130,7 +130,7 @@ async def test_connection_with_high_latency(engine: Engine, queue: str) -> None:
     script = Script()
     async with (
         relay_to(urlsplit(engine.url).port or 0, delay=0.05) as (url, _),
-        open_broker(f"amqp://guest:guest@{urlsplit(url).netloc}/", far, publish_limit=1.0) as broker,
+        open_broker(f"amqp://guest:guest@{urlsplit(url).netloc}/", far, publish_timeout=1.0) as broker,
     ):
         await broker.consume(queue, script, concurrency=1)
         await eventually(lambda: _publishes_to_existing(broker, queue))
@@ -143,7 +143,7 @@ async def test_queue_with_other_arguments_is_named(
     """The error names a queue that exists with other arguments, so that the operator can delete it."""
     async with await aio_pika.connect(engine.url) as operator:
         await (await operator.channel()).declare_queue(queue, durable=True)
-    async with open_broker(engine.url, topology, publish_limit=PATIENCE) as broker:
+    async with open_broker(engine.url, topology, publish_timeout=PATIENCE) as broker:
 
         async def names_the_queue() -> bool:
             # On a busy machine, the first connection may take too long, which is another error.
@@ -160,7 +160,7 @@ async def test_bundle_rejected_by_earlier_release(
     """If a consumer rejects a whole bundle because it cannot read it, each message is a dead letter."""
     failed = Script()
     async with (
-        open_broker(engine.url, topology, publish_limit=PATIENCE) as broker,
+        open_broker(engine.url, topology, publish_timeout=PATIENCE) as broker,
         await aio_pika.connect(engine.url) as consumer,
     ):
         await broker.publish(queue, messages(3), bundled=True)
@@ -222,7 +222,7 @@ async def test_closing_with_unsent_data(engine, open_another, queue):
     """A process can stop although RabbitMQ does not read the rest of a large message."""
 
     async def publish_and_close():
-        async with open_another(publish_limit=1) as broker:
+        async with open_another(publish_timeout=1) as broker:
             await eventually(lambda: _publishes_to_existing(broker, queue))
             engine.node.pause()
             with pytest.raises(BrokerUnavailable):

@@ -32,7 +32,7 @@ async def test_diagnosis_of_policies_and_alarms(node):
     """A healthy node reports its free disk space. A policy that would lose messages is named."""
     async with (
         aiohttp.ClientSession() as http,
-        open_broker(node.url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(node.url, topology(), publish_timeout=PATIENCE) as broker,
     ):
         await broker.ping()
         check = rabbitmq_check(http, node.api_url, node.url, topology())
@@ -91,7 +91,7 @@ async def test_diagnosis_of_new_node_without_copies(cluster):
     first, _, lost, replacement = cluster
     async with (
         aiohttp.ClientSession() as http,
-        open_broker(first.url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(first.url, topology(), publish_timeout=PATIENCE) as broker,
     ):
         await broker.ping()
         check = rabbitmq_check(http, first.api_url, first.url, topology())

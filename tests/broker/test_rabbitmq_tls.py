@@ -27,7 +27,7 @@ async def test_expired_certificate_is_renewed(
     server = certificates.server("expired")
     async with relay_to(urlsplit(engine.url).port or 0, server) as (url, _):
         address = f"amqps://guest:guest@localhost:{urlsplit(url).port}/?cafile={certificates.authority}"
-        async with open_broker(address, topology, publish_limit=PATIENCE) as broker:
+        async with open_broker(address, topology, publish_timeout=PATIENCE) as broker:
             with capture_logs() as lines:
                 await broker.consume(queue, script, concurrency=1)
                 await eventually(lambda: any("certificate has expired" in str(line) for line in lines))

@@ -27,7 +27,7 @@ async def posting(
     async with (
         open_world(postgres_admin_url, service_token) as world,
         running(settings_in(tmp_path_factory.mktemp("simulator"))) as simulator,
-        open_broker(world.broker_url, topology(RETRY_DELAYS), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(RETRY_DELAYS), publish_timeout=PATIENCE) as broker,
         collecting(broker) as reports,
     ):
         await world.add_template(TEMPLATE, {"chat": {"title": "{{ title }}"}})

@@ -125,7 +125,7 @@ async def test_work_resumes_after_primary_goes_silent(own_pair):
         url, "news", heard.append, name="test", wakeup=wakeup, is_wanted=lambda: True, check_seconds=TIMEOUT
     )
     async with (
-        open_broker(url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(url, topology(), publish_timeout=PATIENCE) as broker,
         connected(url, check_seconds=0.5) as unlimited,
         Jobs("test", [job]).running(),
     ):
@@ -155,7 +155,7 @@ async def test_broker_skips_silent_host_and_standby(pair, admin_url):
         url = with_hosts(
             url, f"127.0.0.1:{silent.getsockname()[1]}", pair.standby.socket_folder, folder_of(url)
         )
-        async with open_broker(url, topology(), publish_limit=PATIENCE) as broker:
+        async with open_broker(url, topology(), publish_timeout=PATIENCE) as broker:
             await broker.publish(STATUS_QUEUE, [Message("one", b"")])
             arrived = await start_consumer(broker)
             await eventually(lambda: arrived == ["one"])
@@ -183,7 +183,7 @@ async def test_error_names_each_host(pair, tmp_path):
 async def test_broker_is_unhealthy_without_standby(pair, admin_url):
     """An idle worker notices it too, although it has nothing to publish."""
     async with open_broker(
-        await provision(admin_url, "broker"), topology(), publish_limit=PATIENCE
+        await provision(admin_url, "broker"), topology(), publish_timeout=PATIENCE
     ) as broker:
         await start_consumer(broker)
         async with pair.without_standby():
@@ -197,7 +197,7 @@ async def test_broker_is_unhealthy_without_standby(pair, admin_url):
 async def test_broker_is_unhealthy_while_publishing_fails(postgres_admin_url):
     """It is not enough that the connection of the consumers responds."""
     url = await provision(await create_database(postgres_admin_url), "broker")
-    async with open_broker(url, topology(), publish_limit=PATIENCE) as broker, connected(url) as owner:
+    async with open_broker(url, topology(), publish_timeout=PATIENCE) as broker, connected(url) as owner:
         await start_consumer(broker)
         await owner.execute("alter table broker.message add constraint is_full check (false)")
         with pytest.raises(BrokerUnavailable):

@@ -169,7 +169,7 @@ async def test_redelivered_dead_letter(pair, installation):
 
     async with (
         open_gateway(installation.settings),
-        open_broker(url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(url, topology(), publish_timeout=PATIENCE) as broker,
     ):
         async with pair.without_standby():
             await broker.publish(FAILED_QUEUE, [Message("letter", b"unreadable")])

@@ -232,7 +232,7 @@ async def users_admin(shared_world: World) -> AsyncIterator[asyncpg.Connection]:
 @pytest.fixture
 async def workers(gateway: Gateway, world: World, new_body: NewBody) -> AsyncIterator[Workers]:
     """The shared gateway and its status queue."""
-    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         yield Workers(gateway, broker, new_body)
 
 

@@ -34,7 +34,7 @@ class Taken:
 async def taking(broker_url: str, queue: str) -> AsyncIterator[Taken]:
     """Consume everything from `queue` while the block runs."""
     taken = Taken()
-    async with open_broker(broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(broker_url, topology(), publish_timeout=PATIENCE) as broker:
         consumer = await broker.consume(queue, taken, concurrency=100)
         try:
             yield taken

@@ -116,7 +116,7 @@ async def settings(world):
 async def inboxes(world, settings):
     """The running service, with the reports that the gateway would get."""
     async with (
-        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         collecting(broker) as reports,
         open_inbox(settings, background=False) as app,
         serving(app, settings.port) as url,

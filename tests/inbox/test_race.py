@@ -41,7 +41,7 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
 
     async with (
         open_schema(gateway_settings.database_url, "gateway") as database,
-        open_broker(gateway_settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(gateway_settings.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         open_redis(gateway_settings.cache_url, seconds=PATIENCE) as redis,
         open_ledger(redis) as ledger,
     ):

@@ -69,7 +69,7 @@ def settings(world: World, shared_simulator: Simulator) -> PushSettings:
 @pytest.fixture(scope="session")
 async def broker(world: World) -> AsyncIterator[Broker]:
     """The broker that the services share."""
-    async with open_broker(world.broker_url, topology(RETRY_DELAYS), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(RETRY_DELAYS), publish_timeout=PATIENCE) as broker:
         yield broker
 
 

@@ -55,7 +55,7 @@ async def test_earlier_gateway_loses_no_event(postgres_admin_url, service_token,
             report = StatusReport(events=[step(UUID(digest), Status.SUPPRESSED, reason=Reason.DIGESTED)])
             async with (
                 service_process("gateway", settings, process_of_then),
-                open_broker(settings.broker_url, topology((1.0,)), publish_limit=PATIENCE) as broker,
+                open_broker(settings.broker_url, topology((1.0,)), publish_timeout=PATIENCE) as broker,
             ):
                 await broker.publish(STATUS_QUEUE, [Message(str(uuid4()), msgspec.json.encode(report))])
                 await eventually(partial(have, comments, [digest], DIGESTED))

@@ -145,7 +145,7 @@ async def test_a_new_channel_delays_no_email(settings, next_release, process_of_
     users, email = settings
     async with (
         service_process("users", users, next_release),
-        open_broker(email.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(email.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         collecting(broker) as reports,
     ):
         added = [

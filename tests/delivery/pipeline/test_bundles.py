@@ -68,7 +68,7 @@ def settings(settings: EmailSettings, broker_url: str) -> EmailSettings:
 @pytest.fixture(scope="module")
 async def broker(broker_url: str) -> AsyncIterator[Broker]:
     """The queues on that broker."""
-    async with open_broker(broker_url, topology(RETRY_DELAYS), publish_limit=PATIENCE) as broker:
+    async with open_broker(broker_url, topology(RETRY_DELAYS), publish_timeout=PATIENCE) as broker:
         yield broker
 
 

@@ -22,7 +22,7 @@ async def test_worker_reports_its_lowest_id(settings, service_database, simulato
     await misbehave(simulator, {"hang": True})
     async with (
         open_app(msgspec.structs.replace(settings, broker_url=url, shutdown_seconds=0)),
-        open_broker(url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(url, topology(), publish_timeout=PATIENCE) as broker,
         open_redis(settings.cache_url) as redis,
     ):
         reports = ReportExchange(redis, worker_reports_key(Channel.EMAIL), HeldMessages, seconds=1)

@@ -153,7 +153,7 @@ async def test_webhook_is_rejected_while_broker_is_down(
     nowhere = f"postgresql://127.0.0.1:{free_port()}/nothing"
     event = {"email": "a@example.com", "event": "delivered", "timestamp": 1, "sg_event_id": "one"}
     posted = sendgrid.sign([{**event, "notification_id": str(uuid4())}], now())
-    async with open_broker(nowhere, topology(), publish_limit=0.2) as lost:
+    async with open_broker(nowhere, topology(), publish_timeout=0.2) as lost:
         app = build_app(
             HttpApi(name="email", version="1", routes=[take_webhook]),
             authenticator=Authenticator(ServiceTokens("email", SERVICE_SECRET)),

@@ -71,7 +71,7 @@ def welcome(user_id: object, **changed: object) -> NewNotification:
 async def report(settings: GatewaySettings, event: StatusEvent) -> None:
     """Report a notification as a worker does."""
     body = msgspec.json.encode(StatusReport(events=[event]))
-    async with open_broker(settings.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(settings.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(STATUS_QUEUE, [Message(uuid4().hex, body)])
 
 

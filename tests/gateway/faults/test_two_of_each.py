@@ -93,7 +93,7 @@ async def report_repeatedly(broker_url: str, ids: list[UUID]) -> None:
         for event in events_of(notification_id)
     ] * COPIES
     random.Random(7).shuffle(bodies)  # noqa: S311 - no secret
-    async with open_broker(broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(STATUS_QUEUE, [Message(str(uuid4()), body) for body in bodies])
 
 

@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 from tidings.kit.broker.port import Broker, BrokerTopology
 from tidings.kit.installation.guard import Marks
 
-PUBLISH_LIMIT = 5.0
+PUBLISH_TIMEOUT = 5.0
 """Seconds that a publish may take before it raises `BrokerUnavailable`.
 
 Without a connection, it first waits for one, for up to the same time. After that, connecting continues for
@@ -15,7 +15,7 @@ the next publish.
 
 
 def open_broker(
-    url: str, topology: BrokerTopology, *, publish_limit: float = PUBLISH_LIMIT
+    url: str, topology: BrokerTopology, *, publish_timeout: float = PUBLISH_TIMEOUT
 ) -> AbstractAsyncContextManager[Broker]:
     """The broker at `url`: `amqp://` or `amqps://` for RabbitMQ, `postgresql://` for PostgreSQL.
 
@@ -30,11 +30,11 @@ def open_broker(
         case "amqp" | "amqps":
             from tidings.kit.broker.rabbitmq.broker import open_rabbitmq  # noqa: PLC0415 - see above
 
-            return open_rabbitmq(url, topology, publish_limit)
+            return open_rabbitmq(url, topology, publish_timeout)
         case "postgresql" | "postgres":
             from tidings.kit.broker.postgres.broker import open_postgres  # noqa: PLC0415 - see above
 
-            return open_postgres(url, topology, publish_limit)
+            return open_postgres(url, topology, publish_timeout)
         case scheme:
             raise ValueError(
                 f"no broker speaks {scheme!r}: the URL must start with amqp://, amqps:// or postgresql://"

@@ -29,7 +29,7 @@ async def report(world, ids, status, provider):
     events = [
         StatusEvent(notification_id=one, status=status, provider=provider, attempt=1, at=now()) for one in ids
     ]
-    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(
             STATUS_QUEUE, [Message(str(uuid4()), msgspec.json.encode(StatusReport(events=events)))]
         )

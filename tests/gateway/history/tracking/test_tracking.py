@@ -98,7 +98,7 @@ async def report(world: World, reports: Sequence[Sequence[StatusEvent]]) -> None
 
 
 async def publish(world: World, bodies: Sequence[bytes]) -> None:
-    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(STATUS_QUEUE, [Message(str(uuid4()), body) for body in bodies])
 
 

@@ -248,7 +248,7 @@ def open_own_gateway(
         async with AsyncExitStack() as stack:
             app = await stack.enter_async_context(open_app(settings))
             broker = await stack.enter_async_context(
-                open_broker(settings.broker_url, topology(), publish_limit=PATIENCE)
+                open_broker(settings.broker_url, topology(), publish_timeout=PATIENCE)
             )
             admin = await asyncpg.connect(database, server_settings={"search_path": "gateway"})
             stack.push_async_callback(admin.close)

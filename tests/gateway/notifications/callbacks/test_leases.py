@@ -60,7 +60,7 @@ async def test_gateway_killed_while_posting(
         base, headers = f"http://127.0.0.1:{settings.port}", {"Authorization": f"Bearer {key}"}
         async with (
             httpx.AsyncClient(base_url=base, headers=headers, timeout=TIMEOUT) as http,
-            open_broker(settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
+            open_broker(settings.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         ):
             caller = Caller(http, broker, new_body)
             await caller.add(hook)

@@ -97,7 +97,7 @@ async def installation(open_gateway, settings, admin, request):
     async with (
         open_gateway(cache_url=node.url) as gateway,
         open_schema(settings.database_url, "gateway", pool_size=2) as database,
-        open_broker(settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(settings.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         open_redis(node.url) as redis,
     ):
         await broker.depth(QUEUE)  # creates its table

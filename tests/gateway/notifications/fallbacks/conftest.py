@@ -117,6 +117,6 @@ async def fallbacks(
     """Push notifications with an email as fallback, at two gateways."""
     async with (
         taking(world.broker_url, "email.queue") as emails,
-        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker,
     ):
         yield Fallbacks(gateway, admin, broker, emails, new_body)

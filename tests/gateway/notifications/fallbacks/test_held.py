@@ -36,7 +36,7 @@ async def open_fallbacks(open_gateway, admin, world, new_body):
     """Opens the only gateway, so that a test decides whether any gateway has Redis."""
     async with (
         taking(world.broker_url, "email.queue") as emails,
-        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker,
     ):
 
         @asynccontextmanager

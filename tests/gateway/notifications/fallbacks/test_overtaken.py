@@ -28,7 +28,7 @@ async def fallbacks(open_gateway, admin, world, new_body, ledger) -> AsyncIterat
     del ledger  # marks the ledger as used by a worker
     async with (
         taking(world.broker_url, "email.queue") as emails,
-        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         open_gateway(background=True, cache_url=world.cache_url) as gateway,
     ):
         yield Fallbacks(gateway, admin, broker, emails, new_body)

@@ -189,7 +189,7 @@ async def caster(open_gateway: OpenGateway, world: World) -> AsyncIterator[Caste
     async with (
         open_redis(world.cache_url) as redis,
         open_ledger(redis),  # marks the ledger as used by a worker
-        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         open_gateway(background=True, cache_url=world.cache_url) as http,
     ):
         yield Caster(http, broker)

@@ -11,7 +11,7 @@ from tidings.kit.broker import open_broker
 @pytest.fixture(scope="module")
 async def caster(open_gateway, world):
     async with (
-        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker,
         open_gateway(background=True) as http,
     ):
         yield Caster(http, broker)

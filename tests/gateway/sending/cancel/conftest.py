@@ -114,5 +114,5 @@ async def own_valkey() -> AsyncIterator[ValkeyNode]:
 @pytest.fixture(scope="module")
 async def broker(world: World) -> AsyncIterator[Broker]:
     """The broker that gateway and workers share."""
-    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         yield broker

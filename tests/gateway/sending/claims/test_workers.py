@@ -126,7 +126,7 @@ async def shared(world, settings, tmp_path_factory):
         open_app(msgspec.structs.replace(settings, cache_url=valkey.url)) as app,
         serving(app, free_port()) as url,
         Gateway(app) as gateway,
-        open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker,
     ):
         email = EmailSettings(
             environment="development",

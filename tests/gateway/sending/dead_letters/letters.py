@@ -39,7 +39,7 @@ class Letters:
         """Send emails and turn each into a dead letter; returns them, oldest first."""
         before = len(await self.all())
         dying = [self._letter(one, reason, detail, changed) for one in await self._accepted(count)]
-        async with open_broker(self.world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+        async with open_broker(self.world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
             await broker.publish(FAILED_QUEUE, dying)
         found: list[dict[str, Any]] = []
 

@@ -31,7 +31,7 @@ async def report(letters: Letters, letter: dict[str, str], provider: str) -> Non
         provider=provider,
     )
     body = msgspec.json.encode(StatusReport(events=[event]))
-    async with open_broker(letters.world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(letters.world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(STATUS_QUEUE, [Message(str(uuid4()), body, {})])
 
 
@@ -120,7 +120,7 @@ async def test_reading_a_dead_letter(letters: Letters) -> None:
 async def test_foreign_message_is_listed(letters: Letters) -> None:
     """A message that is not from Tidings is listed with its body, and cannot be replayed."""
     text = f"who is {uuid4()}"
-    async with open_broker(letters.world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(letters.world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(FAILED_QUEUE, [Message(str(uuid4()), text.encode(), {"x-detail": text})])
     found: list[dict[str, str]] = []
 

@@ -37,7 +37,7 @@ async def accepted(gateway: httpx.AsyncClient, body: dict[str, Any]) -> Delivery
 async def give_up(world: World, message: DeliveryMessage, reason: Reason, times: int = 1) -> None:
     headers = {"x-reason": reason, "x-detail": "its consumers died", "x-queue": "email.queue"}
     letter = Message(str(message.notification_id), msgspec.json.encode(message), headers)
-    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(FAILED_QUEUE, [letter] * times)
 
 
@@ -83,7 +83,7 @@ async def test_foreign_message_is_stored(
     """A message that is not from Tidings is stored unchanged."""
     assert (await gateway.get("/health/live")).status_code == httpx.codes.OK
     body = f"who is {uuid4()}".encode()
-    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         await broker.publish(FAILED_QUEUE, [Message(str(uuid4()), body, {})])
 
     async def found() -> bool:

@@ -97,6 +97,6 @@ async def report_failed(world: World, notification_id: str) -> None:
         attempt=1,
         at=now(),
     )
-    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
+    async with open_broker(world.broker_url, topology(), publish_timeout=PATIENCE) as broker:
         body = msgspec.json.encode(StatusReport(events=[event]))
         await broker.publish(STATUS_QUEUE, [Message(str(uuid4()), body)])

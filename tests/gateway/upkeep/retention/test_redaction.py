@@ -195,7 +195,7 @@ async def test_late_report_after_redaction(opened: OpenGateway, stored: Stored, 
     event = StatusEvent(notification_id=old, status=Status.BOUNCED, at=now(), detail="no such user Gutenberg")
     async with (
         opened(background=True, redact_after_days=30),
-        open_broker(broker_url, topology(), publish_limit=PATIENCE) as broker,
+        open_broker(broker_url, topology(), publish_timeout=PATIENCE) as broker,
     ):
         await eventually(lambda: _nothing_secret(stored))
         body = msgspec.json.encode(StatusReport(events=[event]))

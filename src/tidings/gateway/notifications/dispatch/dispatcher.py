@@ -22,7 +22,7 @@ from tidings.gateway.notifications.dispatch.backlog import QueueBacklog, SourceB
 from tidings.gateway.notifications.dispatch.fallback_timing import FallbackTimer
 from tidings.gateway.notifications.dispatch.marks import QueuedStatusWriter
 from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
-from tidings.kit.broker import PUBLISH_LIMIT
+from tidings.kit.broker import PUBLISH_TIMEOUT
 from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
 from tidings.kit.errors import Unavailable
 from tidings.kit.formats.chunks import in_chunks
@@ -48,7 +48,7 @@ MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 LEASE = timedelta(seconds=30)
 MAX_SWEEP_PAUSE_SECONDS = 2.0
 TRY_AGAIN = timedelta(seconds=2)
-TO_PUBLISH = timedelta(seconds=PUBLISH_LIMIT)
+TO_PUBLISH = timedelta(seconds=PUBLISH_TIMEOUT)
 """A notification needs no lease if this much time is left before a sweeper finds it."""
 
 DISPATCHED = Counter("tidings_dispatched_total", "Messages confirmed by the broker", ["path"])

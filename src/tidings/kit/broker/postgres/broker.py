@@ -151,7 +151,7 @@ class PostgresBroker(Broker):
 
 
 @asynccontextmanager
-async def open_postgres(url: str, topology: BrokerTopology, publish_limit: float) -> AsyncIterator[Broker]:
+async def open_postgres(url: str, topology: BrokerTopology, publish_timeout: float) -> AsyncIterator[Broker]:
     """A broker at a `postgresql://` URL. Its role must own the schema `broker` or be able to create it.
 
     The first use connects.
@@ -160,11 +160,11 @@ async def open_postgres(url: str, topology: BrokerTopology, publish_limit: float
         url,
         min_size=0,
         max_size=_POOL_SIZE,
-        timeout=publish_limit * CONNECT_SHARE,
-        init=partial(prepare_connection, seconds=publish_limit),
+        timeout=publish_timeout * CONNECT_SHARE,
+        init=partial(prepare_connection, seconds=publish_timeout),
         server_settings={"application_name": "tidings-broker"},
     )
-    broker = PostgresBroker(url, topology, pool, publish_limit)
+    broker = PostgresBroker(url, topology, pool, publish_timeout)
     try:
         yield with_tracing(broker, "postgresql", {})
     finally:

@@ -83,10 +83,10 @@ class RabbitBroker(Broker):
 
 
 @asynccontextmanager
-async def open_rabbitmq(url: str, topology: BrokerTopology, publish_limit: float) -> AsyncIterator[Broker]:
+async def open_rabbitmq(url: str, topology: BrokerTopology, publish_timeout: float) -> AsyncIterator[Broker]:
     """A broker at an `amqp://` URL. The first use connects."""
     layout = Layout(topology)
-    broker = RabbitBroker(url, layout, Publisher(url, layout, publish_limit))
+    broker = RabbitBroker(url, layout, Publisher(url, layout, publish_timeout))
     routes = {queue: f"{route.exchange}:{route.routing_key}" for queue, route in layout.routes.items()}
     try:
         yield with_tracing(broker, "rabbitmq", routes)
