@@ -13,8 +13,12 @@ from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
-from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, HistoryEraser, receive_erasures
-from tidings.gateway.upkeep.retention.pending_erasures import release_erasures
+from tidings.gateway.upkeep.retention.erasures import (
+    NEXT_ERASURE,
+    HistoryEraser,
+    receive_erasures,
+    release_erasures,
+)
 from tidings.gateway.upkeep.retention.worker import RetentionWorker
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.jobs import Job, Wakeup

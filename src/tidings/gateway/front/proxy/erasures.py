@@ -1,7 +1,7 @@
 """The gateway's steps around `POST /v1/users/erase`, because the user service cannot see notifications.
 
-Only the user service erases. `upkeep/retention/erasures.py` later hears of every erasure, however it was
-requested. It ends the wait for `after`, and cancels and redacts the person's notifications.
+Only the user service erases. `upkeep/retention/erasures.py` then polls it for all erasures. That file
+ends the wait for `after`, and cancels and redacts the person's notifications.
 """
 
 from contextlib import suppress

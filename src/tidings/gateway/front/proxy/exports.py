@@ -26,6 +26,7 @@ from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.store import ScheduleStore
 from tidings.kit.errors import Unavailable
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.postgres.database import Database
 
 PAGE = 200
@@ -144,8 +145,8 @@ async def _stream_export_json(
         page = await anext(pages, [])
     yield b'],"contents":['
     separator = b""
-    for start in range(0, len(ids), CONTENTS_AT_ONCE):
-        if contents := await _read_contents(database, ids[start : start + CONTENTS_AT_ONCE]):
+    for some_ids in in_chunks(ids, CONTENTS_AT_ONCE):
+        if contents := await _read_contents(database, some_ids):
             yield separator + msgspec.json.encode(contents)[1:-1]
             separator = b","
     yield b"]}"

@@ -32,9 +32,11 @@ from tidings.gateway.sending.accept.recipients import PerUserSequencer
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.sending.removals.worker import RemovalCanceller
+from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.fair_queuing import URGENT, FairSemaphore, TrafficClass, current_traffic_class
 from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Unprocessable, invalid_field
+from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import normalize_id
 from tidings.kit.security.auth import Principal
 from tidings.kit.telemetry.logs import add_log_ids, log_ids
@@ -176,7 +178,7 @@ class RequestAcceptor:
         self._store = store
         self._dispatcher = dispatcher
         self._resolver = resolver
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         self.large_batch = FairSemaphore(1)
         """Held by the large batch that is being accepted, so that others wait and small requests do not."""
         self.new_quota = resolver.new_quota
@@ -252,9 +254,7 @@ class RequestAcceptor:
         return waited
 
     def _start_task(self, work: Coroutine[None, None, None]) -> None:
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.keep_until_done(asyncio.create_task(work))
 
     async def _finish_and_respond(self, submissions: Sequence[Submission], respond: Respond) -> None:
         try:
@@ -378,8 +378,8 @@ class RequestAcceptor:
     ) -> None:
         """Dispatch the committed notifications of a fan-out, and refund the others to the rate limits."""
         rows = committed.rows if committed else ()
-        for start in range(0, len(rows), ROWS_AT_ONCE):
-            self.dispatch_rows(rows[start : start + ROWS_AT_ONCE])
+        for chunk in in_chunks(rows, ROWS_AT_ONCE):
+            self.dispatch_rows(chunk)
             await asyncio.sleep(0)
         wanted = set(one.resolved.user_ids if one.resolved else ())
         reached = set(committed.user_ids if committed else ())

@@ -22,6 +22,7 @@ from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, RequestAcceptor, Submission
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
 from tidings.gateway.sending.accept.reading import BaseNotification
+from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.errors import ProblemError
 from tidings.kit.http.fast_path import FastPathRequest, FastPathResponse, fall_back, respond_to
@@ -50,7 +51,7 @@ class AcceptFastPath:
         self._authenticator = authenticator
         self._acceptor = acceptor
         self._limits = limits
-        self._admitting: set[asyncio.Task[None]] = set()
+        self._admitting = TaskSet()
         self._queue_of = lru_cache(MAX_QUEUES)(
             lambda *queue_key: Batcher(partial(self._accept_group, *queue_key), max_size=MAX_GROUP_SIZE)
         )
@@ -78,8 +79,7 @@ class AcceptFastPath:
             by_credential[_authorization_header(one)].append(one)
         for credential, group in by_credential.items():
             task = asyncio.create_task(self._enqueue_requests(credential, group))
-            self._admitting.add(task)
-            task.add_done_callback(self._admitting.discard)
+            self._admitting.keep_until_done(task)
 
     async def _enqueue_requests(self, credential: str, requests: Sequence[FastPathRequest]) -> None:
         """Authenticate a caller, and add its valid requests to the queues of their traffic classes.

@@ -10,11 +10,13 @@ import asyncpg
 import structlog
 from prometheus_client import Counter
 
+from tidings.client.http import ServiceHttp
 from tidings.client.internal.merges import MergeFeed
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.users import Erasure
+from tidings.contracts.users.erasures import PendingErasure
 from tidings.gateway.notifications.redaction import (
     ERASED,
     redact,
@@ -277,6 +279,7 @@ _UNSETTLED = """
 select exists (select from notifications where user_id = any($1::text[]) and status <> all($2::text[]))
     or exists (select from notifications where actor_id = any($1::text[]))
 """
+_UNFINISHED = "select id from notifications where id = any($1::uuid[]) and status <> all($2::text[])"
 _NOTE = """
 update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_at = $5 where user_id = $1
 """
@@ -301,3 +304,22 @@ async def receive_erasures(
     if page.has_pending and not page.erasures:
         await release_pending()
     return bool(page.erasures)
+
+
+async def release_erasures(database: Database, users: ServiceHttp) -> None:
+    """Let the user service complete each erasure whose last notifications (`after`) are finished.
+
+    That service stores the erasure and enforces its deadline, so the gateway keeps no state about it.
+    """
+    page = await _read_pending(users, after=UUID(int=0))
+    while page:
+        awaited = [one for erasure in page for one in erasure.notification_ids]
+        unfinished = {row["id"] for row in await database.fetch(_UNFINISHED, awaited, SETTLED)}
+        for erasure in page:
+            if unfinished.isdisjoint(erasure.notification_ids):
+                await users.call("POST", f"/erasures/pending/{erasure.id}/completion")
+        page = await _read_pending(users, after=page[-1].id)
+
+
+async def _read_pending(users: ServiceHttp, *, after: UUID) -> list[PendingErasure]:
+    return await users.read(list[PendingErasure], "/erasures/pending", params={"after": str(after)})
