@@ -1,4 +1,4 @@
-"""`tidings doctor`: reads the diagnosis from the gateway, or finds out why the gateway is not responding."""
+"""`tidings doctor`: prints the gateway's diagnosis, or finds out why the gateway is not responding."""
 
 import os
 from collections import Counter
@@ -28,7 +28,7 @@ _STYLES: dict[Severity, Style] = {
     Severity.WARNING: "yellow",
     Severity.ERROR: "red",
 }
-_CODES = {Severity.OK: 0, Severity.UNKNOWN: 0, Severity.WARNING: 1, Severity.ERROR: 2}
+_EXIT_CODES = {Severity.OK: 0, Severity.UNKNOWN: 0, Severity.WARNING: 1, Severity.ERROR: 2}
 _WIDTH = max(map(len, Severity))
 
 
@@ -55,7 +55,7 @@ async def doctor(*, as_json: bool, home: Path, url: str | None, api_key: str | N
         click.echo(f"Error: {error}", err=True)
         raise click.exceptions.Exit(COULD_NOT_CHECK) from None
     print_result(diagnosis, show_diagnosis, as_json=as_json)
-    raise click.exceptions.Exit(_exit_code(diagnosis))
+    raise click.exceptions.Exit(_EXIT_CODES[diagnosis.severity])
 
 
 async def _read_diagnosis(target: Target) -> Diagnosis:
@@ -101,10 +101,6 @@ async def _why_it_could_not_start() -> str | None:
 
 class _Cache(Settings, frozen=True, kw_only=True):
     cache_url: CacheUrl | None = None
-
-
-def _exit_code(diagnosis: Diagnosis) -> int:
-    return _CODES[diagnosis.severity]
 
 
 def show_diagnosis(diagnosis: Diagnosis) -> None:

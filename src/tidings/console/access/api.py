@@ -1,7 +1,6 @@
 """Pages that list, create, change and revoke API keys, and list and end sessions."""
 
 import asyncio
-from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Any, Final
 from uuid import UUID
@@ -19,14 +18,15 @@ from tidings.console.access.forms import (
     patch_in,
     without_use,
 )
+from tidings.console.access.work import describe_work
 from tidings.console.layout.choices import categories_of, senders_of
 from tidings.console.layout.forms import Form, is_outdated
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, optional, submit
-from tidings.console.layout.words import ROLES, SCOPES, plural
+from tidings.console.layout.words import ROLES, SCOPES
 from tidings.contracts.codes import Priority
-from tidings.contracts.keys import MAX_COUNTED_WORK, ApiKey, KeyRotation, KeyWork, OngoingWork
+from tidings.contracts.keys import ApiKey, KeyRotation
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Scope
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now, uuid_of
@@ -41,13 +41,6 @@ OVERLAPS: Final = {
 OUTDATED: Final = (
     "A colleague has changed this key meanwhile. The form now shows their version. Make your change again"
 )
-_WORK_KINDS: Final = {
-    "broadcasts": ("broadcast", "/broadcasts/"),
-    "schedules": ("schedule", "/schedules/"),
-    "notifications": ("waiting notification", "/notifications/"),
-    "replay_jobs": ("replay", "/dead-letters/replays/"),
-    "callback_endpoints": ("callback endpoint", "/callbacks/"),
-}
 
 routes = Routes("/access")
 
@@ -226,28 +219,6 @@ async def _render_key_page(
         fault=fault,
         last=last,
         stop_work=stop_work,
-        work=work and _describe_work(work),
+        work=work and describe_work(work),
         changes_live_data=changes_live_data(key),
     )
-
-
-@dataclass(frozen=True, slots=True)
-class WorkLine:
-    """One kind of work, such as "2 broadcasts", with the page of the newest one."""
-
-    words: str
-    count: int
-    newest: str
-
-
-def _describe_work(work: KeyWork) -> list[WorkLine]:
-    """A line for each kind of work that the key has."""
-    lines = []
-    for kind, (noun, page) in _WORK_KINDS.items():
-        ongoing: OngoingWork = getattr(work, kind)
-        if ongoing.count:
-            at_least = "At least " if ongoing.count == MAX_COUNTED_WORK else ""
-            lines.append(
-                WorkLine(at_least + plural(ongoing.count, noun), ongoing.count, f"{page}{ongoing.ids[0]}")
-            )
-    return lines

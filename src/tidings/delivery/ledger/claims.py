@@ -119,7 +119,7 @@ class SendClaim:
 
     @property
     def preferred_provider(self) -> str | None:
-        """The provider that may recognise an earlier unconfirmed send by its key. In a batch, it had none."""
+        """The provider of an earlier unconfirmed send, which may recognise its key. None after a batch."""
         return self._before.provider if self._before and not self._before.in_batch else None
 
     @property

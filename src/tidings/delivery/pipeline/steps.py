@@ -120,7 +120,8 @@ class Pipeline(Generic[Content, Target]):
         await self.receipts.remember_copies(message, prepared.contact.email)
         is_single = self.channel.name in prepared.outbound_messages
         waits = None if is_single else self.waits(message.notification_id, attempt)
-        outcomes = await _Sends(self, prepared, trace, history, waits, attempt, kind).send_to_targets()
+        sends = _Sends(self, prepared, trace, history, waits, attempt=attempt, kind=kind)
+        outcomes = await sends.send_to_targets()
         await self.channel.after_attempt(prepared.outbound_messages, outcomes)
         result = self._summarise_attempt(prepared, outcomes)
         if all(map(is_unsent, outcomes.values())):
@@ -226,7 +227,8 @@ class _Sends(Struct, Generic[Content, Target]):
             raise
         finally:
             limit.leave()
-        if isinstance(result, (Refused, Held)):  # The ledger already has the record of an accepted send.
+        # An accepted send is in the ledger already, and a stopped one has released its claim.
+        if isinstance(result, (Refused, Held)):
             result = await claim.finish_unaccepted(result)
         outcome = await self._decide_outcome(outbound, result, claim.policy)
         if is_unsent(outcome) and not claim.is_in_doubt:
@@ -262,7 +264,7 @@ class _Sends(Struct, Generic[Content, Target]):
             return Sent(result)
         if isinstance(result, Held):
             return as_parked_retry(result)
-        if not isinstance(result, Refused):
+        if not isinstance(result, Refused):  # The claim stopped the send, and has decided the outcome.
             return result
         if result.owner is ErrorOwner.RECIPIENT:
             try:

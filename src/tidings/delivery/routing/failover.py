@@ -1,7 +1,7 @@
 """Tries the providers for one message, in the order of its lane, and skips those that are unavailable.
 
 `send`                 orders the providers, and asks the channel's pacer
-`_send_or_hold`        each round: between two, it waits briefly for a provider to become available
+`_send_or_hold`        repeats the round of providers, and waits briefly between rounds
 `_try_each_provider`   each provider: fails over, if that is safe
 `_try_provider`        waits for the bulkhead, the circuit breaker and the budget
 `_call_with_permit`    repeats a request whose response was lost, and reports to the circuit breaker

@@ -2,6 +2,7 @@
 
 A task handles the errors that it expects, such as outages. After any other error, its state is unknown, and a
 process without it would look healthy. For work that can simply run again, use a `Job`.
+Short-lived tasks only need a `TaskSet`.
 """
 
 import asyncio

@@ -35,12 +35,17 @@ def route_as_parameter(scope: Scope, prefix: str) -> None:
     scope["raw_path"] = scope["raw_path"].replace(prefix.encode(), quote(prefix + _PARAMETER).encode(), 1)
 
 
+def restore_parameter(value: str) -> str:
+    """A decoded segment of a path, as its handler gets it."""
+    return value.translate(_RESTORED)
+
+
 def restore_slashes(scope: Scope) -> None:
     """After routing, restore the slashes in the path's parameters."""
     if _SLASH in scope["path"] or _PARAMETER in scope["path"]:
         scope["path"] = scope["path"].translate(_RESTORED)
         routed: dict[str, Any] = scope["path_params"]  # a parameter for the rest of a path is not a str
         scope["path_params"] = {
-            name: value.translate(_RESTORED) if isinstance(value, str) else value
+            name: restore_parameter(value) if isinstance(value, str) else value
             for name, value in routed.items()
         }

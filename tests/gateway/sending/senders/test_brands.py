@@ -304,6 +304,8 @@ async def test_smtp_defaults_of_a_key(brands: Brands) -> None:
     assert result(foreign) == NOT_ALLOWED
 
     in_use = await brands.admin.delete("/v1/categories/alerts")
+    # The services drop this code point from the parameters of a path.
+    assert result(await brands.admin.delete("/v1/categories/alerts%EF%B7%91")) == (409, "category_in_use")
     await brands.admin.delete(f"/v1/api-keys/{made.json()['id']}")
     deleted = await brands.admin.delete("/v1/categories/alerts")
     assert (result(in_use), "grafana" in in_use.json()["detail"]) == ((409, "category_in_use"), True)

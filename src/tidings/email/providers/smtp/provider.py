@@ -47,7 +47,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         self._paths = resources.return_path
         self._check: asyncio.Task[SmtpError | None] | None = None
         self._rejected_until = 0.0
-        self._send_loops = TaskSet()
+        self._send_tasks = TaskSet()
         self._pool = SmtpPool(
             name,
             replace(server_of(name, config), ehlo_name=resources.ehlo_name),
@@ -164,7 +164,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
 
     def _start_send_loop(self, first: QueuedEmail) -> None:
         send_loop = SendLoop(self._pool, first, self._config.data_seconds)
-        self._send_loops.keep_until_done(send_loop.task)
+        self._send_tasks.keep_until_done(send_loop.task)
 
     def _withdraw_email(self, email: QueuedEmail) -> None:
         """End an email without a response, unless it has one."""

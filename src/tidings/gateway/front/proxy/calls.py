@@ -10,6 +10,7 @@ from urllib.parse import unquote
 from litestar.response.base import ASGIResponse
 
 from tidings.contracts.scopes import Scope
+from tidings.kit.http.slashes import restore_parameter
 from tidings.kit.security.auth import Principal
 
 Body = TypeVar("Body")
@@ -50,7 +51,7 @@ class Route(Generic[Body]):
         found = self._pattern.fullmatch(path) if method == self.method else None
         if found is None:
             return None
-        return {name: unquote(value) for name, value in found.groupdict().items()}
+        return {name: restore_parameter(unquote(value)) for name, value in found.groupdict().items()}
 
     @cached_property
     def _pattern(self) -> re.Pattern[str]:

@@ -1,6 +1,6 @@
 """The table of all forwarded routes in which the gateway has a step of its own.
 
-Requests for other routes only pass through. `services.py` runs the steps.
+Requests for other routes only pass through. `services.py` chooses the service, and runs the steps.
 """
 
 from typing import Any
@@ -43,7 +43,7 @@ def build_route_table(
             after=erasures.warn_of_stopped,
         ),
         Route("GET", "/users/{user_id}/export", after=exports.complete),
-        # Writes that may merge users
+        # Writes that may merge one user. The merges of `/users/confirm` arrive with the next poll.
         Route("POST", "/users", after=user_ids.follow_possible_merge),
         Route("POST", "/users/identify", after=user_ids.follow_possible_merge),
         Route("PUT", "/users/external/{external_id}", after=user_ids.follow_possible_merge),

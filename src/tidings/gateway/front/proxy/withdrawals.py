@@ -25,7 +25,10 @@ REASON: Final = "The message in the inbox was withdrawn"
 
 @dataclass(frozen=True, slots=True)
 class Withdrawals:
-    """Its steps raise `Unavailable` if PostgreSQL or Redis is down, so notifications may still be sent."""
+    """Cancels the notifications of withdrawn messages and removed followers.
+
+    If PostgreSQL or Redis is down, the steps raise `Unavailable`, because those may still be sent.
+    """
 
     notifications: SearchStore
     canceller: Canceller

@@ -20,7 +20,7 @@ _NOT_STORED: Final = (
 
 
 def unstated_address_warnings(recipients: Sequence[ResolvedRecipient]) -> Iterator[RequestWarning]:
-    """One warning for addresses without `confirmed` that take over a guest, and one for unstored ones."""
+    """Warn of addresses without `confirmed`: one if they take over a guest, one if they are not stored."""
     if taking := [one for one in recipients if one.named.takes_over_guest]:
         yield RequestWarning(
             code="guest_taken_over", field=_path_of_first(taking), message=_TAKEOVER + _describe_count(taking)

@@ -15,15 +15,11 @@ from tidings.contracts.secrets import CONTENT, VARIABLES
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
 from tidings.gateway.sending.accept.content_checks import CheckedContent
-from tidings.gateway.sending.accept.email_options import (
-    email_parts_for_channel,
-)
+from tidings.gateway.sending.accept.email_options import email_parts_for_channel
 from tidings.gateway.sending.accept.ids import new_ids
 from tidings.gateway.sending.accept.inline_content import content_for
 from tidings.gateway.sending.accept.recipients import EventParticipants
-from tidings.gateway.sending.accept.timing import (
-    with_template_expiry,
-)
+from tidings.gateway.sending.accept.timing import with_template_expiry
 from tidings.gateway.sending.digests.holding import DigestPolicy
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal

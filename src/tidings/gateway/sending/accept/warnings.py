@@ -27,9 +27,7 @@ from tidings.gateway.sending.accept.rows import Addressing
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.sensitive_content import sensitive_content_warnings
 from tidings.gateway.sending.accept.template_warnings import example_brand_warnings, warn_of_misleading_times
-from tidings.gateway.sending.accept.timing import (
-    late_fallback_warnings,
-)
+from tidings.gateway.sending.accept.timing import late_fallback_warnings
 from tidings.gateway.sending.digests.holding import has_only_sender
 from tidings.gateway.sending.time_zones import LOCAL_TIME_IN_UTC
 from tidings.kit.security.auth import Principal

@@ -45,7 +45,7 @@ _PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){_LINK.p
 _COMMENT: Final = re.compile(r"<!--.*?(?:-->|\Z)", re.DOTALL)
 _NULLABLE: Final = {"name", "locale", "external_id"}
 """Details that are null, and not missing, for users without them."""
-MAX_NAMED: Final = 20
+MAX_NAMED_VARIABLES: Final = 20
 _NOTHING: Final = r"""(?:""|''|\[\]|\{\}|\)|[nN]one\b)"""
 _WRITTEN_DEFAULT: Final = re.compile(
     rf"""(?:\|\s*+(?:default|d)\s*+\(|\b(?:or|else)\s++(?=["']))\s*+(?!{_NOTHING})"""
@@ -344,8 +344,8 @@ def _unset_variable_warnings(
     if any(map(uses_partials, sources)):
         sources += template.partials.values()
     if names := sorted(unset - _with_written_default(sources)):
-        listed = ", ".join(f"`{name}`" for name in names[:MAX_NAMED])
-        more = f" and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else ""
+        listed = ", ".join(f"`{name}`" for name in names[:MAX_NAMED_VARIABLES])
+        more = f" and {len(names) - MAX_NAMED_VARIABLES} more" if len(names) > MAX_NAMED_VARIABLES else ""
         message = (
             f"There is no value for {listed}{more}, so recipients see nothing there. Give a value for all "
             "recipients, or change the template: a recipient's own details are in `person`, such as "
