@@ -19,6 +19,20 @@ NAMES = {str(channel): channel for channel in Channel} | {
 WIDELY_NAMED = {Channel.EMAIL, Channel.PUSH, Channel.INBOX, Channel.SMS}
 MAX_FILES = 10
 """How many shared files may name any other channel or its kind of address."""
+SQL_WITH_EACH_KIND = [
+    PACKAGE / "users" / name
+    for name in (
+        "opt_outs/lookup.py",
+        "opt_outs/store.py",
+        "opt_outs/separate_guests.py",
+        "opt_outs/from_suppressions.py",
+        "people/identities.py",
+        "older_calls/pairs.py",
+        "older_calls/placeholders.py",
+        "pending_erasures.py",
+    )
+]
+"""The files whose SQL names each kind of address, so that a reviewer can read it whole."""
 
 
 @pytest.mark.parametrize("service", SERVICES)
@@ -69,9 +83,16 @@ def test_few_files_name_a_channel(channel: Channel) -> None:
         *(path for suffix in ("html", "js", "sql", "toml") for path in PACKAGE.rglob(f"*.{suffix}")),
     ]
     shared = [path for path in files if not str(path.relative_to(PACKAGE)).startswith(own)]
+    shared = [path for path in shared if path not in SQL_WITH_EACH_KIND]
     mention = re.compile("|".join(name for name in NAMES if NAMES[name] is channel), re.IGNORECASE)
     found = sorted(shown(path) for path in shared if mention.search(code_of(path)))
     assert len(found) <= MAX_FILES, "\n".join(found)
+
+
+@pytest.mark.parametrize("path", SQL_WITH_EACH_KIND, ids=shown)
+def test_sql_of_consent_names_each_kind_of_address(path: Path) -> None:
+    """A new kind of address must be added to these statements, or its opt-outs would not hold."""
+    assert [kind.name for kind in SINGLE_KINDS if not re.search(rf"\b{kind.name}\b", code_of(path))] == []
 
 
 def test_planner_settings_are_in_one_file() -> None:

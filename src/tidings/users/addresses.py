@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from operator import attrgetter
 from typing import Any, Final, get_args, get_type_hints
 
-from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS, SINGLE_KINDS
+from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import NewPushToken, NewUser
 
@@ -45,27 +45,9 @@ def is_device(digests: str) -> str:
     return f"provider in ({providers}) and token_sha256 = any({digests})"
 
 
-def confirmed_at(kind: AddressKind, row: str = "") -> str:
-    """When the account in `row`, or the one being read, confirmed its address; null if it has not."""
-    confirmations, key = _confirmation_columns(kind, row)
-    return f"({confirmations} ->> {key})::timestamptz"
-
-
-def is_unconfirmed(kind: AddressKind, row: str = "") -> str:
-    """The condition that the user in `row` has an address that may be a stranger's. It is never null."""
-    confirmations, key = _confirmation_columns(kind, row)
-    return f"coalesce(not {confirmations} ? {key}, false)"
-
-
-def is_unstated(kind: AddressKind, row: str = "") -> str:
-    """The condition that no caller has said whether the address is confirmed, as for every guest."""
-    confirmations, key = _confirmation_columns(kind, row)
-    return f"({confirmations} is null or {confirmations} -> {key} is not distinct from 'null')"
-
-
-def _confirmation_columns(kind: AddressKind, row: str) -> tuple[str, str]:
-    prefix = f"{row}." if row else ""
-    return f"{prefix}confirmations", compared(kind, prefix + kind.name)
+def confirmed_at(kind: AddressKind, row: str) -> str:
+    """When the account in `row` confirmed its address; null if it has not."""
+    return f"({row}.confirmations ->> {compared(kind, f'{row}.{kind.name}')})::timestamptz"
 
 
 def confirmed_in(stored: Mapping[str, Any]) -> dict[str, bool]:
@@ -76,17 +58,6 @@ def confirmed_in(stored: Mapping[str, Any]) -> dict[str, bool]:
     addresses = {name: stored[name].lower() for name in SINGLE_FIELDS if stored[name]}
     unstated = {address for address, moment in times.items() if moment is None}
     return {name: address in times for name, address in addresses.items() if address not in unstated}
-
-
-def is_meant(kind: AddressKind, given: str) -> str:
-    """The condition that the address in the row `given` can mean the user who is being read.
-
-    A user only gets an external id, or an address of an earlier kind, from a request if they have none.
-    """
-    earlier = ("external_id", *SINGLE_FIELDS[: SINGLE_KINDS.index(kind)])
-    free = " and ".join(f"({given}.{name} is null or {name} is null)" for name in earlier)
-    has_address = is_address(kind, f"{given}.{kind.name}")
-    return f"{has_address} and erased_at is null and {free} and not {is_unconfirmed(kind)}"
 
 
 def given_rows(types: Mapping[str, str]) -> str:

@@ -5,21 +5,20 @@ from uuid import UUID
 
 from tidings.kit.postgres.database import Connection
 from tidings.users.addresses import address_columns
-from tidings.users.opt_outs.rules import DIGEST
 
 _REMEMBER = f"""
     insert into erased_addresses
-    select {DIGEST.format(pads="$2::bytea", address="address")}
+    select address_digest(address, $2)
     from users, unnest(array[{address_columns("users")}] || former_addresses) as address
     where id = any($1) and address is not null order by 1
     on conflict do nothing
 """  # noqa: S608 - constants of ours
-_FIND = f"""
+_FIND = """
     select address from unnest($1::text[]) as address, unnest($2::bytea[]) as pads
     where exists (select from erased_addresses) and exists (
-        select from erased_addresses where digest = {DIGEST.format(pads="pads", address="address")} offset 0
+        select from erased_addresses where digest = address_digest(address, pads) offset 0
     )
-"""  # noqa: S608 - the same
+"""
 
 
 async def remember_erased_addresses(

@@ -3,20 +3,18 @@
 from collections.abc import Sequence
 from uuid import UUID
 
-from tidings.contracts.channels import SINGLE_KINDS
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import compared
 
 
 def last_notifications(row: str = "users") -> str:
     """SQL for the only notifications that the user in a row can still get; null if no erasure waits."""
-    addresses = ", ".join(compared(kind, f"{row}.{kind.name}") for kind in SINGLE_KINDS)
     return f"""coalesce(
         (select notification_ids from pending_erasures pending where pending.user_id = {row}.id),
         (
             select notification_ids from pending_erasures pending
-            where {row}.external_id is null and pending.address = any(array[{addresses}]) limit 1
+            where {row}.external_id is null and pending.address = any(array[lower({row}.email), {row}.phone])
+            limit 1
         )
     )"""  # noqa: S608 - callers pass constants
 

@@ -539,6 +539,30 @@ CREATE CONSTRAINT TRIGGER note_move AFTER UPDATE OF time_zone ON users DEFERRABL
 CREATE TRIGGER note_set_at BEFORE UPDATE ON users FOR EACH ROW EXECUTE FUNCTION note_set_at();
 
 
+CREATE FUNCTION address_digest(address text, pads bytea) RETURNS bytea
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    select sha256(substr(pads, 65) || sha256(substr(pads, 1, 64) || convert_to(lower(address collate "C"), 'UTF8')))
+$$;
+
+
+CREATE FUNCTION address_kind_of(channel text) RETURNS text
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    AS $$
+    select case channel when 'email' then 'email' when 'sms' then 'phone' end
+$$;
+
+
+CREATE FUNCTION addresses_of(email text, phone text, confirmations jsonb) RETURNS TABLE(kind text, address
+        text, key text, is_unconfirmed boolean)
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    AS $$
+    select 'email', email, lower(email), is_unconfirmed(confirmations, lower(email))
+    union all
+    select 'phone', phone, phone, is_unconfirmed(confirmations, phone)
+$$;
+
+
 CREATE FUNCTION boolean_in(value jsonb, reading jsonb) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     AS $$
@@ -793,6 +817,20 @@ CREATE FUNCTION has_value(value jsonb, reading jsonb) RETURNS boolean
 $$;
 
 
+CREATE FUNCTION is_unconfirmed(confirmations jsonb, key text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    AS $$
+    select coalesce(not confirmations ? key, false)
+$$;
+
+
+CREATE FUNCTION is_unstated(confirmations jsonb, key text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    AS $$
+    select confirmations is null or confirmations -> key is not distinct from 'null'
+$$;
+
+
 CREATE FUNCTION keep_frequencies() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'users'
@@ -1023,6 +1061,19 @@ end
 $$;
 
 
+CREATE FUNCTION subjects_of(id uuid, email text, phone text, confirmations jsonb, keys bytea[]) RETURNS
+        TABLE(subject bytea, kind text, is_unconfirmed boolean)
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    select uuid_send(id), 'user', false
+    union all
+    select address_digest(address, pads), kind, is_unconfirmed
+    from addresses_of(email, phone, confirmations), unnest(keys) as pads where address is not null
+    union all
+    select token_sha256, 'device', false from push_tokens where user_id = subjects_of.id
+$$;
+
+
 CREATE FUNCTION time_in(value jsonb, reading jsonb) RETURNS timestamp without time zone
     LANGUAGE plpgsql IMMUTABLE
     AS $_$
@@ -1054,4 +1105,37 @@ CREATE FUNCTION token_digest(token text) RETURNS bytea
     LANGUAGE sql IMMUTABLE
     AS $$
     select sha256(convert_to(token, 'UTF8'))
+$$;
+
+
+CREATE FUNCTION users_at(kind text, address text) RETURNS TABLE(id uuid, external_id text, preferences jsonb,
+        is_unconfirmed boolean)
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    (
+        select id, external_id, preferences, is_unconfirmed(confirmations, lower(email)) from users
+        where kind = 'email' and lower(email) = lower(address) and erased_at is null order by created_at desc, id desc
+    ) union all (
+        select id, external_id, preferences, is_unconfirmed(confirmations, phone) from users
+        where kind = 'phone' and phone = address and erased_at is null order by created_at desc, id desc
+    )
+$$;
+
+
+CREATE FUNCTION users_meant_by_email(given_external_id text, given_email text) RETURNS SETOF users
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    select * from users
+    where lower(email) = lower(given_email) and erased_at is null and not is_unconfirmed(confirmations, lower(email))
+        and (given_external_id is null or external_id is null)
+$$;
+
+
+CREATE FUNCTION users_meant_by_phone(given_external_id text, given_email text, given_phone text) RETURNS SETOF
+        users
+    LANGUAGE sql STABLE PARALLEL SAFE
+    AS $$
+    select * from users
+    where phone = given_phone and erased_at is null and not is_unconfirmed(confirmations, phone)
+        and (given_external_id is null or external_id is null) and (given_email is null or email is null)
 $$;

@@ -15,8 +15,9 @@ from tidings.kit.postgres.database import Connection, Database
 from tidings.users.addresses import is_address
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.older_calls.placeholders import end_placeholders
-from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
-from tidings.users.opt_outs.store import OPT_OUTS_FOR_DELIVERY, OptOuts
+from tidings.users.opt_outs.lookup import OPT_OUTS_FOR_DELIVERY, with_opt_outs
+from tidings.users.opt_outs.rules import chosen, off_at_addresses
+from tidings.users.opt_outs.store import OptOuts
 from tidings.users.pending_erasures import last_notifications
 from tidings.users.people.destinations import SEALED_AS_JSON
 from tidings.users.people.last_use import IS_USE_DUE, note_uses

@@ -10,11 +10,11 @@ from tidings.contracts.users.imports import Adjustment
 from tidings.kit.postgres.database import Connection
 from tidings.users.imports.batches import note
 from tidings.users.imports.rows import Row
-from tidings.users.opt_outs.rules import Choice, with_opt_outs
-from tidings.users.opt_outs.store import REFUSED
+from tidings.users.opt_outs.lookup import OPT_OUTS_OF_USER, with_opt_outs
+from tidings.users.opt_outs.rules import Choice
 
 _SUBSCRIBERS = f"""
-    select id, preferences, {REFUSED % "$2"} as refused,
+    select id, preferences, {OPT_OUTS_OF_USER} as refused,
         array(select id from categories where not required order by id) as optional
     from users
     where id = any($1) and erased_at is null

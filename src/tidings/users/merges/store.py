@@ -7,13 +7,12 @@ from uuid import UUID
 
 from asyncpg import Record
 
-from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.users.destinations import MAX_DESTINATIONS
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.errors import Gone
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import address_columns, is_unconfirmed
+from tidings.users.addresses import address_columns
 from tidings.users.locks import IN_ORDER, lock_users
 from tidings.users.merges.rules import COMBINED_COLUMNS, Row, combine_users, discarded_details, own_addresses
 from tidings.users.older_calls.pairs import PAIRED
@@ -69,7 +68,7 @@ _CLAIM_REPLIES = f"""
     update replies set user_id = into_id from {_PAIRS} join users on users.id = from_id
     where replies.phone = users.phone and user_id is null and sharer_ids is null
         and coalesce(unconfirmed_ids <@ array[from_id, into_id], true)
-        and not {is_unconfirmed(PHONE_NUMBER, "users")}
+        and not is_unconfirmed(users.confirmations, users.phone)
 """
 _DROP_DESTINATIONS = f"""
     with owned as (
@@ -144,11 +143,6 @@ _COPY_MUTES = """
 
 _KEPT_COLUMNS: Final = {"id", "external_id", "merged_into", "created_at", "erased_at", "taken_over_at"}
 """All other columns of a merged row get their defaults."""
-_EMPTY_MERGED = f"""
-    update users set merged_into = into_id, erased_at = now(), {{defaults}},
-        external_id = case when id <> all($3::uuid[]) then external_id end
-    from {_PAIRS} where id = from_id
-"""
 _ASSIGNMENTS = ", ".join(f"{name} = ${number}" for number, name in enumerate(COMBINED_COLUMNS, start=2))
 _UPDATE_REMAINING = f"update users set {_ASSIGNMENTS}, updated_at = now() where id = $1"
 # An address that gives way is a former address of the remaining user.
@@ -287,7 +281,12 @@ async def _update_users(
     """Empty the merged rows, which frees an external id that moves, and then store the remaining rows."""
     remaining = [plan.rows[one] for one in set(into_ids)]
     emptied = sorted(remaining[0].keys() - _KEPT_COLUMNS - {"asked_id"})
-    statement = _EMPTY_MERGED.format(defaults=", ".join(f"{name} = default" for name in emptied))
+    defaults = ", ".join(f"{name} = default" for name in emptied)
+    statement = f"""
+        update users set merged_into = into_id, erased_at = now(), {defaults},
+            external_id = case when id <> all($3::uuid[]) then external_id end
+        from {_PAIRS} where id = from_id
+    """
     await connection.execute(statement, from_ids, into_ids, plan.gave_external_id)
     values = [[row[name] for name in ("id", *COMBINED_COLUMNS)] for row in remaining]
     await connection.executemany(_UPDATE_REMAINING, values)

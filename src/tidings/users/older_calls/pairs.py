@@ -7,47 +7,54 @@ said whether the address is confirmed. Related users are less certain, so they a
 from typing import Final
 from uuid import UUID
 
-from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import address_columns, is_address, is_meant, is_unstated
 
-# The limit keeps look-ups fast if thousands of users share an address.
-_OTHERS = " union all ".join(
-    f"""
-    select id from (
-        select * from users other
-        where users.{kind.name} is not null and {is_address(kind, f"users.{kind.name}")} and erased_at is null
-            and {is_unstated(kind, "users")}
-        order by created_at, id limit 100
-    ) as other
-    where {is_meant(kind, "users")} and (external_id is null) <> (users.external_id is null)
-        and {is_unstated(kind)}
-    """  # noqa: S608 - constants of ours
-    for kind in SINGLE_KINDS
-)
-PAIRED: Final = f"array({_OTHERS})"
+# Two email addresses mean two people, even with one phone number.
+# The limits keep look-ups fast if thousands of users share an address.
+PAIRED: Final = """
+    array(
+        select id from (
+            select * from users other
+            where users.email is not null and is_unstated(users.confirmations, lower(users.email))
+                and lower(email) = lower(users.email) and erased_at is null
+            order by created_at, id limit 100
+        ) as other
+        where (external_id is null) <> (users.external_id is null)
+            and is_unstated(confirmations, lower(email))
+        union all
+        select id from (
+            select * from users other
+            where users.phone is not null and is_unstated(users.confirmations, users.phone)
+                and phone = users.phone and erased_at is null
+            order by created_at, id limit 100
+        ) as other
+        where (external_id is null) <> (users.external_id is null)
+            and is_unstated(confirmations, phone) and (email is null or users.email is null)
+    )
+"""
 """The ids of the users who form a pair with the user in a row of `users`."""
 
 # Users without an external id at the present and former addresses, unless another id has that address.
-_UNCLAIMED = " union ".join(
-    f"""
-    select other.id
-    from unnest(users.former_addresses || array[{address_columns("users")}]) as address, lateral (
-        select * from users other where {is_address(kind, "address")} and erased_at is null
-        order by created_at, id limit 100
-    ) as other
-    where {" and ".join(f"{name} is null" for name in ("external_id", *SINGLE_FIELDS[:place]))}
-        and not exists (
-            select from users owner
-            where {is_address(kind, "address")} and erased_at is null and external_id <> users.external_id
-        )
-    """  # noqa: S608 - the same
-    for place, kind in enumerate(SINGLE_KINDS)
-)
 _RELATED = f"""
-    select array({_UNCLAIMED} except select unnest(users.id || {PAIRED}) order by 1) from users
-    where id = $1 and confirmations is null
-"""  # noqa: S608 - the same
+    select array(
+        select other.id from unnest(users.former_addresses || users.email) as address, lateral (
+            select * from users other where lower(email) = lower(address) and erased_at is null
+            order by created_at, id limit 100
+        ) as other
+        where external_id is null
+            and not exists (select from users_at('email', address) where external_id <> users.external_id)
+        union
+        select other.id from unnest(users.former_addresses || users.phone) as address, lateral (
+            select * from users other where phone = address and erased_at is null
+            order by created_at, id limit 100
+        ) as other
+        where external_id is null and email is null
+            and not exists (select from users_at('phone', address) where external_id <> users.external_id)
+        except select unnest(users.id || {PAIRED})
+        order by 1
+    )
+    from users where id = $1 and confirmations is null
+"""  # noqa: S608 - a constant of ours
 
 
 async def paired_with(connection: Connection, user_id: UUID) -> list[UUID]:

@@ -8,10 +8,9 @@ all others. A request with `confirmed` takes over no user, so its placeholder be
 from collections.abc import Collection, Iterable
 from uuid import UUID
 
-from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import NAMING_TYPES, given_rows, is_meant, naming_columns
+from tidings.users.addresses import naming_columns
 
 _ADD = "insert into placeholders select unnest($1::uuid[])"
 _AMONG = "select user_id from placeholders where user_id = any($1::uuid[])"
@@ -20,12 +19,11 @@ _KEEP = f"delete from placeholders where user_id = any(array({_AMONG} order by u
 _ANY_NAMED = """
     select true from users join placeholders on user_id = users.id where external_id = any($1::text[])
 """
-_MEANS_ANOTHER = " or ".join(
-    f"exists (select from users where {is_meant(kind, 'named')})" for kind in SINGLE_KINDS
-)
-_SETTLE = f"""
+_SETTLE = """
     with named as materialized (
-        select user_id, given.* from {given_rows(NAMING_TYPES | {"is_stated": "bool"})}
+        select user_id, given.*
+        from unnest($1::text[], $2::text[], $3::text[], $4::bool[])
+            as given (external_id, email, phone, is_stated)
         join users using (external_id) join placeholders on user_id = users.id
         order by user_id for update of placeholders
     ), used as (
@@ -35,8 +33,11 @@ _SETTLE = f"""
     where users.id = named.user_id and updated_at = created_at
         and not exists (select from push_tokens where user_id = users.id)
         and not exists (select from audience_members where user_id = users.id)
-        and not named.is_stated and ({_MEANS_ANOTHER})
-"""  # noqa: S608 - the same
+        and not named.is_stated and (
+            exists (select from users_meant_by_email(named.external_id, named.email))
+            or exists (select from users_meant_by_phone(named.external_id, named.email, named.phone))
+        )
+"""
 
 
 async def add_placeholders(connection: Connection, user_ids: Collection[UUID]) -> None:

@@ -1,1 +1,1 @@
-"""Opt-outs that recipients chose themselves, stored for the user and for the address."""
+"""Opt-outs that recipients chose themselves. `lookup.py` explains which of them stop a notification."""

@@ -7,42 +7,43 @@ from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from uuid import UUID
 
-from tidings.contracts.channels import SINGLE_KINDS, channels_with
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.users import SuppressionReason
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
-from tidings.users.addresses import compared, confirmed_at, is_address
 
 _CHOICES = (SuppressionReason.COMPLAINT, SuppressionReason.UNSUBSCRIBE, SuppressionReason.STOPPED)
-_KIND_BY_CHANNEL = {channel: kind for kind in SINGLE_KINDS for channel in channels_with(kind)}
+_CHANNELS = tuple(channel for channel, one in CHANNELS.items() if one.single_kind)
 
 # At an address that is not confirmed, the entry may come from a stranger who got the messages by mistake.
-_SUPPRESSED_BY_CHOICE = " union all ".join(
-    f"""
-    select id, '{channel}', {compared(kind, kind.name)} from users
-    where id = any($1) and {confirmed_at(kind)} is not null and exists (
+_SUPPRESSED_BY_CHOICE = """
+    select id, 'email', lower(email) from users
+    where id = any($1) and confirmations ->> lower(email) is not null and exists (
         select from (
-            select reason, expires_at from {kind.suppression_table}
-            where {is_address(kind, f"users.{kind.name}")} offset 0
+            select reason, expires_at from suppressions where lower(email) = lower(users.email) offset 0
         ) as entries
         where reason = any($2) and (expires_at is null or expires_at > $3)
     )
-    """  # noqa: S608 - constants of ours
-    for channel, kind in _KIND_BY_CHANNEL.items()
-)
-_HAS_MOVED = " or ".join(
-    f"(channel = '{channel}' and {compared(kind, f'users.{kind.name}')} is distinct from address)"
-    for channel, kind in _KIND_BY_CHANNEL.items()
-)
-_OPT_OUT_IF_MOVED = f"""
+    union all
+    select id, 'phone', phone from users
+    where id = any($1) and confirmations ->> phone is not null and exists (
+        select from (
+            select reason, expires_at from suppressed_phones where phone = users.phone offset 0
+        ) as entries
+        where reason = any($2) and (expires_at is null or expires_at > $3)
+    )
+"""
+_OPT_OUT_IF_MOVED = """
     insert into opt_outs (subject, channel, category)
     select distinct uuid_send(users.id), channel, ''
-    from unnest($1::uuid[], $2::text[], $3::text[]) as earlier (user_id, channel, address)
+    from unnest($1::uuid[], $2::text[], $3::text[]) as earlier (user_id, kind, key)
         join users on users.id = (select coalesce(merged_into, id) from users where id = user_id)
-    where {_HAS_MOVED}
+        join addresses_of(email, phone, confirmations) as present using (kind)
+        join unnest($4::text[]) as channel on address_kind_of(channel) = kind
+    where present.key is distinct from earlier.key
     order by 1, 2
     on conflict do nothing
-"""  # noqa: S608 - the same
+"""
 
 
 @asynccontextmanager
@@ -51,4 +52,4 @@ async def converting_suppressions(connection: Connection, user_ids: Collection[U
     rows = await connection.fetch(_SUPPRESSED_BY_CHOICE, list(user_ids), _CHOICES, now()) if user_ids else []
     yield
     if rows:
-        await connection.execute(_OPT_OUT_IF_MOVED, *zip(*rows, strict=True))
+        await connection.execute(_OPT_OUT_IF_MOVED, *zip(*rows, strict=True), _CHANNELS)

@@ -1,10 +1,6 @@
-"""Opt-outs: their effect on the preferences that callers see, and the keys of their digests."""
+"""Switches in preferences, which opt-outs and opt-ins turn, and the keys for the digests of addresses."""
 
-from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from datetime import datetime
-from hashlib import sha256
-from typing import Any
+from collections.abc import Collection, Iterable
 
 import msgspec
 from cryptography.hazmat.primitives.hashes import SHA256
@@ -12,14 +8,11 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.decoding import convert
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import (
     ChannelChoicePatch,
-    OptOut,
     Preferences,
     PreferencesPatch,
-    PushToken,
     StoredChoice,
 )
 from tidings.kit.errors import Forbidden
@@ -27,16 +20,6 @@ from tidings.kit.security.auth import Principal
 
 BLOCK_BYTES = 64
 """The block size of SHA-256, to which HMAC pads its key (RFC 2104)."""
-
-DIGEST = """
-    sha256(substr({pads}, 65)
-        || sha256(substr({pads}, 1, 64) || convert_to(lower({address} collate "C"), 'UTF8')))
-"""
-"""HMAC-SHA256 of an address, calculated in PostgreSQL, so that a look-up of contacts stays one statement.
-
-Only ASCII letters are converted to lower case, because `lower` treats others according to the database's
-locale.
-"""
 
 
 class Choice(msgspec.Struct, frozen=True, kw_only=True):
@@ -54,13 +37,6 @@ class Choice(msgspec.Struct, frozen=True, kw_only=True):
     def switch(self) -> tuple[Channel, str | None]:
         """The channel and the category."""
         return self.channel, self.category
-
-
-class _Row(msgspec.Struct, frozen=True):
-    subject: str
-    channel: Channel
-    category: str | None
-    said_at: datetime
 
 
 def switched(
@@ -129,45 +105,13 @@ def choices_in(patch: PreferencesPatch) -> list[Choice]:
     ]
 
 
-def opt_outs(found: Sequence[Mapping[str, Any]], devices: Collection[str]) -> list[OptOut]:
-    """A user's opt-outs, from their rows. `devices`: the digests of the user's push tokens, in hex.
-
-    An opt-out from a device only counts if all devices of the user have it. The device may have belonged to
-    another user, whose other devices have no opt-out.
-    """
-    rows = convert(found, list[_Row])
-    by_device = Counter((row.channel, row.category) for row in rows if row.subject in devices)
-    own = [(row.channel, row.category) for row in rows if row.subject not in devices]
-    everywhere = [switch for switch, count in by_device.items() if count == len(devices)]
-    since: dict[tuple[Channel, str | None], datetime] = {}
-    for row in rows:
-        switch = (row.channel, row.category)
-        since[switch] = min(row.said_at, since.get(switch, row.said_at))
-    return [
-        OptOut(channel=channel, category=category, since=since[channel, category])
-        for channel, category in sorted({*own, *everywhere}, key=str)
-    ]
-
-
-def refusals(found: Sequence[Mapping[str, Any]], devices: Collection[str]) -> list[Choice]:
-    """The opt-outs as turned switches."""
-    return [Choice(channel=one.channel, category=one.category) for one in opt_outs(found, devices)]
-
-
-def with_opt_outs(
-    preferences: Preferences, refused: Sequence[Mapping[str, Any]], devices: Iterable[PushToken]
-) -> Preferences:
-    """The preferences of a user with these devices, with everything turned off that they opted out of."""
-    return chosen(preferences, refusals(refused, digests_of(devices))) if refused else preferences
-
-
-def digests_of(devices: Iterable[PushToken]) -> set[str]:
-    """The digests that identify devices in opt-outs."""
-    return {sha256(device.token.encode()).hexdigest() for device in devices}
+def to_columns(choices: Collection[Choice]) -> tuple[list[str], list[str]]:
+    """The switches as values for the columns `channel` and `category` of `opt_outs`."""
+    return [choice.channel for choice in choices], [choice.category or "" for choice in choices]
 
 
 def padded_keys(secret: str) -> bytes:
-    """The inner and the outer padded key for a service secret, one after the other."""
+    """The inner and the outer padded key for a service secret, as `address_digest` in SQL needs them."""
     # A derived key (RFC 5869), because the secret also signs tokens and links.
     key = HKDF(algorithm=SHA256(), length=32, salt=None, info=b"tidings opt-outs").derive(secret.encode())
     block = key.ljust(BLOCK_BYTES, b"\0")

@@ -1,4 +1,7 @@
-"""SQL for opt-outs. Each belongs to a user, an address or a push token."""
+"""SQL that stores and removes opt-outs. Each belongs to a user, an address or a push token.
+
+`lookup.py` reads them. The SQL functions, such as `subjects_of`, are in migrations/0075_named_lookups.sql.
+"""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from contextlib import asynccontextmanager
@@ -6,83 +9,29 @@ from uuid import UUID
 
 from asyncpg import Record
 
-from tidings.contracts.channels import SINGLE_KINDS, channels_with, kind_of
+from tidings.contracts.channels import SINGLE_KINDS, kind_of
 from tidings.contracts.decoding import convert
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.users import Category, NewUser, OptOut, is_sender_key, sender_key
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import address_columns, compared, is_address, is_device, is_unconfirmed
+from tidings.users.addresses import PUSH_PROVIDERS
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.from_suppressions import converting_suppressions
-from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
-from tidings.users.separate_guests import find_guests_to_stop, release_guest
+from tidings.users.opt_outs.lookup import SELECT_OPT_OUTS, refusals
+from tidings.users.opt_outs.rules import Choice, padded_keys, staying_with, to_columns
+from tidings.users.opt_outs.separate_guests import (
+    refuse_for_guests,
+    refuse_for_imported_guests,
+    release_guest,
+)
 
 SPREAD_AT_ONCE = 500
 
-
-def _own_address(kind: AddressKind) -> str:
-    """The user's address, unless it is unconfirmed. Such an account shares no opt-outs with the address."""
-    return f"case when not {is_unconfirmed(kind, 'users')} then users.{kind.name} end"
-
-
-def _is_channel_of(kind: AddressKind) -> str:
-    channels = ", ".join(f"'{channel}'" for channel in channels_with(kind))
-    return f"opt_outs.channel in ({channels})"
-
-
-def _select_digests(addresses: str) -> str:
-    return f"""
-        select {DIGEST.format(pads="pads", address="address")}
-        from unnest(%s::bytea[]) as pads, unnest(array[{addresses}]) as address
-        where address is not null
-    """
-
-
-_DIGESTS = _select_digests(", ".join(map(_own_address, SINGLE_KINDS)))
-
-# Few users opt out. So a look-up only costs some index lookups, and Python evaluates the results.
-_FOUND = """
-    array(
-        select jsonb_build_object(
-            'subject', encode(subject, 'hex'), 'channel', channel, 'category', nullif(category, ''),
-            'said_at', said_at
-        )
-        from opt_outs where subject = any(
-            array[uuid_send(users.id)] || array({digests})
-            || array(select token_sha256 from push_tokens where user_id = users.id)
-        ) and {condition}
-    )
-"""
-REFUSED = _FOUND.format(digests=_DIGESTS, condition="true")
-"""The opt-outs of the user in a row of `users`; `%s` is the parameter with the padded keys."""
-
-OPT_OUTS_FOR_DELIVERY = _FOUND.format(
-    digests=_select_digests(address_columns("users")) % "$2",
-    condition=" and ".join(
-        f"""(
-            not {is_unconfirmed(kind, "users")} or {_is_channel_of(kind)}
-            or subject <> all({_select_digests(f"users.{kind.name}") % "$2"})
-        )"""
-        for kind in SINGLE_KINDS
-        if kind.is_personal
-    ),
-)
-"""The same, with the opt-outs of an unconfirmed address from the messages to it. `$2` is the padded keys."""
-
-_REFUSED_AND_DEVICES = f"""
-    {REFUSED % "$2"} as refused,
-    array(select encode(token_sha256, 'hex') from push_tokens where user_id = users.id) as devices
-"""
-_READ = f"select {_REFUSED_AND_DEVICES} from users where id = $1"
-_IS_GUESTS_COPY = "users.external_id is null and subject = uuid_send(users.id) and said_by <> users.id"
-_OWN = _FOUND.format(digests=_DIGESTS, condition=f"({_IS_GUESTS_COPY}) is not true") % "$2"
-_READ_WITH_OWN = f"select {_REFUSED_AND_DEVICES}, {_OWN} as own from users where id = $1"
-
-_AT_ADDRESSES = f"""
+_AT_ADDRESSES = """
     select address, channel, nullif(category, '') as category, min(said_at) as since
     from unnest($1::text[]) as address join opt_outs on subject = any(array(
-        select {DIGEST.format(pads="pads", address="address")} from unnest($2::bytea[]) as pads
+        select address_digest(address, pads) from unnest($2::bytea[]) as pads
     ))
     group by 1, 2, 3 order by 1, 2, 3
 """
@@ -93,15 +42,6 @@ _REFUSE = """
     where id = $1 and erased_at is null on conflict do nothing
 """
 
-# `said_by` lets the account take its own opt-out back. A trigger clears it if anyone else opts out too.
-_REFUSE_FOR_GUESTS = """
-    insert into opt_outs (subject, channel, category, said_by)
-    select uuid_send(guest), given.*, $1::uuid
-    from unnest($2::uuid[]) as guest, unnest($3::text[], $4::text[]) as given
-    order by 1, 2, 3
-    on conflict do nothing
-"""
-
 _REFUSE_MANY = """
     insert into opt_outs (subject, channel, category)
     select uuid_send(user_id), channel, category
@@ -110,81 +50,44 @@ _REFUSE_MANY = """
     on conflict do nothing
 """
 
-
-# A guest with preferences may have subscribed since the account opted out.
-_COPIES_FOR_GUESTS = " union ".join(
-    f"""
-    select uuid_send(guest.id), channel, category, said_at, account.id, narrowed_from
-    from (
-        select distinct (select {compared(kind, kind.name)} from users where id = user_id) as address
-        from unnest($1::uuid[]) as user_id
-    ) as given, lateral (
-        select id from users
-        where {is_address(kind, "given.address")} and erased_at is null and {is_unconfirmed(kind)} offset 0
-    ) as account, lateral (
-        select * from opt_outs where subject = uuid_send(account.id) and {_is_channel_of(kind)} offset 0
-    ) as refused, lateral (
-        select id from users
-        where {is_address(kind, "given.address")} and erased_at is null and external_id is null
-            and preferences = '{{}}'
-        offset 0
-    ) as guest
-    """
-    for kind in SINGLE_KINDS
-)
-_STOP_GUESTS = f"""
-    insert into opt_outs (subject, channel, category, said_at, said_by, narrowed_from)
-    {_COPIES_FOR_GUESTS}
-    order by 1, 2, 3
-    on conflict do nothing returning subject
-"""
-
-
-def _address_for_row(kind: AddressKind) -> str:
-    """The user's address of this kind if the row of `opt_outs` stays with it, otherwise null."""
-    address = _own_address(kind)
-    return address if kind.is_personal else f"case when {_is_channel_of(kind)} then {address} end"
-
-
+# An email address gets the opt-outs from every channel, and a phone number only those from its own.
 # New opt-outs use the current key. Earlier keys are only for opt-outs that were stored with them.
-_SPREAD = f"""
+_SPREAD = """
     insert into opt_outs (subject, channel, category, said_by, narrowed_from)
-    select distinct reached.subject, opt_outs.channel, opt_outs.category, coalesce(said_by, users.id),
-        narrowed_from
+    select distinct reached.subject, channel, category, coalesce(said_by, users.id), narrowed_from
     from users join opt_outs on opt_outs.subject = uuid_send(users.id), lateral (
-        select {DIGEST.format(pads="($2::bytea[])[1]", address="address")}
-        from unnest(array[{", ".join(map(_address_for_row, SINGLE_KINDS))}]) as address
-        where address is not null
+        select address_digest(address, ($2::bytea[])[1]) from addresses_of(email, phone, confirmations)
+        where address is not null and not is_unconfirmed and kind in ('email', address_kind_of(channel))
         union all
-        select token_sha256 from push_tokens where user_id = users.id and opt_outs.channel = 'push'
+        select token_sha256 from push_tokens where user_id = users.id and channel = 'push'
     ) as reached (subject)
     where users.id = any($1)
     order by 1, 2, 3
     on conflict do nothing
 """
 
-_TAKE_OVER = f"""
+_TAKE_OVER = """
     insert into opt_outs (subject, channel, category, said_by, narrowed_from)
-    select distinct uuid_send(users.id), opt_outs.channel, opt_outs.category, said_by, narrowed_from
-    from users join opt_outs on opt_outs.subject = any(array({_DIGESTS % "$2"}))
+    select distinct uuid_send(users.id), channel, category, said_by, narrowed_from
+    from users join opt_outs on subject = any(array(
+        select address_digest(address, pads)
+        from addresses_of(email, phone, confirmations), unnest($2::bytea[]) as pads
+        where address is not null and not is_unconfirmed
+    ))
     where users.id = any($1)
     order by 1, 2, 3
     on conflict do nothing
 """
 
-_LIFT = f"""
-    with subjects as (
-        select uuid_send(id) as subject from users where id = any($1)
-        union
-        select unnest(array({_DIGESTS % "$2"})) from users where id = any($1)
-        union
-        select token_sha256 from push_tokens where user_id = any($1)
-        union
-        {_select_digests("$5::text") % "$2"}
-    )
+# `$5` is the address whose owner opts in. It counts even if it is unconfirmed.
+_LIFT = """
     delete from opt_outs using unnest($3::text[], $4::text[]) as given (channel, category)
-    where opt_outs.channel = given.channel and opt_outs.category = given.category
-        and subject in (select subject from subjects)
+    where opt_outs.channel = given.channel and opt_outs.category = given.category and subject = any(array(
+        select subject from users, subjects_of(id, email, phone, confirmations, $2)
+        where id = any($1) and not is_unconfirmed
+        union all
+        select address_digest($5, pads) from unnest($2::bytea[]) as pads
+    ))
     returning opt_outs.*
 """
 
@@ -227,30 +130,19 @@ _LIFT_CHOICE = """
     )
 """
 
-# The order of the indexes makes PostgreSQL use them, even while its statistics say that the table is empty.
-_SAME_ADDRESS = " union all ".join(
-    f"""
-    select twin.id, '{kind.name}' as kind, twin.is_unconfirmed, own.{kind.name} as address
-    from users own, lateral (
-        select id, {is_unconfirmed(kind)} as is_unconfirmed
-        from users where {is_address(kind, f"own.{kind.name}")} and erased_at is null
-        order by created_at desc, id desc
-    ) as twin
-    where own.id = any($1) and own.{kind.name} is not null
-    """
-    for kind in SINGLE_KINDS
-)
+_SAME_ADDRESS = """
+    select twin.id, own.kind, twin.is_unconfirmed, own.address
+    from users, addresses_of(email, phone, confirmations) as own, users_at(own.kind, own.address) as twin
+    where users.id = any($1) and own.address is not null
+"""
 _PAIRED = f"select unnest({PAIRED}) as id from users where id = any($1)"
 
-_WITH_ADDRESSES = """
-    select id from unnest($1::text[]) as given (address),
-        lateral (select id from users where {} and erased_at is null offset 0) as owners
-"""
+_WITH_ADDRESSES = "select id from unnest($2::text[]) as address, users_at($1, address)"
 
 # Only an account that has had the address as its own can end this opt-out from elsewhere.
-_REFUSE_AT_ADDRESSES = f"""
+_REFUSE_AT_ADDRESSES = """
     insert into opt_outs (subject, channel, category, said_by)
-    select {DIGEST.format(pads="($1::bytea[])[1]", address="given.address")}, channel, category,
+    select address_digest(given.address, ($1::bytea[])[1]), channel, category,
         (
             select id from users where id = given.user_id and erased_at is null and (
                 confirmations is null or confirmations ? lower(given.address) or exists (
@@ -270,16 +162,15 @@ _LIFT_COPIES = """
 """
 
 # A digest does not lead back to its address, so this looks at the addresses of the users who had the copies.
-_HAD_COPIES = f"select user_id as id from push_tokens where {is_device('$2')}" + "".join(
-    f"""
-    union select unnest(own.id || array(
-        select id from users where {is_address(kind, "address")} and erased_at is null
-        order by created_at desc, id desc
-    ))
-    from users own, unnest(own.former_addresses || own.{kind.name}) as address where own.id = any($1)
-    """
-    for kind in SINGLE_KINDS
-)
+# The index of devices also needs a provider.
+_HAD_COPIES = """
+    select user_id as id from push_tokens where token_sha256 = any($2) and provider = any($3)
+    union
+    select unnest(users.id || array(select id from users_at(own.kind, had.address)))
+    from users, addresses_of(email, phone, confirmations) as own,
+        unnest(former_addresses || own.address) as had (address)
+    where users.id = any($1)
+"""
 
 _FORGET_PERSON = "delete from opt_outs where subject = uuid_send($1)"
 
@@ -306,17 +197,8 @@ class OptOuts:
 
     async def read(self, connection: Connection, user_id: UUID) -> list[Choice]:
         """The opt-outs that apply to a user."""
-        row = await connection.fetchrow(_READ, user_id, self.keys)
+        row = await connection.fetchrow(SELECT_OPT_OUTS, user_id, self.keys)
         return [] if row is None else refusals(row["refused"], row["devices"])
-
-    async def read_borrowed(self, connection: Connection, user_id: UUID) -> list[Choice]:
-        """The opt-outs that only apply to a user because another user has made them, and can end them.
-
-        That is an earlier owner of the devices, or an account that has a guest's address unconfirmed.
-        """
-        (row,) = await connection.fetch(_READ_WITH_OWN, user_id, self.keys)
-        own = refusals([one for one in row["own"] if one["subject"] not in row["devices"]], ())
-        return [one for one in refusals(row["refused"], row["devices"]) if one not in own]
 
     async def at_addresses(self, database: Database, addresses: Sequence[str]) -> dict[str, list[OptOut]]:
         """The opt-outs of each address that has any, even if no user has the address."""
@@ -340,9 +222,9 @@ class OptOuts:
         if refused := [choice for choice in choices if not choice.wanted]:
             if address and (kind := kind_of(address)):
                 await self._refuse_at(connection, kind, [(user_id, address, refused)])
-            await connection.execute(_REFUSE, user_id, *_to_columns(refused))
+            await connection.execute(_REFUSE, user_id, *to_columns(refused))
             await self.spread(connection, [user_id])
-            stopped = await _refuse_for_guests(connection, user_id, refused)
+            stopped = await refuse_for_guests(connection, user_id, refused)
         if wanted := [choice for choice in choices if choice.wanted]:
             for kind in SINGLE_KINDS:
                 sharing = [row for row in rows if row["kind"] == kind.name]
@@ -363,14 +245,14 @@ class OptOuts:
     async def refuse(self, connection: Connection, refused: Collection[tuple[UUID, Choice]]) -> None:
         """Store opt-outs of many users from an import. They also apply to the users' addresses."""
         ids = [user_id for user_id, _ in refused]
-        await connection.execute(_REFUSE_MANY, ids, *_to_columns([choice for _, choice in refused]))
+        await connection.execute(_REFUSE_MANY, ids, *to_columns([choice for _, choice in refused]))
         await self.spread(connection, set(ids))
         await self.stop_guests(connection, set(ids))
 
     async def stop_guests(self, connection: Connection, user_ids: Collection[UUID]) -> None:
         """At the addresses of imported users, copy the opt-outs of unconfirmed accounts to the guests."""
-        if user_ids and (rows := await connection.fetch(_STOP_GUESTS, list(user_ids))):
-            await self._forget(connection, {UUID(bytes=row["subject"]) for row in rows})
+        if guests := await refuse_for_imported_guests(connection, user_ids):
+            await self._forget(connection, guests)
 
     async def refuse_at_addresses(
         self, connection: Connection, lines: Sequence[tuple[UUID | None, NewUser, Collection[Choice]]]
@@ -398,9 +280,7 @@ class OptOuts:
         if rows:
             await connection.execute(_REFUSE_AT_ADDRESSES, self.keys, *zip(*rows, strict=True))
             addresses = [address for _, address, _ in refusing]
-            found = await connection.fetch(
-                _WITH_ADDRESSES.format(is_address(kind, "given.address")), addresses
-            )
+            found = await connection.fetch(_WITH_ADDRESSES, kind.name, addresses)
             await self._forget(connection, [row["id"] for row in found])
 
     async def take_over(self, connection: Connection, user_ids: Collection[UUID]) -> None:
@@ -458,7 +338,7 @@ class OptOuts:
         """Remove opt-outs of a user, and of `others` with the same address, whose preferences change too."""
         if not wanted:
             return
-        lifted = await connection.fetch(_LIFT, [user_id, *others], self.keys, *_to_columns(wanted), address)
+        lifted = await connection.fetch(_LIFT, [user_id, *others], self.keys, *to_columns(wanted), address)
         await _keep_exceptions(connection, lifted, wanted)
         for choice in wanted:
             path = ["categories", choice.category, choice.channel] if choice.category else [choice.channel]
@@ -472,19 +352,6 @@ async def extend_opt_outs(connection: Connection, category: Category) -> bool:
     """Turn a new category off for recipients who want only certain ones; returns whether there are any."""
     sender = sender_key(category.sender or DEFAULT_SENDER)
     return await connection.execute(_EXTEND, category.id, sender) != "INSERT 0 0"
-
-
-async def _refuse_for_guests(
-    connection: Connection, account_id: UUID, refused: Collection[Choice]
-) -> list[UUID]:
-    """Copy opt-outs to an account's separate guests, each on its own channel alone; returns the guests."""
-    stopped = []
-    for channel in sorted({one.channel for one in refused}):
-        if guests := await find_guests_to_stop(connection, account_id, [channel]):
-            choices = [one for one in refused if one.channel == channel]
-            await connection.execute(_REFUSE_FOR_GUESTS, account_id, guests, *_to_columns(choices))
-            stopped += guests
-    return stopped
 
 
 async def _keep_exceptions(
@@ -509,12 +376,10 @@ def _rows_about(choice: Choice, rows: Sequence[Record]) -> list[Record]:
 
 async def _lift_copies(connection: Connection, user_id: UUID, wanted: Collection[Choice]) -> list[Record]:
     """Remove a user's opt-outs from former addresses, devices and other users; returns the affected users."""
-    lifted = await connection.fetch(_LIFT_COPIES, user_id, *_to_columns(wanted))
+    lifted = await connection.fetch(_LIFT_COPIES, user_id, *to_columns(wanted))
     await _keep_exceptions(connection, lifted, wanted)
     subjects = [row["subject"] for row in lifted]
     heirs = [UUID(bytes=one) for one in subjects if len(one) == len(user_id.bytes)]
-    return await connection.fetch(_HAD_COPIES, [user_id, *heirs], subjects) if subjects else []
-
-
-def _to_columns(choices: Collection[Choice]) -> tuple[list[str], list[str]]:
-    return [choice.channel for choice in choices], [choice.category or "" for choice in choices]
+    return (
+        await connection.fetch(_HAD_COPIES, [user_id, *heirs], subjects, PUSH_PROVIDERS) if subjects else []
+    )

@@ -31,17 +31,13 @@ from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users import examples
-from tidings.users.people.exports import read_export
+from tidings.users.opt_outs.separate_guests import warn_of_left_subscriber
+from tidings.users.people.exports import read_export, warn_of_separate_guests, warn_of_separate_replies
 from tidings.users.people.rules import shown_to
 from tidings.users.people.stopped_lists import warn_of_stopped_list
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.people.writes import UserWriter, WrittenUser
 from tidings.users.phone_numbers import PhoneNumbers, escaped
-from tidings.users.separate_guests import (
-    warn_of_left_subscriber,
-    warn_of_separate_guests,
-    warn_of_separate_replies,
-)
 from tidings.users.suppression_rows import SuppressionRowReader
 from tidings.users.validation import NO_NUL, checked_identification, checked_user, normal_field, normal_locale
 

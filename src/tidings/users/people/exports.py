@@ -1,4 +1,4 @@
-"""Collects the data that the user service has about a user."""
+"""Collects the data that the user service has about a user, and warns of the data that it leaves out."""
 
 from hashlib import sha256
 from uuid import UUID
@@ -8,12 +8,15 @@ import msgspec
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.push import normal_token
 from tidings.contracts.users import UserExport
+from tidings.contracts.warnings import RequestWarning
 from tidings.kit.ids import now
+from tidings.kit.postgres.database import Database
 from tidings.users.addresses import SUPPRESSIONS, compared, is_address
 from tidings.users.older_calls.pairs import related_to
+from tidings.users.opt_outs.separate_guests import find_separate_guests
 from tidings.users.people.store import SELECT_LISTS, SELECT_MUTES, UserStore
 from tidings.users.people.topics import topics_of
-from tidings.users.replies.store import replies_of
+from tidings.users.replies.store import has_shared_replies, has_unconfirmed_replies, replies_of
 from tidings.users.suppression_rows import SuppressionRowReader
 
 _REMOVED_DEVICES = """
@@ -80,3 +83,32 @@ async def read_export(
     if merged:
         found["merged_external_ids"] = [row["external_id"] for row in merged]
     return msgspec.convert(found, UserExport)
+
+
+async def warn_of_separate_guests(database: Database, user_id: UUID) -> list[RequestWarning]:
+    """A warning for each guest whom the user's export leaves out."""
+    guests = (await find_separate_guests(database, [user_id])).get(user_id, [])
+    message = (
+        "This request does not cover a guest at the account's unconfirmed address. If it is the same person, "
+        "repeat the request for the user"
+    )
+    return [RequestWarning(code="guest_not_covered", field="$", message=f"{message} {one}") for one in guests]
+
+
+async def warn_of_separate_replies(database: Database, user_id: UUID) -> list[RequestWarning]:
+    """A warning if the user's export leaves out replies from an unconfirmed or a shared number."""
+    async with database.connection() as connection:
+        if await has_unconfirmed_replies(connection, [user_id]):
+            message = (
+                "This export leaves out replies from the account's unconfirmed phone number. If the number "
+                "is the person's, confirm it and export again. If users share it, read the replies with "
+                "GET /v1/replies"
+            )
+        elif await has_shared_replies(connection, user_id):
+            message = (
+                "This export leaves out replies from a phone number that several users shared. Read them "
+                "with GET /v1/replies. Erasing this user deletes them"
+            )
+        else:
+            return []
+    return [RequestWarning(code="guest_not_covered", field="$", message=message)]

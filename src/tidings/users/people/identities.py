@@ -1,4 +1,7 @@
-"""Decides which stored user an external id, an address or a device means, for every way to store users."""
+"""Decides which stored user an external id, an address or a device means, for every way to store users.
+
+The SQL functions, such as `users_meant_by_email`, are in migrations/0075_named_lookups.sql.
+"""
 
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from hashlib import sha256
@@ -7,77 +10,67 @@ from uuid import UUID
 
 from asyncpg import Record
 
-from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import new_id, now, uuid_of
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.session_limits import lock_timeout_sql
-from tidings.users.addresses import (
-    FIELDS,
-    FORMER_ADDRESS_DAYS,
-    NAMING_TYPES,
-    address_columns,
-    compared,
-    confirmed_at,
-    given_rows,
-    is_address,
-    is_meant,
-    naming_columns,
-)
+from tidings.users.addresses import FIELDS, FORMER_ADDRESS_DAYS, naming_columns
 from tidings.users.older_calls.inherited import mark_inherited
 from tidings.users.pending_erasures import is_being_erased
 from tidings.users.set_times import note_set_times
 
-_GIVEN_NAMES = [f"given.{name}" for name in NAMING_TYPES]
-# The inner limit keeps look-ups fast if thousands of users share an address.
-_BY_ADDRESS = {
-    kind: f"""
-    case when given.{kind.name} is not null and not given.is_stated then (
+# The look-ups for `_fetch_meant`. The inner limits keep them fast if thousands of users share an address.
+_BY_EMAIL = f"""
+    case when given.email is not null and not given.is_stated then (
         select id from (
-            select id, created_at, {confirmed_at(kind)} as confirmed_at from users
-            where {is_meant(kind, "given")} and (given.external_id is null or not {is_being_erased()})
+            select id, created_at, (confirmations ->> lower(email))::timestamptz as confirmed_at
+            from users_meant_by_email(given.external_id, given.email) as users
+            where given.external_id is null or not {is_being_erased()}
             order by created_at, id limit 100
         ) as sharing order by confirmed_at, created_at, id limit 1
     ) end,
-    case when coalesce({", ".join(_GIVEN_NAMES[: place + 1])}) is null then (
+    case when given.external_id is null then (
         select user_id from left_addresses
-        where address = {compared(kind, f"given.{kind.name}")}
-            and left_at > now() - interval '{FORMER_ADDRESS_DAYS} days'
+        where address = lower(given.email) and left_at > now() - interval '{FORMER_ADDRESS_DAYS} days'
     ) end
-    """  # noqa: S608 - constants of ours
-    for place, kind in enumerate(SINGLE_KINDS)
-}
-_BY_DEVICE = f"""(
+"""  # noqa: S608 - constants of ours
+_BY_PHONE = f"""
+    case when given.phone is not null and not given.is_stated then (
+        select id from (
+            select id, created_at, (confirmations ->> phone)::timestamptz as confirmed_at
+            from users_meant_by_phone(given.external_id, given.email, given.phone) as users
+            where given.external_id is null or not {is_being_erased()}
+            order by created_at, id limit 100
+        ) as sharing order by confirmed_at, created_at, id limit 1
+    ) end,
+    case when given.external_id is null and given.email is null then (
+        select user_id from left_addresses
+        where address = given.phone and left_at > now() - interval '{FORMER_ADDRESS_DAYS} days'
+    ) end
+"""  # noqa: S608 - the same
+_BY_DEVICE = """(
     select owner.id from push_tokens join users owner on owner.id = push_tokens.user_id
     where provider = given.provider and token_sha256 = given.token_sha256 and (
-        coalesce(given.external_id, {address_columns("given")}) is null
-        or coalesce(owner.external_id, {address_columns("owner")}) is null
+        coalesce(given.external_id, given.email, given.phone) is null
+        or coalesce(owner.external_id, owner.email, owner.phone) is null
     )
-)"""  # noqa: S608 - the same
-# Each `limit` makes PostgreSQL read a user by its key. For a plain join, it may read the whole table.
-_MEANT = f"""
-    select given.place, {{columns}}
-    from {given_rows(NAMING_TYPES | {"is_stated": "bool", "provider": "text", "token_sha256": "bytea"})}
-    left join lateral (
-        select coalesce(merged_into, id) as user_id from users where external_id = given.external_id limit 1
-    ) as named on true
-    cross join lateral (select * from users where id = coalesce({{lookups}}) limit 1) as users
-"""  # noqa: S608 - the same
-_SHARES_ADDRESS = "".join(
-    f"""
-    when {compared(kind, f"users.{kind.name}")} = {compared(kind, f"given.{kind.name}")} then exists (
-        select from users other
-        where {is_address(kind, f"given.{kind.name}")} and erased_at is null and other.id <> users.id
-    )"""
-    for kind in SINGLE_KINDS
-)
+)"""
 # Every send with `to` reads these columns, so they are only those that decide whether the user changes, and
 # whether the request may mean another user.
 _ROW_COLUMNS = f"""
     users.id, {", ".join(f"users.{name}" for name in FIELDS)},
     created_at, updated_at, set_at, confirmations, inherited_details, origin,
     named.user_id is not null as is_found_by_id,
-    case when given.external_id is not null then false {_SHARES_ADDRESS} end as shares_address,
+    case
+        when given.external_id is not null then false
+        when lower(users.email) = lower(given.email) then exists (
+            select from users other
+            where lower(email) = lower(given.email) and erased_at is null and other.id <> users.id
+        )
+        when users.phone = given.phone then exists (
+            select from users other where phone = given.phone and erased_at is null and other.id <> users.id
+        )
+    end as shares_address,
     case when users.external_id <> given.external_id then readings end as readings,
     (select true from placeholders where user_id = users.id) as is_placeholder
 """  # noqa: S608 - the same
@@ -227,22 +220,32 @@ async def _fetch_meant(
     connection: Connection, columns: str, people: Sequence[NewUser], devices: Devices
 ) -> list[Record]:
     """Read the users who are meant. Unneeded look-ups are left out, because even they cost time."""
-    lookups = ["named.user_id"]
-    lookups += [sql for kind, sql in _BY_ADDRESS.items() if any(getattr(one, kind.name) for one in people)]
-    if any(devices):
-        lookups.append(_BY_DEVICE)
-    statement = _MEANT.format(columns=columns, lookups=", ".join(lookups))
-    return await connection.fetch(statement, *_build_identifier_columns(people, devices))
-
-
-def _build_identifier_columns(people: Sequence[NewUser], devices: Devices) -> list[list[object]]:
-    """The columns by which users are found. PostgreSQL fills shorter ones with nulls."""
-    return [
+    # Each `limit` makes PostgreSQL read a user by its key. For a plain join, it may read the whole table.
+    statement = f"""
+        select given.place, {columns}
+        from unnest($1::text[], $2::text[], $3::text[], $4::bool[], $5::text[], $6::bytea[])
+            with ordinality as given (external_id, email, phone, is_stated, provider, token_sha256, place)
+        left join lateral (
+            select coalesce(merged_into, id) as user_id from users
+            where external_id = given.external_id limit 1
+        ) as named on true
+        cross join lateral (
+            select * from users where id = coalesce(
+                named.user_id,
+                {_BY_EMAIL if any(one.email for one in people) else "null"},
+                {_BY_PHONE if any(one.phone for one in people) else "null"},
+                {_BY_DEVICE if any(devices) else "null"}
+            ) limit 1
+        ) as users
+    """  # noqa: S608 - constants of ours
+    # PostgreSQL fills shorter columns with nulls.
+    return await connection.fetch(
+        statement,
         *naming_columns(people),
         [one.external_id is not None and isinstance(one.confirmed, bool) for one in people],
         [one and one.provider for one in devices],
         [one and one.digest for one in devices],
-    ]
+    )
 
 
 async def find_users(connection: Connection, names: Collection[str]) -> dict[str, UUID | None]:

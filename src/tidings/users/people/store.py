@@ -21,8 +21,8 @@ from tidings.users.addresses import confirmed_in
 from tidings.users.locks import lock_users
 from tidings.users.merged_ids import MERGED_IDS, remaining_id, remaining_ids
 from tidings.users.older_calls.pairs import PAIRED
-from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
-from tidings.users.opt_outs.store import REFUSED, OptOuts
+from tidings.users.opt_outs.lookup import OPT_OUTS_OF_USER, digests_of, opt_outs, with_opt_outs
+from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.identities import find_users
 from tidings.users.people.topics import mutes_as_json
@@ -62,15 +62,13 @@ _USER = f"""
     {DESTINATIONS_AS_JSON} as destinations,
     {PAIRED} as paired_with,
     {MERGED_IDS} as merged,
-    {REFUSED % "$2"} as refused
+    {OPT_OUTS_OF_USER} as refused
 """
 
 KNOWN_AS = "select coalesce(merged_into, id) from users where external_id = $1"
 _NAMED = f"select coalesce((select coalesce(merged_into, id) from users where id = $2), ({KNOWN_AS}))"
 
 SELECT_USER = f"select {_USER} from users where id = {remaining_id('$1')}"
-
-SELECT_PAGE = f"select {_USER} from users where {{}} order by created_at desc, id desc limit $1"
 
 SELECT_LISTS = """
     select audiences.id from audience_members join audiences on number = audience
@@ -151,25 +149,38 @@ class UserStore:
 
     async def page(self, query: PageQuery) -> list[User]:
         """A page of users, newest first, without erased ones."""
-        wanted = {
-            f"id = any({remaining_ids('${}')})": query.ids and [query.ids],
-            "lower(email) = lower(${})": query.email,
-            "phone = ${}": query.phone,
-            "locale = ${}": query.locale,
-            "id = (select coalesce(merged_into, id) from users where external_id = ${})": query.external_id,
-            "created_at >= ${}": query.created_from,
-            "created_at < ${}": query.created_to,
-            "(created_at, id) < (${}, ${})": query.after,
-        }
-        conditions = ["erased_at is null"]
         values: list[object] = [query.limit, self.opt_outs.keys]
+
+        def bind(value: object) -> str:
+            values.append(value)
+            return f"${len(values)}"
+
         # Only the requested conditions: one statement for all combinations would have a good plan for none.
-        for condition, value in wanted.items():
-            if value is not None:
-                operands = value if isinstance(value, tuple | list) else (value,)
-                conditions.append(condition.format(*range(len(values) + 1, len(values) + 1 + len(operands))))
-                values += operands
-        rows = await self.database.fetch(SELECT_PAGE.format(" and ".join(conditions)), *values)
+        conditions = ["erased_at is null"]
+        if query.ids is not None:
+            conditions.append(f"id = any({remaining_ids(bind(query.ids))})")
+        if query.email is not None:
+            conditions.append(f"lower(email) = lower({bind(query.email)})")
+        if query.phone is not None:
+            conditions.append(f"phone = {bind(query.phone)}")
+        if query.locale is not None:
+            conditions.append(f"locale = {bind(query.locale)}")
+        if query.external_id is not None:
+            named = (
+                f"select coalesce(merged_into, id) from users where external_id = {bind(query.external_id)}"
+            )
+            conditions.append(f"id = ({named})")
+        if query.created_from is not None:
+            conditions.append(f"created_at >= {bind(query.created_from)}")
+        if query.created_to is not None:
+            conditions.append(f"created_at < {bind(query.created_to)}")
+        if query.after is not None:
+            conditions.append(f"(created_at, id) < ({bind(query.after[0])}, {bind(query.after[1])})")
+        statement = f"""
+            select {_USER} from users where {" and ".join(conditions)}
+            order by created_at desc, id desc limit $1
+        """
+        rows = await self.database.fetch(statement, *values)
         return [_to_user(row) for row in rows]
 
 

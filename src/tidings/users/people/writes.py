@@ -40,6 +40,7 @@ from tidings.users.older_calls.inherited import (
 from tidings.users.older_calls.placeholders import settle_placeholders
 from tidings.users.older_calls.takeovers import TAKEOVER_SECONDS, Takeovers
 from tidings.users.opt_outs.rules import Choice, chosen
+from tidings.users.opt_outs.separate_guests import find_left_subscribers
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import (
@@ -55,7 +56,6 @@ from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, merged
 from tidings.users.people.stopped_lists import ListChecker, ReceivedList
 from tidings.users.people.store import KNOWN_AS, Forget, UserStore, lock_user
 from tidings.users.readings.edits import find_unreadable, read_edits
-from tidings.users.separate_guests import find_left_subscribers
 from tidings.users.set_times import details_in, note_set_times
 
 CONFIRMING_SECONDS = 5.0

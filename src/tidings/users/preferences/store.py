@@ -28,6 +28,7 @@ from tidings.users.merged_ids import remaining_id
 from tidings.users.older_calls.pairs import paired_with
 from tidings.users.opt_outs.opt_ins import preferences_at, unsubscribed_channels
 from tidings.users.opt_outs.rules import Choice, choices_in, chosen, restore_switches
+from tidings.users.opt_outs.separate_guests import read_borrowed
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import USER, Forget, erased_user, lock_user
 from tidings.users.preferences.rules import faults_of, patched, with_frequencies
@@ -235,7 +236,7 @@ class PreferencesStore:
         user_id = row["id"]
         refused = await self._opt_outs.read(connection, user_id)
         # Borrowed opt-outs must not become the user's own preferences, which would outlast them.
-        borrowed = await self._opt_outs.read_borrowed(connection, user_id) if refused else []
+        borrowed = await read_borrowed(connection, user_id, self._opt_outs.keys) if refused else []
         own = restore_switches(new, _to_preferences(row), [one for one in borrowed if one not in named])
         own = chosen(own, [one for one in refused if one not in borrowed])
         stored = msgspec.to_builtins(own)

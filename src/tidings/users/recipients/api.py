@@ -28,6 +28,7 @@ from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import only_services, requires
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.pause import take_wait
+from tidings.users.opt_outs.separate_guests import find_separate_guests
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.recipients.rules import (
     NamedUser,
@@ -36,7 +37,6 @@ from tidings.users.recipients.rules import (
     takes_over_by_address,
 )
 from tidings.users.recipients.store import LOCKED, NotStored, RecipientStore
-from tidings.users.separate_guests import find_separate_guests
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
 

@@ -10,15 +10,13 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.replies import NewReply, Reply
-from tidings.contracts.sms import PHONE_NUMBER
 from tidings.kit.audit.store import record
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import is_unconfirmed
 
 BATCH: Final = 2_000
 
-_HOLDS = f"erased_at is null and not {is_unconfirmed(PHONE_NUMBER)}"
+_HOLDS = "erased_at is null and not is_unconfirmed(confirmations, phone)"
 # The lock makes an erasure wait, so that it finds the reply.
 _LOCK_USERS = f"""
     select id, {_HOLDS} as holds from users where phone = $1 and erased_at is null order by id for share
@@ -53,10 +51,10 @@ _OF_USER = f"""
         )
     order by id
 """
-_ANY_UNCONFIRMED = f"""
+_ANY_UNCONFIRMED = """
     select exists (
         select from users join replies using (phone)
-        where users.id = any($1) and {is_unconfirmed(PHONE_NUMBER, "users")} and phone <> all($2::text[])
+        where users.id = any($1) and is_unconfirmed(confirmations, users.phone) and phone <> all($2::text[])
             and user_id is null and (sharer_ids is null or users.id = any(unconfirmed_ids))
     )
 """

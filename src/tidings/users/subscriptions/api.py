@@ -15,8 +15,8 @@ from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users import examples
 from tidings.users.audiences.api import checked_audience_id
 from tidings.users.opt_outs.rules import refuse_test_key
+from tidings.users.opt_outs.separate_guests import warn_of_left_subscriber
 from tidings.users.preferences.effects import usual_sender_of, warn_of_obstacle
-from tidings.users.separate_guests import warn_of_left_subscriber
 from tidings.users.subscriptions.store import SubscriptionStore
 
 CHANGE = SubscriptionRequest(to="ada@example.com", category="marketing")

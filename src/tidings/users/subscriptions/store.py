@@ -8,7 +8,7 @@ from uuid import UUID
 
 from asyncpg import Record
 
-from tidings.contracts.channels import CHANNELS, SINGLE_KINDS, channels_with, kind_of
+from tidings.contracts.channels import CHANNELS, channels_with, kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.recipients import To, WantedRecipient
 from tidings.contracts.senders import DEFAULT_SENDER
@@ -19,7 +19,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.kit.audit.store import record
 from tidings.kit.errors import FieldFault, Gone, NotFound, invalid_field
 from tidings.kit.postgres.database import Connection, Database
-from tidings.users.addresses import confirmed_in, is_address, is_unconfirmed
+from tidings.users.addresses import confirmed_in
 from tidings.users.audiences.left_lists import find_left_channels, forget_left_lists, note_left_list
 from tidings.users.audiences.members import change_list, lock_list, not_a_list
 from tidings.users.audiences.store import AudienceStore
@@ -28,6 +28,7 @@ from tidings.users.locks import lock_users
 from tidings.users.older_calls.pairs import paired_with
 from tidings.users.opt_outs.opt_ins import opt_in_to
 from tidings.users.opt_outs.rules import Choice
+from tidings.users.opt_outs.separate_guests import find_guests_to_stop, find_left_members
 from tidings.users.pending_erasures import is_being_erased
 from tidings.users.people.identities import find_ids, lock_names, release_former_addresses
 from tidings.users.people.store import USER, UserStore, lock_user
@@ -35,20 +36,16 @@ from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.rules import NamedUser, read_recipient
 from tidings.users.recipients.store import NotStored, RecipientStore
-from tidings.users.separate_guests import find_guests_to_stop, find_left_members
 from tidings.users.validation import refuse
 
 _IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"
-_UNCONFIRMED_MEMBERS = {
-    kind.name: f"""
-    select id from users
-    where {is_address(kind, "$2")} and erased_at is null and {is_unconfirmed(kind)} and exists (
+_UNCONFIRMED_MEMBERS = """
+    select id from users_at($2, $3) as users
+    where is_unconfirmed and exists (
         select from audience_members join audiences on number = audience
         where audiences.id = $1 and user_id = users.id
     )
-    """
-    for kind in SINGLE_KINDS
-}
+"""
 _NATIONAL_NUMBER = re.compile(r"[\d ()/.-]{7,20}")
 _ERASURE_PENDING = Obstacle(
     reason=ObstacleReason.ERASURE_PENDING, message="The user is being erased. Subscribe again afterwards"
@@ -163,10 +160,10 @@ class SubscriptionStore:
     async def _unsubscribe_unconfirmed(self, address: str, leaving: _Leaving) -> None:
         """Unsubscribe the members who have this address unconfirmed, so that they stay off if it changes."""
         kind = kind_of(address)
-        if kind is None or kind.name not in _UNCONFIRMED_MEMBERS:
+        if kind is None:
             return
         async with self.database.connection(by_key=True) as connection:
-            members = await connection.fetch(_UNCONFIRMED_MEMBERS[kind.name], leaving.audience_id, address)
+            members = await connection.fetch(_UNCONFIRMED_MEMBERS, leaving.audience_id, kind.name, address)
         for member in members:
             async with self.database.transaction(by_key=True) as connection:
                 row = (await lock_users(connection, [member["id"]])).get(member["id"])
