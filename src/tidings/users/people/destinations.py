@@ -6,20 +6,26 @@ from typing import Final
 from tidings.kit.postgres.database import Connection, Database
 
 _SHOWN = "'id', id, 'provider', provider, 'name', name, 'shown', shown, 'created_at', created_at"
-_LIST = """
+DESTINATIONS_AS_JSON: Final = f"""
     coalesce(
-        (select json_agg(json_build_object({}) order by id) from destinations where user_id = users.id {}),
+        (select json_agg(json_build_object({_SHOWN}) order by id) from destinations where user_id = users.id),
         '[]'
     )
-"""
-_NOT_SUPPRESSED = """
-    and not exists (
-        select from suppressed_destinations
-        where suppressed_destinations.key = destinations.key and (expires_at is null or expires_at > now())
+"""  # noqa: S608 - a constant of ours
+SEALED_AS_JSON: Final = f"""
+    coalesce(
+        (
+            select json_agg(json_build_object({_SHOWN}, 'sealed', sealed, 'key', key) order by id)
+            from destinations
+            where user_id = users.id and not exists (
+                select from suppressed_destinations
+                where suppressed_destinations.key = destinations.key
+                    and (expires_at is null or expires_at > now())
+            )
+        ),
+        '[]'
     )
-"""
-DESTINATIONS_AS_JSON: Final = _LIST.format(_SHOWN, "")
-SEALED_AS_JSON: Final = _LIST.format(f"{_SHOWN}, 'sealed', sealed, 'key', key", _NOT_SUPPRESSED)
+"""  # noqa: S608 - the same
 
 _KEY = "select encode(sha256(salt || $1), 'hex') from address_salt"
 

@@ -9,8 +9,7 @@ from tidings.users.older_calls.pairs import PAIRED
 
 _LAST_TOPIC = "\U0010ffff" * 200
 
-_MUTES = "mutes where mutes.user_id = any(users.id || {})"
-MUTES = _MUTES.format(PAIRED)
+MUTES = f"mutes where mutes.user_id = any(users.id || {PAIRED})"
 """The mutes that count for the user in a row of `users`, for a `from` clause. Pairs share their mutes."""
 
 ALTOGETHER = "category = '' and channel = ''"
@@ -28,7 +27,8 @@ def mutes_as_json(paired: str = PAIRED) -> str:
             select json_build_object(
                 'topic', topic, 'category', nullif(category, ''), 'channel', nullif(channel, '')
             )
-            from {_MUTES.format(paired)} group by topic, category, channel order by topic, category, channel
+            from mutes where mutes.user_id = any(users.id || {paired})
+            group by topic, category, channel order by topic, category, channel
         ))
     """  # noqa: S608 - constants of ours
 

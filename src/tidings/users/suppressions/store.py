@@ -26,16 +26,18 @@ from tidings.users.suppressions.rules import PRESUMED_DEAD
 BATCH_SECONDS = 10.0
 """Time limit for a batch of an import."""
 
+
 # A new entry replaces an expired one. Of two valid entries, the one with the later expiry counts, even within
 # a request. Entries are added in the same order everywhere, so that two requests cannot deadlock.
 # Assigning `source` fires a trigger that clears the cause of a reported entry, which then stops every email.
-_ADD = """
-    insert into {table} as held (id, reason, source, created_at, expires_at, {address})
-    select distinct on ({unique}) * from unnest(
+def _add_sql(kind: AddressKind, address: str, values: str, key: str) -> str:
+    return f"""
+    insert into {kind.suppression_table} as held (id, reason, source, created_at, expires_at, {address})
+    select distinct on ({key}, reason) * from unnest(
         $1::uuid[], $2::text[], $3::text[], $4::timestamptz[], $5::timestamptz[], {values}
     ) as new (id, reason, source, created_at, expires_at, {address})
-    order by {unique}, expires_at desc nulls first
-    on conflict ({unique}) do update set
+    order by {key}, reason, expires_at desc nulls first
+    on conflict ({key}, reason) do update set
         id = case when held.expires_at <= excluded.created_at then excluded.id else held.id end,
         source = case when held.expires_at <= excluded.created_at then excluded.source else held.source end,
         created_at = case
@@ -46,10 +48,12 @@ _ADD = """
             else greatest(held.expires_at, excluded.expires_at)
         end
     returning *
-"""
+    """
+
+
 _DESTINATION = next(kind for kind in ADDRESS_KINDS if kind.name == "destination")
 _ADDS = {
-    kind: _ADD.format(table=kind.suppression_table, address=address, values=values, unique=f"{key}, reason")
+    kind: _add_sql(kind, address, values, key)
     for kind, address, values, key in (
         *((kind, kind.name, "$6::text[]", compared(kind, kind.name)) for kind in SINGLE_KINDS),
         (DEVICE, "token, token_sha256", "$6::text[], $7::bytea[]", "token_sha256"),
@@ -57,7 +61,6 @@ _ADDS = {
     )
 }
 
-_PAGE = f"select * from {SUPPRESSIONS} where %s order by id desc limit $1"
 _READ = f"select * from {SUPPRESSIONS} where id = $1"
 _AMONG = """
     select given.written, entries.* from unnest($1::text[], $2::text[]) as given (written, phone), lateral (
@@ -82,22 +85,22 @@ _USERS_OF = f"""
     union select user_id from push_tokens where {is_device("array_remove($1::bytea[], null)")}
     union select user_id from destinations where key = any($2::text[])
 """
-_REMOVE = "delete from {} where {} returning *"
-_REMOVE_DISPROVED = _REMOVE.format(
-    "suppressions",
-    """id = any(array(
+_REMOVE_ALL = "delete from suppressions where id = any($1) returning *"
+_REMOVE_DISPROVED = """
+    delete from suppressions where id = any(array(
         select (select id from suppressions where lower(email) = lower(given) and reason = 'hard_bounce')
         from unnest($1::text[]) as given
     )) and (
         tried_by is not null
         or allows = 'required' and lower(email) in (select lower(one) from unnest($2::text[]) as one)
-    )""",
-)
+    )
+    returning *
+"""
 _AT_EMAIL = """
     select * from suppressions where lower(email) = lower($1) and (expires_at is null or expires_at > $2)
     order by id
 """
-_REMOVE_ONE = [_REMOVE.format(table, "id = $1") for table in SUPPRESSION_TABLES]
+_REMOVE_ONE = [f"delete from {table} where id = $1 returning *" for table in SUPPRESSION_TABLES]
 
 
 class SuppressionFilter(msgspec.Struct, frozen=True, kw_only=True):
@@ -178,16 +181,18 @@ class SuppressionStore:
         """Entries, newest first, from the one that follows `before`."""
         # The statement contains only the requested conditions, so that each can use its index.
         asked = {
-            "lower(email) = lower({})": wanted.email,
-            "phone = {}": wanted.phone,
-            "token_sha256 = {}": None if wanted.token is None else _hash_token(wanted.token),
-            "reason = {}": wanted.reason,
-            "id < {}": before,
-            "(expires_at is null or expires_at > {})": None if wanted.expired else now(),
+            "lower(email) = lower(${})": wanted.email,
+            "phone = ${}": wanted.phone,
+            "token_sha256 = ${}": None if wanted.token is None else _hash_token(wanted.token),
+            "reason = ${}": wanted.reason,
+            "id < ${}": before,
+            "(expires_at is null or expires_at > ${})": None if wanted.expired else now(),
         }
         given = {condition: value for condition, value in asked.items() if value is not None}
-        conditions = [condition.format(f"${number}") for number, condition in enumerate(given, start=2)]
-        rows = await self._database.fetch(_PAGE % " and ".join(["true", *conditions]), limit, *given.values())
+        conditions = [condition.format(number) for number, condition in enumerate(given, start=2)]
+        where = " and ".join(["true", *conditions])
+        statement = f"select * from {SUPPRESSIONS} where {where} order by id desc limit $1"
+        rows = await self._database.fetch(statement, limit, *given.values())
         return [self.rows.to_entry(row) for row in rows]
 
     async def read(self, suppression_id: UUID) -> Suppression | None:
@@ -212,13 +217,12 @@ class SuppressionStore:
     async def remove_all(self, connection: Connection, ids: Sequence[UUID], *, why: str, actor: str) -> None:
         """Delete entries of email addresses, in a transaction that is about to end."""
         if ids:
-            gone = await connection.fetch(_REMOVE.format("suppressions", "id = any($1)"), ids)
+            gone = await connection.fetch(_REMOVE_ALL, ids)
             await self._record_removals(connection, gone, actor, why)
 
     async def clear_presumed_dead(self, kind: AddressKind, address: str, *, actor: str) -> None:
         """Delete the entries that an arrived message disproves: hard bounces and invalid addresses."""
-        statement = _REMOVE.format(kind.suppression_table, f"{is_address(kind, '$1')} and reason = any($2)")
-        await self._take_off(actor, [statement], address, list(PRESUMED_DEAD))
+        await self._take_off(actor, [_remove_by_reasons_sql(kind)], address, list(PRESUMED_DEAD))
 
     async def end_bounces(
         self, connection: Connection, emails: Sequence[str], *, were_unconfirmed: Sequence[str], actor: str
@@ -243,8 +247,7 @@ class SuppressionStore:
         self, connection: Connection, kind: AddressKind, address: str, *, actor: str
     ) -> None:
         """Delete an address's entry with the reason `unsubscribe`, in a transaction that is about to end."""
-        statement = _REMOVE.format(kind.suppression_table, f"{is_address(kind, '$1')} and reason = $2")
-        gone = await connection.fetch(statement, address, SuppressionReason.UNSUBSCRIBE)
+        gone = await connection.fetch(_remove_by_reasons_sql(kind), address, [SuppressionReason.UNSUBSCRIBE])
         await self._record_removals(connection, gone, actor, "The recipient subscribed again")
 
     async def _take_off(
@@ -267,6 +270,11 @@ class SuppressionStore:
         """Discard the cached contacts at these entries, in a transaction that is about to end."""
         held = [[row.get(name) for row in entries] for name in ("token_sha256", "key", *SINGLE_FIELDS)]
         await self._forget(connection, [row["id"] for row in await connection.fetch(_USERS_OF, *held)])
+
+
+def _remove_by_reasons_sql(kind: AddressKind) -> str:
+    has_address = is_address(kind, "$1")
+    return f"delete from {kind.suppression_table} where {has_address} and reason = any($2) returning *"
 
 
 def _hash_token(token: str) -> bytes:

@@ -42,17 +42,22 @@ _ADD = """
     on conflict do nothing returning user_id
 """
 _COUNT = "select count(*) from followers where topic = $1"
-# Rows are locked in one order, so that two requests cannot deadlock.
-_REMOVE = """
-    with locked as materialized (
-        select topic, user_id from followers where {} order by topic, user_id for update
-    ), removed as (
-        delete from followers where (topic, user_id) in (table locked) returning true
-    )
-    select count(*) from removed
-"""
-_REMOVE_USERS = _REMOVE.format("topic = $1 and user_id = any($2::uuid[])")
-_REMOVE_TOPICS = _REMOVE.format(f"user_id = {remaining_id('$1')} and topic between $2 and $3")
+
+
+def _remove_sql(condition: str) -> str:
+    # Rows are locked in one order, so that two requests cannot deadlock.
+    return f"""
+        with locked as materialized (
+            select topic, user_id from followers where {condition} order by topic, user_id for update
+        ), removed as (
+            delete from followers where (topic, user_id) in (table locked) returning true
+        )
+        select count(*) from removed
+    """
+
+
+_REMOVE_USERS = _remove_sql("topic = $1 and user_id = any($2::uuid[])")
+_REMOVE_TOPICS = _remove_sql(f"user_id = {remaining_id('$1')} and topic between $2 and $3")
 _FOLLOWERS = f"""
     select user_id, external_id, name, since,
         exists (select from {MUTES} and topic = any($2) and {ALTOGETHER}) as muted

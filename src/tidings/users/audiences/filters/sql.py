@@ -17,11 +17,7 @@ from tidings.users.origins import IS_ONE_OFF
 from tidings.users.validation import DOMAIN
 
 # `offset 0` keeps PostgreSQL from reading the whole table into memory for each slice of users.
-_IN_TABLE = "exists (select from {} where user_id = users.id offset 0)"
 _TABLES = {"tokens": "push_tokens", "destinations": "destinations"}
-_MEMBER = "exists (select from audience_members where audience = {} and user_id = users.id offset 0)"
-_MERGED_INTO = "array(select merged_into from users where external_id = any({}) and merged_into is not null)"
-_RECEIVERS = "any(array(select number from broadcast_lists where broadcast_id = any({})))"
 
 _SCRIPT: Final = "-[A-Z][a-z]{3}"
 _TAG: Final = re.compile(f"([^-]+)({_SCRIPT})?(.*)")
@@ -72,7 +68,7 @@ def has_address(channel: Channel) -> str:
     if kind is None:
         return "true"
     if kind.list_field:
-        return _IN_TABLE.format(_TABLES[kind.list_field])
+        return f"exists (select from {_TABLES[kind.list_field]} where user_id = users.id offset 0)"
     return f"{address_column(channel)} is not null"
 
 
@@ -146,7 +142,9 @@ class _Compiler:
 
     def _compile_membership(self, condition: Condition) -> str:
         if condition.field is Field.BROADCAST:
-            return _MEMBER.format(_RECEIVERS.format(self._value(condition.value, "uuid[]")))
+            ids = self._value(condition.value, "uuid[]")
+            numbers = f"select number from broadcast_lists where broadcast_id = any({ids})"  # noqa: S608 - a parameter
+            return _is_member(f"any(array({numbers}))")
         return " or ".join(map(self._compile_audience, condition.value))
 
     def _compile_column_condition(self, condition: Condition) -> str:
@@ -161,7 +159,10 @@ class _Compiler:
             return f"{column} ~ {self._value(f'^({tags})(-|$)', 'text')}"
         values = self._value(condition.value, "text[]")
         if condition.field is Field.EXTERNAL_ID:
-            return f"{column} = any({values}) or users.id = any({_MERGED_INTO.format(values)})"
+            merged = (
+                f"select merged_into from users where external_id = any({values}) and merged_into is not null"  # noqa: S608 - a parameter
+            )
+            return f"{column} = any({values}) or users.id = any(array({merged}))"
         return f"{column} = any({values})"
 
     def _created_at(self, condition: Condition) -> str:
@@ -176,7 +177,7 @@ class _Compiler:
             return self.sql(definition.node)
         if definition.number == self._within:
             return "true"
-        return _MEMBER.format(self._value(definition.number, "bigint"))
+        return _is_member(self._value(definition.number, "bigint"))
 
 
 @lru_cache(1_024)
@@ -200,3 +201,9 @@ def locale_pattern(tag: str) -> str:
         return f"{language}({script}|(?!{'|'.join([_SCRIPT, *exceptions])})){rest}"
     regions = [f"(?={one})" for one in exceptions if not re.fullmatch(_SCRIPT, one)]
     return f"{language}({'|'.join([script, *regions])}){rest}"
+
+
+def _is_member(audience: str) -> str:
+    return (
+        f"exists (select from audience_members where audience = {audience} and user_id = users.id offset 0)"
+    )
