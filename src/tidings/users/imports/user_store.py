@@ -32,14 +32,13 @@ from tidings.users.opt_outs.store import OptOuts
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import AddressStatement, Confirmer, Statements
 from tidings.users.people.identities import find_ids
+from tidings.users.people.row_changes import RowChange, write_changes
 
 _GIVEN = given_rows(USER_TYPES | {"readings": "jsonb"})
 
-
-def _first_set(first: str, second: str, names: Sequence[str]) -> str:
-    """Assignments of the columns of the row `first`, or of the row `second` where they are null."""
-    return ", ".join(f"{name} = coalesce({first}.{name}, {second}.{name})" for name in names)
-
+_FIRST_SET = ", ".join(
+    f"{name} = coalesce(excluded.{name}, kept.{name})" for name in (*SINGLE_FIELDS, "locale", "time_zone")
+)
 
 # Fields that a line leaves out do not change, because imports often have only a few columns.
 IMPORT_USERS = f"""
@@ -47,7 +46,7 @@ IMPORT_USERS = f"""
     select id, {FIELD_COLUMNS}, readings, '{Origin.STORED}', true from {_GIVEN}
     on conflict (external_id) do update set
         name = merged_name(excluded.name, excluded.attributes, kept.name, kept.attributes),
-        {_first_set("excluded", "kept", (*SINGLE_FIELDS, "locale", "time_zone"))},
+        {_FIRST_SET},
         attributes = kept.attributes || excluded.attributes,
         readings = kept.readings || excluded.readings,
         origin = excluded.origin,
@@ -62,26 +61,6 @@ _CHANGES_ADDRESS = " or ".join(
 _MOVING = f"""
     select users.id from {given_rows(NAMING_TYPES)} join users on users.external_id = given.external_id
     where {_CHANGES_ADDRESS}
-"""
-
-# An email address is only set if the user has none, so that it keeps its upper and lower case.
-_OTHER_FIELDS = [name for name in SINGLE_FIELDS if name != "email"]
-_UPDATE_KNOWN = f"""
-    update users set
-        name = merged_name(given.name, given.attributes, users.name, users.attributes),
-        email = coalesce(users.email, given.email),
-        {_first_set("given", "users", (*_OTHER_FIELDS, "locale", "time_zone"))},
-        attributes = users.attributes || given.attributes,
-        readings = users.readings || given.readings,
-        origin = '{Origin.STORED}',
-        updated_at = now()
-    from {_GIVEN} where users.id = given.id
-"""
-_FILLED_COLUMNS = (*FIELDS, "readings")
-_STORE_FILLED = f"""
-    update users set {", ".join(f"{name} = given.{name}" for name in _FILLED_COLUMNS)},
-        origin = '{Origin.STORED}', updated_at = now()
-    from {_GIVEN} where users.id = given.id
 """
 
 
@@ -184,22 +163,12 @@ class LineWriter:
             elif user_id not in replacing:
                 replacing[user_id] = one
                 ids[key] = user_id
-        moving = [
-            user_id for user_id, one in replacing.items() if _changes_address(one.person, users[user_id])
+        changes = [_plan_filling(users[user_id], one) for user_id, one in filled.items()]
+        changes += [
+            _plan_replacing(filled.get(user_id, users[user_id]), one) for user_id, one in replacing.items()
         ]
-        moving += [
-            user_id
-            for user_id, one in filled.items()
-            if any(one[name] != users[user_id][name] for name in SINGLE_FIELDS)
-        ]
-        async with self.opt_outs.moving(connection, moving):
-            if filled:
-                columns = [[one[name] for one in filled.values()] for name in _FILLED_COLUMNS]
-                await connection.execute(_STORE_FILLED, list(filled), *columns)
-            if replacing:
-                await connection.execute(
-                    _UPDATE_KNOWN, list(replacing), *_to_columns(list(replacing.values()))
-                )
+        # The batch forgets all its users at its end.
+        await write_changes(connection, changes, self.opt_outs, self.confirmer, forget=None)
         return ids
 
     async def _refuse_at_former_addresses(
@@ -222,10 +191,25 @@ def statements_by_user(
     return by_user
 
 
-def _changes_address(person: NewUser, stored: StoredUser) -> bool:
-    if person.email and not stored["email"]:
-        return True
-    return any(getattr(person, name) not in {None, stored[name]} for name in _OTHER_FIELDS)
+def _plan_filling(stored: StoredUser, filled: StoredUser) -> RowChange:
+    """The change that stores an account whose gaps are filled."""
+    values = {name: filled[name] for name in (*FIELDS, "readings")}
+    return RowChange(stored, values | {"origin": Origin.STORED})
+
+
+def _plan_replacing(stored: StoredUser, imported: ImportedUser) -> RowChange:
+    """The change by a line that has found its user by an address. Fields that it leaves out do not change."""
+    person = imported.person
+    names = (*SINGLE_FIELDS, "locale", "time_zone")
+    values = {name: value for name in names if (value := getattr(person, name)) is not None}
+    values |= {
+        "name": person.name,
+        "email": stored["email"] or person.email,  # A stored address keeps its upper and lower case.
+        "attributes": stored["attributes"] | person.attributes,
+        "readings": stored["readings"] | imported.readings,
+        "origin": Origin.STORED,
+    }
+    return RowChange(stored, values, name_parts=person.attributes)
 
 
 def _to_columns(people: Sequence[ImportedUser]) -> list[list[object]]:

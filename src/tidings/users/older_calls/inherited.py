@@ -57,7 +57,7 @@ def details_of(person: NewUser) -> list[str]:
     return _filled_details(asdict(person))
 
 
-def with_inherited(new: NewUser, stored: Record) -> NewUser:
+def with_inherited(new: NewUser, stored: Mapping[str, Any]) -> NewUser:
     """A user with the inherited details of a row of `users` in place of those that it lacks."""
     matched = stored["matched_address_sha256"]
     is_confirmed = matched is None and stored["confirmations"] is not None

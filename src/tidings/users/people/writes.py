@@ -1,7 +1,7 @@
 """Creates and changes single users: `identify`, `POST`, `PUT` and `PATCH`."""
 
 import dataclasses
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -32,9 +32,7 @@ from tidings.users.addresses import FIELD_COLUMNS, FIELDS, TEXT_FIELDS, confirme
 from tidings.users.merges.rules import changes_filling_gaps, is_merged_id
 from tidings.users.older_calls.inherited import (
     details_of,
-    drop_mistaken_details,
     mark_kept_by_put,
-    unmark_inherited,
     with_inherited,
 )
 from tidings.users.older_calls.placeholders import settle_placeholders
@@ -52,11 +50,12 @@ from tidings.users.people.confirmations import (
     unmerged_among,
 )
 from tidings.users.people.identities import attach_ids, find_ids, taken_ids
+from tidings.users.people.row_changes import RowChange, write_changes
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, merged, outgrows_limit
 from tidings.users.people.stopped_lists import ListChecker, ReceivedList
 from tidings.users.people.store import KNOWN_AS, Forget, UserStore, lock_user
 from tidings.users.readings.edits import find_unreadable, read_edits
-from tidings.users.set_times import details_in, note_set_times
+from tidings.users.set_times import details_in
 
 CONFIRMING_SECONDS = 5.0
 """The limit for a transaction that may merge guests."""
@@ -67,11 +66,6 @@ _ADD = f"""
     insert into users (id, {FIELD_COLUMNS}, origin) values ($1, {_VALUES}, '{Origin.STORED}')
     on conflict (external_id) do nothing returning *
 """  # noqa: S608 - constants of ours
-_UPDATE = f"""
-    update users set ({FIELD_COLUMNS}, origin, updated_at) = ({_VALUES}, '{Origin.STORED}', now()),
-        readings = readings || ${len(FIELDS) + 2}
-    where id = $1
-"""  # noqa: S608 - the same
 _LOCK_ACCOUNT = "select * from users where external_id = $1 and merged_into is null for no key update"
 _MERGED_INTO = "select merged_into from users where external_id = $1"
 
@@ -173,7 +167,7 @@ class UserWriter:
             if is_merged_id(new.external_id, dict(row)):
                 return await self._fill_gaps(connection, row, new, statements, received, actor=actor)
             if not is_added:
-                await self._replace_fields(connection, row, new, statements)
+                await self._write_change(connection, _plan_replacement(dict(row), new, statements))
                 await record(
                     connection, actor, "user.replaced", str(row["id"]), {"fields": fields_given(new)}
                 )
@@ -289,20 +283,9 @@ class UserWriter:
         written = await self._merge_and_read(connection, row, statements, received, is_new=False)
         return dataclasses.replace(written, by_merged_id=True)
 
-    async def _replace_fields(
-        self, connection: Connection, row: Record, new: NewUser, statements: Sequence[AddressStatement]
-    ) -> None:
-        user_id = row["id"]
-        whole = replace(with_inherited(new, row), external_id=row["external_id"])
-        if outgrows_limit(new.attributes, whole.attributes):
-            raise invalid_fields([TOO_MANY_ATTRIBUTES])
-        edits = read_edits(row["readings"], whole.attributes)
-        async with self.opt_outs.moving(connection, [user_id]):
-            await unmark_inherited(connection, {user_id: details_of(new)})
-            await connection.execute(_UPDATE, user_id, *field_values(whole), edits)
-            await note_set_times(connection, {user_id: dict.fromkeys(details_in(asdict(new)), now())})
-            await self.confirmer.store_statements(connection, {user_id: statements})
-        await self.forget(connection, [user_id])
+    async def _write_change(self, connection: Connection, change: RowChange) -> bool:
+        """Store a change; returns whether it has changed a confirmation."""
+        return bool(await write_changes(connection, [change], self.opt_outs, self.confirmer, self.forget))
 
     async def _apply_patch(
         self,
@@ -315,27 +298,14 @@ class UserWriter:
         also: Sequence[str] = (),
     ) -> None:
         """Change a locked user. `also` names the fields that this transaction has changed before."""
-        user_id = row["id"]
-        times = dict.fromkeys(details_in(given), now())
-        given["attributes"] = merged(row["attributes"], given.get("attributes", {}))
-        if outgrows_limit(row["attributes"], given["attributes"]):
-            raise invalid_fields([TOO_MANY_ATTRIBUTES])
-        fields = NewUser(**{name: given.get(name, row[name]) for name in FIELDS})
-        changed = [name for name in given if not is_same_json(given[name], row[name])]
-        if "external_id" in changed and await taken_ids(connection, [fields.external_id]):
-            raise _build_id_conflict(fields.external_id)
-        moving = [user_id] if any(name in changed for name in SINGLE_FIELDS) else []
-        edits = read_edits(row["readings"], fields.attributes)
-        async with self.opt_outs.moving(connection, moving):
-            await connection.execute(_UPDATE, user_id, *field_values(fields), edits)
-            await note_set_times(connection, {user_id: times})
-            await unmark_inherited(connection, {user_id: times.keys()})
-            await drop_mistaken_details(connection, moving)
-            if await self.confirmer.store_statements(connection, {user_id: statements}):
-                changed.append("confirmed")
+        change = _plan_patch(dict(row), given, statements)
+        changed = [name for name in given if not is_same_json(change.values[name], row[name])]
+        if "external_id" in changed and await taken_ids(connection, [given["external_id"]]):
+            raise _build_id_conflict(given["external_id"])
+        if await self._write_change(connection, change):
+            changed.append("confirmed")
         if changed or also:
-            await record(connection, actor, "user.changed", str(user_id), {"fields": [*also, *changed]})
-        await self.forget(connection, [user_id])
+            await record(connection, actor, "user.changed", str(row["id"]), {"fields": [*also, *changed]})
 
     async def _merge_and_read(
         self,
@@ -364,6 +334,50 @@ class UserWriter:
             await find_left_subscribers(connection, dict(before), user),
             [] if is_new else _find_unconfirmed_changes(before, user),
         )
+
+
+def _plan_replacement(
+    row: Mapping[str, Any], new: NewUser, statements: Sequence[AddressStatement]
+) -> RowChange:
+    """The change that `PUT` makes: all fields are replaced, apart from inherited details."""
+    whole = replace(with_inherited(new, row), external_id=row["external_id"])
+    if outgrows_limit(new.attributes, whole.attributes):
+        raise invalid_fields([TOO_MANY_ATTRIBUTES])
+    return RowChange(
+        row,
+        _complete_values(row, {name: getattr(whole, name) for name in FIELDS}),
+        claimed=_inherited_among(row, details_of(new)),
+        times=dict.fromkeys(details_in(asdict(new)), now()),
+        statements=statements,
+        sets_addresses=True,
+    )
+
+
+def _plan_patch(
+    row: Mapping[str, Any], given: Mapping[str, Any], statements: Sequence[AddressStatement]
+) -> RowChange:
+    """The change that a patch makes: only the `given` fields are replaced, and attributes are merged."""
+    attributes = merged(row["attributes"], given.get("attributes", {}))
+    if outgrows_limit(row["attributes"], attributes):
+        raise invalid_fields([TOO_MANY_ATTRIBUTES])
+    return RowChange(
+        row,
+        _complete_values(row, {**given, "attributes": attributes}),
+        claimed=_inherited_among(row, details_in(given)),
+        times=dict.fromkeys(details_in(given), now()),
+        statements=statements,
+        drops_mistaken=True,
+    )
+
+
+def _complete_values(row: Mapping[str, Any], fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The new fields of a user, with the readings of the attributes and the origin."""
+    readings = row["readings"] | read_edits(row["readings"], fields["attributes"])
+    return {**fields, "readings": readings, "origin": Origin.STORED}
+
+
+def _inherited_among(row: Mapping[str, Any], details: Iterable[str]) -> set[str]:
+    return set(row["inherited_details"] or ()).intersection(details)
 
 
 def _newly_confirmed_email(before: Record, user: User) -> str | None:

@@ -23,7 +23,9 @@ from tidings.users.merges.rules import changes_filling_gaps, is_merged_id
 from tidings.users.older_calls.inherited import details_of
 from tidings.users.origins import Origin
 from tidings.users.people.confirmations import AddressStatement, statements_of
+from tidings.users.people.row_changes import RowChange
 from tidings.users.phone_numbers import PhoneNumbers
+from tidings.users.readings.edits import read_edits
 from tidings.users.set_times import details_in, last_set
 from tidings.users.validation import fit_user
 
@@ -208,6 +210,21 @@ def changes(stored: Mapping[str, Any], named: NamedUser) -> dict[str, Any]:
     if all(name in kept and is_same_json(value, kept[name]) for name, value in newer.items()):
         return changed
     return changed | {"attributes": kept | newer}
+
+
+def plan_change(stored: Mapping[str, Any], named: NamedUser) -> RowChange:
+    """The change that a request makes to a stored user."""
+    values = changes(stored, named)
+    if edits := read_edits(stored["readings"], values.get("attributes", {})):
+        values["readings"] = stored["readings"] | edits
+    return RowChange(
+        stored,
+        values,
+        claimed=claimed_details(stored, named),
+        times=newer_times(stored, named),
+        statements=named.statements,
+        drops_mistaken=True,
+    )
 
 
 def as_new(named: NamedUser) -> NewUser:

@@ -3,7 +3,6 @@
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
-from operator import itemgetter
 from typing import Any
 from uuid import UUID
 
@@ -20,12 +19,12 @@ from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
 from tidings.users.devices.ownership import SignIn, find_due
 from tidings.users.devices.store import DeviceStore
-from tidings.users.older_calls.inherited import drop_mistaken_details, unmark_inherited
 from tidings.users.older_calls.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.origins import Origin, mark_live
 from tidings.users.people.confirmations import AddressStatement, Confirmer, Statements, match_guests
 from tidings.users.people.identities import LOCK, attach_ids, find_rows, lock_names
+from tidings.users.people.row_changes import write_changes
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, fields_given, outgrows_limit
 from tidings.users.people.store import Forget
 from tidings.users.readings.edits import find_unreadable, read_edits
@@ -34,12 +33,10 @@ from tidings.users.recipients.rules import (
     Key,
     NamedUser,
     as_new,
-    changes,
-    claimed_details,
     each_once,
     is_first_live_send,
     is_up_to_date,
-    newer_times,
+    plan_change,
     takes_over,
 )
 from tidings.users.set_times import note_set_times
@@ -48,11 +45,6 @@ ADD = f"""
     insert into users (id, {FIELD_COLUMNS}, origin)
     select id, {FIELD_COLUMNS}, origin from {given_rows(USER_TYPES | {"origin": "text"})}
     on conflict (external_id) do nothing returning id
-"""
-CHANGE = f"""
-    update users set {", ".join(f"{name} = given.{name}" for name in FIELDS)},
-        readings = users.readings || given.readings, updated_at = now()
-    from {given_rows(USER_TYPES | {"readings": "jsonb"})} where users.id = given.id
 """
 
 Row = dict[str, Any]
@@ -212,15 +204,10 @@ class RecipientStore:
             if key not in found and row["id"] in rows:
                 changed.setdefault(row["id"], key)
         added = await self._add_users(connection, new, wanted)
-        claimed = {user_id: claimed_details(rows[user_id], wanted[key]) for user_id, key in changed.items()}
-        await unmark_inherited(connection, claimed)
+        await note_set_times(connection, {user_id: wanted[key].times for key, user_id in added.items()})
         unreadable |= await self._update_users(connection, changed, rows, wanted)
         live = [user_id for user_id, key in changed.items() if is_first_live_send(rows[user_id], wanted[key])]
         await mark_live(connection, live)
-        times = {user_id: newer_times(rows[user_id], wanted[key]) for user_id, key in changed.items()}
-        await note_set_times(
-            connection, times | {user_id: wanted[key].times for key, user_id in added.items()}
-        )
         return found | added | {key: user_id for user_id, key in changed.items()}
 
     async def _take_over(self, connection: Connection, taking: Sequence[NamedUser]) -> None:
@@ -270,39 +257,29 @@ class RecipientStore:
         rows: Mapping[UUID, Row],
         wanted: Mapping[Key, NamedUser],
     ) -> Unreadable:
-        differences = {
-            user_id: one for user_id, key in changed.items() if (one := changes(rows[user_id], wanted[key]))
-        }
-        statements = {user_id: wanted[key].statements for user_id, key in changed.items()}
-        if not (differences or any(statements.values())):
-            return {}
+        changes = {key: plan_change(rows[user_id], wanted[key]) for user_id, key in changed.items()}
         if too_large := [
-            changed[user_id]
-            for user_id, one in differences.items()
-            if outgrows_limit(rows[user_id]["attributes"], one.get("attributes"))
+            key
+            for key, one in changes.items()
+            if "attributes" in one.values and outgrows_limit(one.row["attributes"], one.values["attributes"])
         ]:
             raise NotStored(too_large, TOO_MANY_ATTRIBUTES)
-        moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
-        fields = [itemgetter(*FIELDS)(rows[user_id] | one) for user_id, one in differences.items()]
-        edits = {
-            changed[user_id]: read_edits(rows[user_id]["readings"], one.get("attributes", {}))
-            for user_id, one in differences.items()
-        }
-        async with self.opt_outs.moving(connection, moving):
-            if differences:
-                await connection.execute(
-                    CHANGE, list(differences), *_to_columns(fields), list(edits.values())
-                )
-            await drop_mistaken_details(connection, moving)
-            for user_id in await self.confirmer.store_statements(connection, statements):
-                differences.setdefault(user_id, {})["confirmed"] = True
-        actions = [
-            (wanted[changed[user_id]].actor, _build_audit_action("user.changed", user_id, list(one)))
-            for user_id, one in differences.items()
-        ]
+        confirmed = await write_changes(
+            connection, list(changes.values()), self.opt_outs, self.confirmer, self.forget
+        )
+        actions = []
+        for key, one in changes.items():
+            names = [name for name in one.values if name in FIELDS]
+            if one.user_id in confirmed:
+                names.append("confirmed")
+            if names:
+                actions.append((wanted[key].actor, _build_audit_action("user.changed", one.user_id, names)))
         await _record_actions(connection, actions)
-        await self.forget(connection, differences)
-        return {key: dict(find_unreadable(one)) for key, one in edits.items()}
+        return {
+            key: dict(find_unreadable(read_edits(one.row["readings"], one.values.get("attributes", {}))))
+            for key, one in changes.items()
+            if one.values
+        }
 
 
 async def _separate_unchanged_recipients(

@@ -1,0 +1,101 @@
+"""Stores changes to the details of users, in the one order that keeps their opt-outs."""
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any
+from uuid import UUID
+
+from tidings.contracts.channels import SINGLE_FIELDS
+from tidings.kit.postgres.database import Connection
+from tidings.users.addresses import FIELDS, USER_TYPES, given_rows
+from tidings.users.older_calls.inherited import drop_mistaken_details, unmark_inherited
+from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.confirmations import AddressStatement, Confirmer
+from tidings.users.people.store import Forget
+from tidings.users.set_times import note_set_times
+
+_COLUMNS = (*FIELDS, "readings", "origin")
+_UPDATE = f"""
+    update users set {", ".join(f"{name} = given.{name}" for name in _COLUMNS if name != "name")},
+        name = case
+            when given.name_parts is null then given.name
+            else merged_name(given.name, given.name_parts, users.name, users.attributes)
+        end,
+        updated_at = now()
+    from {given_rows(USER_TYPES | {"readings": "jsonb", "origin": "text", "name_parts": "jsonb"})}
+    where users.id = given.id
+"""  # noqa: S608 - constants of ours
+
+
+@dataclass(frozen=True, slots=True)
+class RowChange:
+    """A change to a `row` of `users` that the transaction has locked.
+
+    `values`: the new values of fields, `readings` and `origin`. Without any, the row is not updated.
+    `claimed`: the details that the caller sets itself, so that they no longer count as inherited.
+    `times`: when the caller wrote each detail.
+    `name_parts`: the attributes of an imported line, whose `name` may only be a first or a last name.
+    `sets_addresses`: opt-outs are exchanged with the addresses even if these stay the same.
+    `drops_mistaken`: a new address also clears the details that `PUT` has kept for the old one.
+    """
+
+    row: Mapping[str, Any]
+    values: Mapping[str, Any]
+    claimed: Collection[str] = ()
+    times: Mapping[str, datetime] = field(default_factory=dict)
+    statements: Sequence[AddressStatement] = ()
+    name_parts: Mapping[str, Any] | None = None
+    sets_addresses: bool = False
+    drops_mistaken: bool = False
+
+    @property
+    def user_id(self) -> UUID:
+        """The id in the row."""
+        user_id: UUID = self.row["id"]
+        return user_id
+
+    @property
+    def is_move(self) -> bool:
+        """Whether the user's opt-outs have to follow a change of address."""
+        changed = (self.values[name] != self.row[name] for name in SINGLE_FIELDS if name in self.values)
+        return self.sets_addresses or any(changed)
+
+
+async def write_changes(
+    connection: Connection,
+    changes: Sequence[RowChange],
+    opt_outs: OptOuts,
+    confirmer: Confirmer,
+    forget: Forget | None,
+) -> set[UUID]:
+    """Store changes; returns the accounts whose confirmations have changed.
+
+    Without `forget`, the caller must clear the cached contacts of the changed users before it commits.
+    """
+    updates = [one for one in changes if one.values]
+    moves = [one for one in updates if one.is_move]
+    await unmark_inherited(connection, {one.user_id: one.claimed for one in changes if one.claimed})
+    # The users take the opt-outs of their old addresses first, and spread them to the new ones afterwards.
+    async with opt_outs.moving(connection, {one.user_id for one in moves}):
+        await _update_rows(connection, updates)
+        await drop_mistaken_details(connection, [one.user_id for one in moves if one.drops_mistaken])
+        await note_set_times(connection, {one.user_id: one.times for one in changes})
+        statements = {one.user_id: one.statements for one in changes}
+        confirmed = await confirmer.store_statements(connection, statements)
+    if forget:
+        await forget(connection, [one.user_id for one in updates])
+    return confirmed
+
+
+async def _update_rows(connection: Connection, changes: Sequence[RowChange]) -> None:
+    # A statement changes each row only once, so a user's second change goes into a second statement.
+    earlier: Counter[UUID] = Counter()
+    rows_by_turn = defaultdict(list)
+    for one in changes:
+        values = [one.values[name] if name in one.values else one.row[name] for name in _COLUMNS]
+        rows_by_turn[earlier[one.user_id]].append((one.user_id, *values, one.name_parts))
+        earlier[one.user_id] += 1
+    for rows in rows_by_turn.values():
+        await connection.execute(_UPDATE, *map(list, zip(*rows, strict=True)))
