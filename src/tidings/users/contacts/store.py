@@ -140,7 +140,7 @@ class ContactStore:
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """A user's contact with another address, and with the suppressions and opt-outs of that address."""
         addresses = [getattr(query, name) for name in SINGLE_FIELDS]
-        async with self._database.connection() as connection:
+        async with self._database.connection(by_key=True) as connection:
             rows = await connection.fetch(SELECT_ADDRESSED, [query.user_id], self._opt_outs.keys, *addresses)
             return (await self._to_contacts(connection, rows)).get(query.user_id)
 

@@ -81,7 +81,7 @@ class PreferencesStore:
     ) -> None:
         """Store opt-outs for an address alone. `action` and `subject` are for the audit log."""
         held = await self._refused_at(address)
-        async with self._database.transaction() as connection:
+        async with self._database.transaction(by_key=True) as connection:
             await self._opt_outs.note(connection, _NO_USER, refused, address)
             if new := [_format_choice(one) for one in refused if one not in held]:
                 detail = {"fields": [], "refused": new}
@@ -152,7 +152,7 @@ class PreferencesStore:
         the message with the link. The end of an opt-out restores the memberships that `unsubscribe` removed
         with it. Raises the same errors as `change`.
         """
-        async with self._database.transaction() as connection:
+        async with self._database.transaction(by_key=True) as connection:
             row = await lock_user(connection, user_id)
             before = await self._opt_outs.read(connection, row["id"])
             preferences = await self.choose_locked(
