@@ -5,12 +5,12 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 
 from tidings.users.imports.batches import Report
-from tidings.users.imports.columns import OtherColumns
-from tidings.users.imports.json_lists import json_lines
 from tidings.users.imports.lines import Line, UnreadableImport, csv_lines
-from tidings.users.imports.phones import ImportedPhones
-from tidings.users.imports.rows import Options
-from tidings.users.imports.user_tables import read_csv
+from tidings.users.imports.reading.columns import OtherColumns
+from tidings.users.imports.reading.json_lists import json_lines
+from tidings.users.imports.reading.phones import ImportedPhones
+from tidings.users.imports.reading.rows import Options
+from tidings.users.imports.reading.user_tables import read_csv
 
 Shape = Callable[[int], Callable[[], object]]
 

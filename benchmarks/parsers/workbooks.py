@@ -7,7 +7,7 @@ from zipfile import ZipFile
 
 from xlsxwriter import Workbook
 
-from tidings.users.imports.workbooks import RefusedWorkbook, read_sheet
+from tidings.users.imports.reading.workbooks import RefusedWorkbook, read_sheet
 
 Shape = Callable[[int], Callable[[], object]]
 

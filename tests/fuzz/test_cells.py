@@ -10,14 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tidings.contracts.readings import DateOrder, DecimalMark
-from tidings.users.imports import suppressed
 from tidings.users.imports.batches import Report
-from tidings.users.imports.cells import read_rows, tidy
-from tidings.users.imports.columns import OtherColumns
 from tidings.users.imports.lines import UnreadableImport, csv_lines, read_lines
-from tidings.users.imports.phones import ImportedPhones
-from tidings.users.imports.rows import Options
-from tidings.users.imports.user_tables import read_csv
+from tidings.users.imports.reading import suppressed
+from tidings.users.imports.reading.cells import read_rows, tidy
+from tidings.users.imports.reading.columns import OtherColumns
+from tidings.users.imports.reading.phones import ImportedPhones
+from tidings.users.imports.reading.rows import Options
+from tidings.users.imports.reading.user_tables import read_csv
 from tidings.users.readings.columns import ColumnSurvey
 from tidings.users.readings.dates import date_of
 from tidings.users.readings.numbers import number_of

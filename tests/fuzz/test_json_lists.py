@@ -9,12 +9,12 @@ from hypothesis import strategies as st
 from fuzz.test_cells import CELLS, chunks, collected
 from tidings.contracts.users import ImportMeaning
 from tidings.users.imports.batches import Report
-from tidings.users.imports.json_lists import json_lines
-from tidings.users.imports.leavers import LeaverReader
 from tidings.users.imports.lines import UnreadableImport
-from tidings.users.imports.phones import ImportedPhones
-from tidings.users.imports.rows import Options
-from tidings.users.imports.subjects import Subject
+from tidings.users.imports.reading.json_lists import json_lines
+from tidings.users.imports.reading.leavers import LeaverReader
+from tidings.users.imports.reading.phones import ImportedPhones
+from tidings.users.imports.reading.rows import Options
+from tidings.users.imports.reading.subjects import Subject
 
 VALUES = CELLS | st.none() | st.integers() | st.lists(CELLS, max_size=2)
 DETAILS = st.dictionaries(st.sampled_from(["created", "ip", "note", "Origin"]), VALUES)

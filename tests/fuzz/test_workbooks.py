@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from xlsxwriter import Workbook
 
-from tidings.users.imports.workbooks import RefusedWorkbook, UnclearSheet, read_sheet
+from tidings.users.imports.reading.workbooks import RefusedWorkbook, UnclearSheet, read_sheet
 
 ERRORS = ["#N/A", "#REF!", "#DIV/0!"]
 CELLS = st.text('aé <>&",\n0', max_size=6) | st.integers(0, 10**6) | st.booleans() | st.sampled_from(ERRORS)

@@ -9,7 +9,7 @@ import msgspec
 import phonenumbers
 import pytest
 
-from tidings.users.imports.phones import ImportedPhones
+from tidings.users.imports.reading.phones import ImportedPhones
 from users.conftest import fresh_phone
 
 ALL, MARKETING, REJECTED = [None], ["marketing"], None

@@ -14,12 +14,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tidings.users.imports.batches import Report
-from tidings.users.imports.cells import tidy
-from tidings.users.imports.columns import OtherColumns
 from tidings.users.imports.lines import UnreadableImport, csv_lines
-from tidings.users.imports.phones import ImportedPhones
-from tidings.users.imports.rows import Options, Row
-from tidings.users.imports.user_tables import read_csv
+from tidings.users.imports.reading.cells import tidy
+from tidings.users.imports.reading.columns import OtherColumns
+from tidings.users.imports.reading.phones import ImportedPhones
+from tidings.users.imports.reading.rows import Options, Row
+from tidings.users.imports.reading.user_tables import read_csv
 
 ADA = {"external_id": "c-1", "name": "Zoë Lovelace", "email": "ada@example.com"}
 BEA = {"external_id": "c-2", "name": "Bea", "attributes": {"plan": "gold"}}

@@ -25,18 +25,20 @@ from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users import examples
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.categories.store import CategoryStore
-from tidings.users.imports import suppressed
 from tidings.users.imports.batches import MAX_ROWS, MAX_TABLE_ROWS, Report, Store, Stored, import_rows
-from tidings.users.imports.columns import OtherColumns
-from tidings.users.imports.effects import Effects
-from tidings.users.imports.headers import outline, read_corrections
-from tidings.users.imports.json_lists import json_lines
-from tidings.users.imports.leaver_store import LeaverStore
-from tidings.users.imports.leavers import LeaverReader
 from tidings.users.imports.lines import JSON, XLSX, Chunks, Line, csv_lines, read_lines
-from tidings.users.imports.list_categories import ListCategory
-from tidings.users.imports.overlaps import ImportForecast, Overlaps
-from tidings.users.imports.phones import ImportedPhones
+from tidings.users.imports.reading import suppressed
+from tidings.users.imports.reading.columns import OtherColumns
+from tidings.users.imports.reading.headers import outline, read_corrections
+from tidings.users.imports.reading.json_lists import json_lines
+from tidings.users.imports.reading.leavers import LeaverReader
+from tidings.users.imports.reading.phones import ImportedPhones
+from tidings.users.imports.reading.rows import Options, Row
+from tidings.users.imports.reading.subjects import Subject
+from tidings.users.imports.reading.suppressed import SuppressionRow
+from tidings.users.imports.reading.user_objects import read_ndjson
+from tidings.users.imports.reading.user_tables import read_csv
+from tidings.users.imports.reading.workbooks import SheetNeeded, Workbooks
 from tidings.users.imports.responses import (
     CSV,
     ERRORS,
@@ -47,13 +49,11 @@ from tidings.users.imports.responses import (
     stream_events,
     upload_of,
 )
-from tidings.users.imports.rows import Options, Row
-from tidings.users.imports.store import ImportStore
-from tidings.users.imports.subjects import Subject
-from tidings.users.imports.suppressed import SuppressionRow
-from tidings.users.imports.user_objects import read_ndjson
-from tidings.users.imports.user_tables import read_csv
-from tidings.users.imports.workbooks import SheetNeeded, Workbooks
+from tidings.users.imports.storing.effects import Effects
+from tidings.users.imports.storing.leaver_store import LeaverStore
+from tidings.users.imports.storing.list_categories import ListCategory
+from tidings.users.imports.storing.overlaps import ImportForecast, Overlaps
+from tidings.users.imports.storing.store import ImportStore
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.suppressions.causes_store import CauseStore
 from tidings.users.suppressions.store import SuppressionStore

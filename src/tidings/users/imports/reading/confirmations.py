@@ -1,0 +1,82 @@
+"""Reads whether the owners of accounts have confirmed their addresses.
+
+With `other_columns`, a column `confirmed` is one of the other columns unless the caller names it. It may be
+about a booking, and the merges that a confirmation causes cannot be undone.
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from tidings.contracts.users.imports import AS_ATTRIBUTE
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise, read_as
+from tidings.users.imports.reading.consent import read_yes_or_no
+from tidings.users.imports.reading.names import field_of, plain
+
+CONFIRMED: Final = "confirmed"
+_UNREAD = (
+    "is not read as a confirmation, so an account with an unconfirmed address may get the data of the guest "
+    "at that address"
+)
+
+_YES = "confirmed verified bestätigt verifiziert confirmé vérifié confirmado verificado"
+_NO = (
+    "unconfirmed not_confirmed unverified not_verified pending unbestätigt nicht_bestätigt non_confirmé "
+    "no_confirmado"
+)
+_WORDS = {plain(word): True for word in _YES.split()} | {plain(word): False for word in _NO.split()}
+_NAMES = {plain(form.format(word)) for word in _YES.split() for form in ("{}", "is {}", "{} at", "{} on")}
+_ADDRESS_WORDS = re.compile(r"email|address|phone|number")
+
+
+def find_confirming_column(names: Sequence[str]) -> int | None:
+    """The index of the first column with a name such as `confirmed`, in a file with accounts.
+
+    A confirmation covers all addresses of a line, so `email_verified` only counts without phone numbers.
+    """
+    fields = set(map(field_of, names))
+    if "external_id" not in fields:
+        return None
+    letters = [plain(name) if "phone" in fields else plain(name).replace("email", "") for name in names]
+    return next((index for index, name in enumerate(letters) if name in _NAMES), None)
+
+
+def may_state_confirmation(name: str) -> bool:
+    """Whether a column or key has a name such as `confirmed`, `email_verified` or `phone_verified`."""
+    return _ADDRESS_WORDS.sub("", plain(name)) in _NAMES
+
+
+def find_doubtful_column(names: Sequence[str]) -> int | None:
+    """The index of the first column that may say whether an address of an account is confirmed."""
+    if "external_id" not in map(field_of, names):
+        return None
+    return next((index for index, name in enumerate(names) if may_state_confirmation(name)), None)
+
+
+def describe_unread_key(key: str) -> str:
+    """The advice for a key that may be about confirmed addresses, but is one of the other keys."""
+    return (
+        f"The key {key[:100]!r} {_UNREAD}. To state confirmations, use the key {CONFIRMED} without "
+        "other_columns. Otherwise move the key into attributes"
+    )
+
+
+def describe_unread_column(name: str) -> FieldFault:
+    """The advice for a column that may be about confirmed addresses, but is one of the other columns."""
+    confirm = read_as(name, CONFIRMED)
+    keep = read_as(name, AS_ATTRIBUTE)
+    advice = f"If the column covers all addresses in a line, {confirm}. Otherwise {keep}"
+    return advise(f"The column {name!r} {_UNREAD}. {advice}", confirm, keep)
+
+
+def read_confirmation(cell: str) -> bool:
+    """Whether a cell says that an address is confirmed. A date means yes, and a cell without a value no.
+
+    Raises:
+        ValueError: the cell's meaning is unknown. The text says what to write.
+    """
+    answer = _WORDS.get(plain(cell), read_yes_or_no(cell))
+    if answer is None:
+        raise ValueError(f"{cell[:100]!r} does not say whether the address is confirmed. Write yes or no")
+    return answer

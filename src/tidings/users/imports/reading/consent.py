@@ -1,0 +1,293 @@
+"""Reads consent from exports: opt-outs from emails and text messages, and addresses that bounced."""
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from tidings.contracts.codes import Channel
+from tidings.contracts.users import SuppressionReason
+from tidings.contracts.users.imports import AS_CATEGORY, Adjustment
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.batches import ReadRow, Report, note
+from tidings.users.imports.reading.names import (
+    EVERYTHING,
+    MAY_REFUSE,
+    TEXTS,
+    ColumnPart,
+    ask_about_consent,
+    is_about_other_things,
+    plain,
+)
+from tidings.users.opt_outs.rules import Choice
+from tidings.users.readings.dates import is_date
+from tidings.users.readings.words import boolean_of, is_nothing, tags_of
+
+_WANTED = {Channel.EMAIL: "emails", Channel.SMS: "text messages"}
+_LONGEST_CHOICE = 60
+"""A longer cell is a note, even if it mentions consent."""
+_REFUSING_CELL = re.compile(
+    r"(?:dnc|werbesperre|keinewerbung|no(?:e?mails?|marketing|contact|consent)|nepascontacter|nocontactar|optin)"
+)
+
+
+class _Meaning(Enum):
+    NOTHING = auto()
+    YES = auto()
+    NO = auto()
+    AGREED = auto()
+    NEVER_AGREED = auto()
+    REFUSED = auto()
+    BLOCKED = auto()
+    """Refused, and never for only one category."""
+    BOUNCED = auto()
+    COMPLAINED = auto()
+
+
+_CLEAR = {
+    _Meaning.AGREED: "subscribed optedin abonniert abonne suscrito",
+    _Meaning.NEVER_AGREED: "notsubscribed nonsubscribed neversubscribed notoptedin",
+    _Meaning.REFUSED: "unsubscribed unsubscribe optedout optout abgemeldet abbestellt desabonne "
+    "desinscrit dadodebaja",
+    _Meaning.BLOCKED: "blocklisted blacklisted suppressed usersuppressed",
+    _Meaning.BOUNCED: "cleaned bounced bounce hardbounce hardbounced invalidemail undeliverable",
+    _Meaning.COMPLAINED: "complained spamcomplaint spamreport markedasspam",
+}
+"""Words that are about consent in any column."""
+_OF_ACCOUNTS = {
+    _Meaning.AGREED: "active enabled confirmed granted valid verified delivered aktiv actif activo",
+    _Meaning.NEVER_AGREED: "unconfirmed pending transactional notset notspecified",
+    _Meaning.REFUSED: "denied revoked stop stopped baja cancelado",
+    _Meaning.BLOCKED: "blocked disabled redacted",
+    _Meaning.BOUNCED: "invalid",
+    _Meaning.COMPLAINED: "complaint spam abuse junk",
+}
+"""Words that can also describe an account, so they only count in a column that is clearly about consent."""
+_TICKS = {_Meaning.YES: "x on", _Meaning.NO: "off none never"}
+
+
+def _by_word(words: dict[_Meaning, str]) -> dict[str, _Meaning]:
+    return {word: meaning for meaning, some in words.items() for word in some.split()}
+
+
+_CLEAR_WORDS = _by_word(_CLEAR)
+_WORDS = _CLEAR_WORDS | _by_word(_OF_ACCOUNTS) | _by_word(_TICKS)
+_UNSET = re.compile(r"\[\]|\{\}|(?:0001|1970)-01-01(?:[ T]00:00[0:.Z+ UTC]*)?")
+"""Empty lists, and the dates that programs write for a time that was never set."""
+_DAY_NUMBER = re.compile(r"[345][0-9]{4}(?:[.,][0-9]+)?")
+"""A date from 1982 to 2064 that has lost its format in a spreadsheet."""
+_REASON = re.compile(r'"reason":\s*"(\w+)"')
+"""Klaviyo writes a JSON list of suppressions."""
+_CHANNEL = re.compile(r"(?:transactional_)?(email|sms|whatsapp|push)(?:_\w+)?")
+"""Brevo lists the channels of which a column is true, as in `['email_marketing', 'sms_marketing']`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Consent:
+    """The choices in a line: categories that the person turned off, and why their address is suppressed."""
+
+    refused: frozenset[Choice] = frozenset()
+    suppressed: SuppressionReason | None = None
+    other_suppressed: tuple[tuple[str, SuppressionReason], ...] = ()
+    """Suppressed email addresses that the user does not get, each with its reason."""
+
+    def __or__(self, other: "Consent") -> "Consent":
+        """Combine the choices of two lines."""
+        return Consent(
+            self.refused | other.refused,
+            other.suppressed or self.suppressed,
+            self.other_suppressed + other.other_suppressed,
+        )
+
+
+def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool, category: str | None = None) -> Consent:
+    """Read the choices from cells, each with the field of its column.
+
+    A column that names no channel also counts for text messages, if the line has a phone number and no other
+    cell about them. With a `category`, opt-outs are only from that one, unless they say otherwise.
+
+    Raises:
+        ValueError: a cell's meaning is unknown. The text says what to do.
+    """
+    consent = Consent()
+    cells = [
+        one
+        for field, cell in cells
+        for one in _split_choices(field, cell)
+        if _meaning_of(one[1]) is not _Meaning.NOTHING
+    ]
+    for_all = has_phone and not any(field.startswith(TEXTS) for field, _ in cells)
+    for field, cell in cells:
+        part = part_of(field)
+        about = category_of(field) or category
+        if not field.startswith(TEXTS):
+            consent |= _parse_consent(Channel.EMAIL, part, cell, about)
+        if field.startswith(TEXTS) or (for_all and field.startswith((EVERYTHING, AS_CATEGORY))):
+            # A bounce says nothing about the phone number: the column may be about emails.
+            consent |= Consent(_parse_consent(Channel.SMS, part, cell, about).refused)
+    return consent
+
+
+def clear_consent_in(
+    cells: Sequence[tuple[str, str]], *, has_phone: bool, category: str | None = None
+) -> Consent:
+    """Like `consent_in`, but cells with an unknown meaning are left out."""
+    clear = []
+    for choice in (one for field, cell in cells for one in _split_choices(field, cell)):
+        with suppress(ValueError):
+            consent_in([choice], has_phone=False)
+            clear.append(choice)
+    return consent_in(clear, has_phone=has_phone, category=category)
+
+
+def states_consent(cells: Sequence[tuple[str, str]]) -> str | None:
+    """The cell which clearly says that a person still wants emails, if no other cell says the opposite.
+
+    A date does not count, because it may be that of a subscription which has ended.
+    """
+    cells = [one for one in cells if not one[0].startswith((TEXTS, AS_CATEGORY))]
+    agreeing = [cell for field, cell in cells if _is_agreement(part_of(field), cell)]
+    return agreeing[0] if agreeing and clear_consent_in(cells, has_phone=False) == Consent() else None
+
+
+def _is_agreement(part: ColumnPart, cell: str) -> bool:
+    answers = {ColumnPart.SUBSCRIBED: True, ColumnPart.STATUS: True, ColumnPart.UNSUBSCRIBED: False}
+    return says_subscribed(cell) or (part in answers and boolean_of(cell) is answers[part])
+
+
+def is_choice(field: str, cell: str) -> bool:
+    """Whether a cell can stand in a column about consent. An empty one can."""
+    return all(_meaning_of(one) for _, one in _split_choices(field, cell))
+
+
+def _split_choices(field: str, cell: str) -> list[tuple[str, str]]:
+    """The choices in a cell, each with its field. A list has several."""
+    listed = [_CHANNEL.fullmatch(one) for one in tags_of(cell)] if cell.startswith("[") else []
+    if listed and all(listed) and not category_of(field):
+        about = {"email": "", "sms": TEXTS}
+        return [(about[one[1]] + part_of(field), "yes") for one in listed if one and one[1] in about]
+    return [(field, one) for one in _REASON.findall(cell) or [cell]]
+
+
+def is_ticked(cell: str) -> bool | None:
+    """Whether a cell says yes; None if it has no value."""
+    meaning = _meaning_of(cell)
+    return None if meaning is _Meaning.NOTHING else meaning is _Meaning.YES
+
+
+def read_yes_or_no(cell: str) -> bool | None:
+    """Whether a cell has a yes, a tick or a date. A cell without a value says no; None for other cells."""
+    meaning = _meaning_of(cell)
+    return meaning is _Meaning.YES if meaning in {_Meaning.YES, _Meaning.NO, _Meaning.NOTHING} else None
+
+
+def part_of(field: str) -> ColumnPart:
+    """The meaning of a consent column, on any channel."""
+    if field.startswith(AS_CATEGORY):
+        return ColumnPart.SUBSCRIBED
+    return ColumnPart(field.removeprefix(TEXTS).removeprefix(EVERYTHING))
+
+
+def category_of(field: str) -> str | None:
+    """The category that the caller has named for a consent column."""
+    return field.removeprefix(AS_CATEGORY) if field.startswith(AS_CATEGORY) else None
+
+
+def says_subscribed(cell: str) -> bool:
+    """Whether a cell shows that its column `status` is about subscriptions."""
+    return _CLEAR_WORDS.get(plain(cell)) is _Meaning.AGREED
+
+
+def may_be_refusal(cell: str) -> bool:
+    """Whether a cell of the column `status` is not read as consent, but would be in a column about it."""
+    word = plain(cell)
+    return word not in _CLEAR_WORDS and _WORDS.get(word) not in {None, _Meaning.AGREED, _Meaning.YES}
+
+
+def cell_warning(column: str, cell: str) -> FieldFault | None:
+    """The warning for a cell of an unknown column; None if the cell does not look like consent."""
+    if not cell or len(cell) > _LONGEST_CHOICE or "@" in cell or "://" in cell:
+        return None
+    word = plain(cell)
+    is_consent = word in _CLEAR_WORDS or MAY_REFUSE.search(word) or _REFUSING_CELL.fullmatch(word)
+    if not is_consent or is_about_other_things(column):
+        return None
+    return ask_about_consent(column, f"The column {column!r} is not read as consent, but contains {cell!r}")
+
+
+def count_reasons(report: Report, row: ReadRow, reasons: Sequence[str]) -> None:
+    """Count a line that has the reason for an opt-out, but not the opt-out itself."""
+    given = [cell for cell in reasons if _meaning_of(cell) not in {_Meaning.NOTHING, _Meaning.NO}]
+    if given and not {"opted_out", "suppressed"}.intersection(row.counted):
+        message = f"The reason {given[0][:100]!r} is not an opt-out. Add a column 'unsubscribed' with yes"
+        report.adjust(note(Adjustment.UNREAD_OPT_OUTS, row.line, message))
+
+
+def _meaning_of(cell: str) -> _Meaning | None:
+    if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
+        return _Meaning.YES if boolean else _Meaning.NO
+    if meaning := _WORDS.get(plain(cell)):
+        return meaning
+    if is_nothing(cell) or _UNSET.fullmatch(cell):
+        return _Meaning.NOTHING
+    return _Meaning.YES if is_date(cell) else None
+
+
+def _parse_consent(channel: Channel, part: ColumnPart, cell: str, category: str | None) -> Consent:
+    match _interpret_cell(part, cell):
+        case _Meaning.AGREED:
+            return Consent()
+        case _Meaning.NEVER_AGREED:
+            # Shops write `no` for customers who never agreed to marketing. They still get their orders.
+            return Consent(frozenset({Choice(channel=channel, category=category or "marketing")}))
+        case _Meaning.REFUSED:
+            return Consent(frozenset({Choice(channel=channel, category=category)}))
+        case _Meaning.BLOCKED:
+            return Consent(frozenset({Choice(channel=channel)}))
+        case _Meaning.BOUNCED:
+            return Consent(suppressed=SuppressionReason.HARD_BOUNCE)
+        case _Meaning.COMPLAINED:
+            return Consent(frozenset({Choice(channel=channel)}), SuppressionReason.COMPLAINT)
+    if part in _YES_MEANS:
+        words = f"yes if {part.value!r} is true of this user, and otherwise no"
+    else:
+        words = "yes or no" if part is ColumnPart.SUBSCRIBED else "subscribed or unsubscribed"
+    raise ValueError(
+        f"{cell!r} in the column for {part.value!r} does not say whether this user wants "
+        f"{_WANTED[channel]}. Write {words}. If the column is about something else, rename it to "
+        "attributes.<name>"
+    )
+
+
+_YES_MEANS = {
+    ColumnPart.UNSUBSCRIBED: _Meaning.REFUSED,
+    ColumnPart.BLOCKED: _Meaning.BLOCKED,
+    ColumnPart.NO_MARKETING: _Meaning.NEVER_AGREED,
+    ColumnPart.BOUNCED: _Meaning.BOUNCED,
+    ColumnPart.BOUNCE_REASON: _Meaning.BOUNCED,
+    ColumnPart.COMPLAINED: _Meaning.COMPLAINED,
+}
+_AS_ANSWER: dict[_Meaning | None, _Meaning] = {
+    _Meaning.YES: _Meaning.AGREED,
+    _Meaning.NO: _Meaning.NEVER_AGREED,
+}
+"""Yes and no in a column that asks for consent."""
+
+
+def _interpret_cell(part: ColumnPart, cell: str) -> _Meaning | None:
+    """The state of the subscription, from a cell and its column; None if it is unclear."""
+    word = plain(cell)
+    meaning = _meaning_of(cell)
+    if part is ColumnPart.ANY_STATUS:
+        return _CLEAR_WORDS.get(word) or (None if MAY_REFUSE.search(word) else _Meaning.AGREED)
+    if part not in _YES_MEANS:
+        return _AS_ANSWER.get(meaning, meaning)
+    if meaning is _Meaning.NO or says_subscribed(cell):
+        return _Meaning.AGREED
+    if meaning is _Meaning.YES or part is ColumnPart.BOUNCE_REASON or _DAY_NUMBER.fullmatch(cell):
+        return _YES_MEANS[part]
+    if meaning in {_Meaning.REFUSED, _Meaning.BLOCKED}:
+        return _YES_MEANS[part] if part in {ColumnPart.NO_MARKETING, ColumnPart.BLOCKED} else meaning
+    # `active` below `unsubscribed` can describe the subscription or the opt-out.
+    return meaning if meaning in {_Meaning.BOUNCED, _Meaning.COMPLAINED} else None

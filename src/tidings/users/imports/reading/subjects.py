@@ -1,0 +1,112 @@
+"""The subject of a file: who is in it, and which categories its columns are about."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from tidings.contracts.users import Category, ImportMeaning
+from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, suggest
+from tidings.users.imports.advice import advise, read_as
+from tidings.users.imports.reading.names import CONSENT, ColumnPart, field_of, plain
+
+MAX_LISTED = 20
+
+
+@dataclass(frozen=True)
+class Subject:
+    """What the caller says about a file. `categories` contains all stored ones."""
+
+    means: ImportMeaning = ImportMeaning.SUBSCRIBERS
+    category: str | None = None
+    categories: Mapping[str, Category] = field(default_factory=dict)
+
+    @property
+    def adds_users(self) -> bool:
+        """Whether the lines are stored as users."""
+        return self.means is ImportMeaning.SUBSCRIBERS
+
+    @cached_property
+    def _by_name(self) -> dict[str, list[Category]]:
+        found: dict[str, list[Category]] = {}
+        for one in self.categories.values():
+            for name in () if one.required else {plain(one.id), plain(one.name)} - {""}:
+                found.setdefault(name, []).append(one)
+        return found
+
+    def check(self, *, audience: str | None, confirmed: bool | None, meanings: Iterable[str]) -> None:
+        """Check that the parameters of an import fit together. `meanings` are those of corrected columns.
+
+        Raises:
+            Unprocessable: they do not, or a category is unknown or required.
+        """
+        if audience is not None and not self.adds_users:
+            message = (
+                f"A file of {self.means} adds no one to a list. Leave this out. Broadcasts to the list skip "
+                "the people who have opted out or are suppressed"
+            )
+            raise _build_parameter_error("audience", message)
+        if confirmed is not None and not self.adds_users:
+            raise _build_parameter_error(
+                "confirmed", f"A file of {self.means} stores no addresses. Leave this out"
+            )
+        if self.category is not None and self.means is ImportMeaning.BOUNCES:
+            raise _build_parameter_error(
+                "category", "An address that bounces gets no category of email. Leave this out"
+            )
+        if self.category is not None:
+            self._check_category(self.category, "category")
+        for meaning in meanings:
+            if meaning.startswith(AS_CATEGORY):
+                self._check_category(meaning.removeprefix(AS_CATEGORY), "column")
+
+    def _check_category(self, category_id: str, parameter: str) -> None:
+        category = self.categories.get(category_id)
+        if category and not category.required:
+            return
+        optional = sorted(one.id for one in self.categories.values() if not one.required)
+        problem = (
+            f"The category {category_id} is required, so users cannot opt out of it"
+            if category
+            else f"There is no category {category_id[:100]!r}. Add it first"
+        )
+        choice = f". Or use the id of an optional category: {', '.join(optional[:MAX_LISTED])}"
+        raise _build_parameter_error(parameter, problem + (choice if optional else ""))
+
+    def names_category(self, column: str) -> bool:
+        """Whether an unknown column has the id or the name of the file's category."""
+        return field_of(column) is None and any(
+            one.id == self.category for one in self._find_categories(column)
+        )
+
+    def doubt_about(self, name: str, column: str | None) -> FieldFault | None:
+        """The warning for a column or key that is named like a category, but is not read as one.
+
+        `column` is its name in a correction; None if the format has no corrections.
+        """
+        known = field_of(name)
+        named = self._find_categories(name)
+        if not named or (known and known not in CONSENT):
+            return None
+        asks_consent = bool(known and known.endswith(f" {ColumnPart.SUBSCRIBED}"))
+        meant = self.category or ("marketing" if asks_consent else None)
+        if known and any(one.id == meant for one in named):
+            return None
+        category = named[0]
+        doubt = (
+            f"{name[:100]!r} is not read as consent to the category {category.name}. If it says who wants "
+            "that category"
+        )
+        if not column:
+            remedy = suggest("category", category.id)
+            return advise(f"{doubt}, name it subscribed and {remedy}", remedy)
+        as_consent = read_as(column, AS_CATEGORY + category.id)
+        keep = read_as(column, AS_ATTRIBUTE)
+        return advise(f"{doubt}, {as_consent}. Otherwise {keep}", as_consent, keep)
+
+    def _find_categories(self, name: str) -> list[Category]:
+        return self._by_name.get(plain(name), [])
+
+
+def _build_parameter_error(parameter: str, message: str) -> Unprocessable:
+    return invalid_field(f"$.{parameter}", message, code="unreadable_import")

@@ -1,0 +1,174 @@
+"""Reads users from the rows of a CSV file or a sheet."""
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+import msgspec
+
+from tidings.contracts.users import ImportFault
+from tidings.contracts.users.imports import Adjustment, ImportProblem
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise, at_line
+from tidings.users.imports.batches import Report, note
+from tidings.users.imports.lines import Line
+from tidings.users.imports.reading.attribute_keys import AttributeKeys
+from tidings.users.imports.reading.columns import IDENTIFYING, OtherColumns
+from tidings.users.imports.reading.confirmations import (
+    CONFIRMED,
+)
+from tidings.users.imports.reading.consent import Consent, clear_consent_in, consent_in
+from tidings.users.imports.reading.empty_cells import DetailColumns
+from tidings.users.imports.reading.headers import find_header
+from tidings.users.imports.reading.names import (
+    ATTRIBUTE,
+    TEXTS,
+    ColumnPart,
+    is_consent,
+)
+from tidings.users.imports.reading.phones import ImportedPhones
+from tidings.users.imports.reading.rows import Options, Row, at_fault
+from tidings.users.imports.reading.surveys import Table
+from tidings.users.imports.reading.uploads import read_table
+from tidings.users.imports.reading.user_fields import (
+    WITHOUT_PHONE,
+    find_id_faults,
+    read_user,
+    shorten,
+    to_fields,
+    with_confirmation,
+    with_opt_out,
+)
+from tidings.users.readings.columns import readings_of
+from tidings.users.readings.words import is_always_nothing
+
+_DETAILS = {"locale": "language", "time_zone": "time zone"}
+_NAMING = IDENTIFYING | {"name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
+_NO_CHOICES = Consent()
+
+
+async def read_csv(lines: AsyncIterator[Line], options: Options, report: Report) -> AsyncIterator[Row | None]:
+    """Read CSV with a header: Tidings' fields, those of common exports, and `attributes.<name>`.
+
+    Empty cells are left out, and empty rows are skipped.
+
+    Raises:
+        UnreadableImport: the header or the encoding is unknown.
+    """
+    header, lines = await find_header(
+        lines, options.others, options.corrections, options.subject, confirms_all=bool(options.confirmed)
+    )
+    if header:
+        table = Table(header, report, options.date_order, options.decimal_mark, options.subject.category)
+        keys = AttributeKeys(table, options.subject, options.corrections)
+        row_of = partial(_of_cells, options=options, table=table, keys=keys, columns=DetailColumns(header))
+
+        def rescue(row: Row, cells: list[tuple[str, str]]) -> Row:
+            return with_opt_out(row, [*cells, *keys.choices_among(cells)], options)
+
+        async for row in read_table(lines, table, row_of=row_of, refuse=at_fault, rescue=rescue):
+            yield row
+
+
+def _of_cells(
+    line: int,
+    cells: list[tuple[str, str]],
+    *,
+    options: Options,
+    table: Table,
+    keys: AttributeKeys,
+    columns: DetailColumns,
+) -> Row:
+    keeps_others = options.others is not OtherColumns.REFUSE
+    given, attributes, choices = _sort_cells(cells, keys)
+    stated = given.pop(CONFIRMED, "") if CONFIRMED in table.header.fields else None
+    faults = find_id_faults(given["external_id"]) if "external_id" in given else []
+    if "name" in given and is_always_nothing(given["name"]) and not faults:
+        message = f"{given['name']!r} is stored as a name. If it means no value, empty those cells"
+        table.warn(advise(message, field="$.name"))
+    consent = _NO_CHOICES
+    unclear = ""
+    try:
+        consent, unclear = _consent_of(choices, options, has_phone="phone" in given)
+    except ValueError as error:
+        faults.append(advise(str(error), code=ImportProblem.UNCLEAR_COLUMN))
+    notes = shorten(line, given)
+    if unclear:
+        drops_phone = given.pop("phone", "")
+        effect = WITHOUT_PHONE if drops_phone else "The line is accepted without this cell"
+        kind = Adjustment.DROPPED_PHONES if drops_phone else Adjustment.DROPPED_CELLS
+        warning = advise(f"{unclear}. {effect}", code=ImportProblem.UNCLEAR_COLUMN, field="$.phone")
+        notes.append(at_line(line, warning, kind))
+    if not faults and not given.keys() & _NAMING:
+        message = unclear or "This line needs an external_id, an email address, a phone number or a name"
+        faults.append(FieldFault(field="$", message=message))
+    if faults:
+        return at_fault(line, faults)
+    if keeps_others:
+        notes += _drop_unknown_details(line, given, options.phones)
+    texts = {name.removeprefix(ATTRIBUTE): cell for name, cell in given.items() if name.startswith(ATTRIBUTE)}
+    notes += keys.replaced(line, attributes, texts) if attributes else []
+    row = read_user(
+        line, to_fields(given, attributes), consent, phones=options.phones, needs_phone=not keeps_others
+    )
+    row = with_confirmation(row, stated, options)
+    if row.person is None:
+        return row
+    if row.person.external_id is None and not row.person.addresses:
+        message = (
+            "This line has no external_id, email address or mobile number, so each import adds its user again"
+        )
+        notes.append(note(Adjustment.UNIDENTIFIED_LINES, line, message, "$.external_id"))
+    readings = readings_of(table.readers, texts)
+    return replace(row, notes=[*row.notes, *notes], readings=readings, emptied=columns.find_empty(cells))
+
+
+def _sort_cells(
+    cells: list[tuple[str, str]], keys: AttributeKeys
+) -> tuple[dict[str, str], dict[str, object], list[tuple[str, str]]]:
+    """The cells about the user by field, the keys in the column `attributes`, and all that is consent."""
+    given: dict[str, str] = {}
+    choices = []
+    for name, cell in cells:
+        if is_consent(name):
+            choices.append((name, cell))
+        else:
+            given[name] = cell
+    if ColumnPart.ATTRIBUTES not in given:
+        return given, {}, choices
+    attributes, among_keys = keys.read(given.pop(ColumnPart.ATTRIBUTES))
+    return given, attributes, choices + among_keys
+
+
+def _drop_unknown_details(line: int, given: dict[str, str], phones: ImportedPhones) -> list[ImportFault]:
+    """Remove a language or a time zone that is not valid. Messages reach the user without them."""
+    notes = []
+    for name, noun in _DETAILS.items():
+        with suppress(msgspec.ValidationError):
+            if name not in given or read_user(line, to_fields({name: given[name]}), phones=phones).person:
+                continue
+        message = f"{given.pop(name)!r} is not a known {noun}. The line is accepted without it"
+        notes.append(note(Adjustment.DROPPED_CELLS, line, message, f"$.{name}"))
+    return notes
+
+
+def _consent_of(
+    choices: Sequence[tuple[str, str]], options: Options, *, has_phone: bool
+) -> tuple[Consent, str]:
+    """The choices in a line, and the problem with those about text messages; empty if there is none.
+
+    Raises:
+        ValueError: another choice is unclear, or the caller does not expect unknown columns.
+    """
+    if not choices:
+        return _NO_CHOICES, ""
+    category = options.subject.category
+    try:
+        return consent_in(choices, has_phone=has_phone, category=category), ""
+    except ValueError as error:
+        if options.others is OtherColumns.REFUSE:
+            raise
+        about_emails = [one for one in choices if not one[0].startswith(TEXTS)]
+        emails = consent_in(about_emails, has_phone=False, category=category)
+        return emails | clear_consent_in(choices, has_phone=False, category=category), str(error)

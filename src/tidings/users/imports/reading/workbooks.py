@@ -1,0 +1,242 @@
+"""Turns a sheet of an .xlsx file into the lines of a CSV file, in a separate process and within limits."""
+
+import csv
+import zlib
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from datetime import datetime
+from io import BytesIO, StringIO
+from typing import TYPE_CHECKING
+from xml.etree.ElementTree import ParseError
+from zipfile import BadZipFile, ZipFile
+
+from tidings.contracts.users.imports import Adjustment, ImportFault
+from tidings.kit.errors import suggest
+from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
+from tidings.kit.subprocesses.pool import ProcessPool, open_pool
+from tidings.users.imports.advice import advise
+from tidings.users.imports.batches import Report, note
+from tidings.users.imports.lines import MAX_BYTES, MAX_LINE, Chunks, Line, TooLargeImport, UnreadableImport
+from tidings.users.imports.reading.sheets import Sheet
+
+if TYPE_CHECKING:
+    from python_calamine import CalamineWorkbook
+
+MAX_PACKED = 16 * 1024 * 1024
+MAX_UNPACKED = 128 * 1024 * 1024
+LIMITS = ProcessLimits(seconds=8, memory=768 * 1024 * 1024)
+"""The gateway waits ten seconds for the response to begin."""
+
+_EXACT = 10**15
+"""Spreadsheets round numbers with more digits."""
+_TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
+_DAMAGED = (
+    "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel workbook, or "
+    "as “CSV UTF-8”"
+)
+_OF_DAMAGE = (BadZipFile, EOFError, LookupError, ParseError, RuntimeError, ValueError, zlib.error)
+"""The errors of a damaged archive. `zipfile` raises RuntimeError for unknown versions and for passwords."""
+_OTHER_FORMATS = {"mimetype": "an OpenDocument file (.ods)", "xl/workbook.bin": "a binary workbook (.xlsb)"}
+"""Other formats that are archives too, by a file that they contain."""
+
+
+class RefusedWorkbook(Exception):
+    """The workbook cannot be read. The text says why."""
+
+
+class _TooLarge(RefusedWorkbook):
+    """The workbook is larger than a limit."""
+
+
+class UnclearSheet(Exception):
+    """It is not clear which sheet to read. The arguments are the names of the sheets."""
+
+
+class SheetNeeded(UnreadableImport):
+    """The caller must choose one of the `sheets`."""
+
+    def __init__(self, sheets: list[str]) -> None:
+        names = ", ".join(map(repr, sheets))
+        choose = suggest("sheet", "<name>", "add ?sheet=")
+        super().__init__(1, advise(f"The workbook has the sheets {names}. To choose one, {choose}", choose))
+        self.sheets = sheets
+
+
+class Workbooks:
+    """Reads workbooks. A small file can describe a huge sheet, so that happens in a process with limits."""
+
+    def __init__(self, pool: ProcessPool) -> None:
+        self._pool = pool
+
+    async def lines(self, chunks: Chunks, sheet: str | None, report: Report) -> AsyncIterator[Line]:
+        """The rows of a sheet, each as one line of CSV with the number of its row.
+
+        Raises:
+            TooLargeImport: the workbook exceeds a limit.
+            UnreadableImport: it is not a workbook, or it is not clear which sheet to read.
+        """
+        content = bytearray()
+        async for chunk in chunks:
+            content += chunk
+            if len(content) > MAX_PACKED:
+                raise TooLargeImport(1, f"An .xlsx file can have up to {MAX_PACKED // 1024**2} MiB")
+        try:
+            rows, notes = await self._pool.run(read_sheet, bytes(content), sheet)
+        except LimitExceeded as error:
+            raise TooLargeImport(1, _TOO_MANY_CELLS) from error
+        except _TooLarge as error:
+            raise TooLargeImport(1, str(error)) from error
+        except UnclearSheet as error:
+            raise SheetNeeded(list(error.args)) from error
+        except RefusedWorkbook as error:
+            raise UnreadableImport(1, str(error)) from error
+        for warning, count in notes:
+            report.adjust(warning, count)
+        for number, text in rows:
+            yield Line(number, text) if len(text) <= MAX_LINE else Line(number, "\n", too_long=True)
+
+
+@asynccontextmanager
+async def open_workbooks() -> AsyncIterator[Workbooks]:
+    async with open_pool(LIMITS, preload=[__name__]) as pool:
+        yield Workbooks(pool)
+
+
+def read_sheet(
+    content: bytes, sheet: str | None
+) -> tuple[list[tuple[int, str]], list[tuple[ImportFault, int]]]:
+    """The numbered lines of a sheet, and its adjustments with their counts."""
+    from python_calamine import CalamineError, CalamineWorkbook  # noqa: PLC0415 - only this process needs it
+
+    try:
+        with ZipFile(BytesIO(content)) as archive:
+            if sum(part.file_size for part in archive.infolist()) > MAX_UNPACKED:
+                raise _TooLarge(f"An .xlsx file can have up to {MAX_UNPACKED // 1024**2} MiB when unpacked")
+            if other := next(filter(None, map(_OTHER_FORMATS.get, archive.namelist())), None):
+                raise RefusedWorkbook(f"This is {other}. Save it as an .xlsx file, or as “CSV UTF-8”")
+            workbook = CalamineWorkbook.from_filelike(BytesIO(content))
+            name = _choose_sheet(workbook, sheet)
+            source = Sheet(archive, name)
+            cells = workbook.get_sheet_by_name(name, load_merged_cells=True)
+            rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
+            _fill_errors(rows, source.errors())
+            _fill_merged(rows, cells.merged_cell_ranges or [])
+            return list(_as_csv(rows)), list(_find_adjustments(source, rows))
+    except (CalamineError, *_OF_DAMAGE) as error:
+        if "limit exceeded" in str(error):
+            raise _TooLarge(_TOO_MANY_CELLS) from error
+        raise RefusedWorkbook(_DAMAGED) from error
+
+
+def _find_adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple[ImportFault, int]]:
+    """The differences between the rows that are read and the workbook that a person sees."""
+    for name in source.others_with_data():
+        message = f"The sheet {name!r} has data too, and is not imported. If you do not see it, it is hidden"
+        yield note(Adjustment.SKIPPED_SHEETS, 1, message), 1
+    numbers = source.hidden_rows()
+    if hidden := [one for one, row in enumerate(rows, 1) if one in numbers and row.count("") < len(row)]:
+        message = (
+            "The sheet has rows that are hidden or filtered out, and they are imported too. To leave "
+            "them out, copy the visible rows to a new sheet"
+        )
+        yield note(Adjustment.HIDDEN_ROWS, hidden[0], message), len(hidden)
+    unseen = set(source.hidden_columns())
+    for number, row in enumerate(rows if unseen else (), 1):
+        for place, cell in enumerate(row):
+            if place in unseen and cell != "":
+                unseen.remove(place)
+                message = f"The column {_format_cell(cell)[:100]!r} is hidden, but it is read like the others"
+                yield note(Adjustment.HIDDEN_COLUMNS, number, message), 1
+    for column, (number, count) in source.padded().items():
+        message = (
+            f"The format of column {column} shows zeros before its numbers, but they are imported "
+            "without the zeros. To keep the zeros, save the sheet as “CSV UTF-8”"
+        )
+        yield note(Adjustment.SHORTENED_CELLS, number, message), count
+    if rounded := [number for number, row in enumerate(rows, 1) for cell in row if _is_rounded(cell)]:
+        message = (
+            "Numbers with more than 15 digits are rounded, as in 1.23456789012346E+15. To keep all digits, "
+            "format their column as text, and enter them again"
+        )
+        yield note(Adjustment.SHORTENED_CELLS, rounded[0], message), len(rounded)
+
+
+def _is_rounded(cell: object) -> bool:
+    return isinstance(cell, (int, float)) and abs(cell) >= _EXACT
+
+
+def _fill_errors(rows: list[list[object]], errors: list[tuple[int, int, str]]) -> None:
+    width = len(rows[0]) if rows else 0
+    for row, column, text in errors:
+        rows += ([] for _ in range(row + 1 - len(rows)))
+        rows[row] += [""] * (max(width, column + 1) - len(rows[row]))
+        rows[row][column] = text
+
+
+def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], tuple[int, int]]]) -> None:
+    """Give merged cells the value that they show. The file has it only in the first of them.
+
+    Empty rows stay empty, and so do columns without a header: they only make a cell higher or wider.
+    """
+    if not merged:
+        return
+    tops: dict[int, int] = {}
+    for number, row in enumerate(rows):
+        tops |= {column: number for column, cell in enumerate(row) if cell != "" and column not in tops}
+    used = [any(cell != "" for cell in row) for row in rows]
+    free = len(rows) * max(map(len, rows), default=0)
+    for (top, left), (bottom, right) in merged:
+        if top >= len(rows) or left >= len(rows[top]):
+            continue
+        for number in range(top, min(bottom + 1, len(rows))):
+            for column in range(left, min(right + 1, len(rows[number]))):
+                if (free := free - 1) < 0:  # only ranges that overlap cover more cells than the sheet has
+                    raise RefusedWorkbook(_DAMAGED)
+                if used[number] and rows[number][column] == "" and tops.get(column, number) < number:
+                    rows[number][column] = rows[top][left]
+
+
+def _choose_sheet(workbook: "CalamineWorkbook", sheet: str | None) -> str:
+    from python_calamine import SheetVisibleEnum  # noqa: PLC0415 - the same
+
+    names = [one.name for one in workbook.sheets_metadata if one.visible == SheetVisibleEnum.Visible]
+    if sheet in workbook.sheet_names:
+        return str(sheet)
+    if sheet is None and len(names) > 1:
+        names = [
+            name
+            for name in names
+            if workbook.get_sheet_by_name(name, load_merged_cells=False).start is not None
+        ] or names[:1]
+    if sheet is None and len(names) == 1:
+        return names[0]
+    raise UnclearSheet(*names)
+
+
+def _as_csv(rows: list[list[object]]) -> Iterator[tuple[int, str]]:
+    line = StringIO(newline="")
+    size = 0
+    writer = csv.writer(line)
+    for number, row in enumerate(rows, 1):
+        if any(cells := [cell if isinstance(cell, str) else _format_cell(cell) for cell in row]):
+            line.seek(0)
+            line.truncate()
+            size += writer.writerow(cells)
+            if size > MAX_BYTES:
+                raise _TooLarge(f"The cells of a sheet can have up to {MAX_BYTES // 1024**2} MiB")
+            yield number, line.getvalue()
+
+
+def _format_cell(cell: object) -> str:
+    """A typed cell in the spelling that means the same in every country."""
+    match cell:
+        case bool():
+            return "true" if cell else "false"
+        case int() | float() if _is_rounded(cell):
+            return f"{cell:.14E}"
+        case float():
+            return f"{cell:.15g}"
+        case datetime():
+            return cell.isoformat(" ", "seconds")
+        case _:
+            return str(cell)

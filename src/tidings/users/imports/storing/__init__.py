@@ -1,0 +1,1 @@
+"""Stores the lines that were read, and reports their effect on stored users."""

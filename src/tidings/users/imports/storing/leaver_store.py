@@ -1,0 +1,154 @@
+"""SQL for imported unsubscribes, bounces and complaints."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from uuid import UUID
+
+from tidings.contracts.users import ImportFault, NewSuppression, SuppressionReason
+from tidings.contracts.users.imports import Adjustment
+from tidings.contracts.users.suppressions import AllowedEmails, SuppressionCause
+from tidings.kit.audit.store import record
+from tidings.kit.postgres.database import Connection
+from tidings.users.addresses import IMPORT_SOURCE
+from tidings.users.imports.batches import Stored, note
+from tidings.users.imports.reading.rows import Row
+from tidings.users.imports.reading.subjects import Subject
+from tidings.users.imports.storing.overlaps import at_former_addresses
+from tidings.users.imports.storing.store import ImportStore
+from tidings.users.imports.storing.subscribers import warn_of_ended_subscriptions
+from tidings.users.imports.storing.user_store import ImportedUser
+from tidings.users.people.identities import find_ids
+from tidings.users.suppressions.causes_store import CauseStore
+from tidings.users.suppressions.rules import allowed_after
+from tidings.users.suppressions.store import SuppressionStore
+
+BLOCKED_SOURCE = f"{IMPORT_SOURCE}: blocked at the earlier provider"
+"""The source of `manual` entries, which keeps them apart from the misread unsubscribes of earlier imports."""
+
+_MISREAD = """
+    select id, given.line from unnest($1::int[], $2::text[]) as given (line, email)
+    join suppressions on lower(suppressions.email) = lower(given.email)
+    where reason = 'manual' and source = $3
+"""
+_STRICTER = """
+    select given.line, allows from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, reason)
+    join suppressions on lower(suppressions.email) = lower(given.email) and suppressions.reason = given.reason
+    where allows is distinct from 'required' and (expires_at is null or expires_at > now())
+    order by given.line
+"""
+_STAYS_STRICTER = {
+    None: (
+        "The suppression list already has this address with an entry that also stops password resets, and "
+        "that entry stays. To allow them, remove the entry and import the file again"
+    ),
+    AllowedEmails.ONE_SECURITY_A_DAY: (
+        "This address has also bounced in Tidings, so it still gets only one `security` email a day. Its "
+        "entry no longer expires"
+    ),
+}
+_WHY_REMOVED = "An earlier import read the recipient's unsubscribe as a manual entry"
+_CORRECTED = f"{_WHY_REMOVED}, which also stopped password resets. The opt-out replaces that entry"
+
+
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class LeaverStore:
+    """Stores the lines of one file at their addresses, and for the users whom they find."""
+
+    imports: ImportStore
+    suppressions: SuppressionStore
+    causes: CauseStore
+    subject: Subject
+
+    @property
+    def _suppression_cause(self) -> SuppressionCause:
+        return SuppressionCause(category=self.subject.category)
+
+    async def store(self, rows: Sequence[Row], import_id: UUID, *, actor: str) -> Stored:
+        """Store a batch as a whole, with one entry in the audit log."""
+        async with self.imports.transaction() as connection:
+            misread = await _find_misread(connection, rows)
+            stored = await self._forecast_batch(connection, rows, misread, set())
+            refusing = [
+                ImportedUser(row.line, row.person, row.consent, {})
+                for row in rows
+                if row.person and row.consent.refused
+            ]
+            await self.imports.store_opt_outs(connection, refusing)
+            await self.suppressions.remove_all(connection, list(misread), why=_WHY_REMOVED, actor=actor)
+            entries = _build_suppressions(rows)
+            await self.causes.add_all(connection, entries, self._suppression_cause)
+            detail: dict[str, object] = {"means": self.subject.means, "created": stored.created}
+            detail |= {"updated": stored.updated, "opted_out": len(refusing), "suppressed": len(entries)}
+            detail |= {"category": self.subject.category} if self.subject.category else {}
+            await record(connection, actor, "users.imported", str(import_id), detail)
+        return stored
+
+    async def dry_run(self, rows: Sequence[Row], _import_id: UUID, *, new_ids: set[str]) -> Stored:
+        """The result that `store` would have. `new_ids` collects the users of earlier batches."""
+        async with self.imports.transaction() as connection:
+            misread = await _find_misread(connection, rows)
+            return await self._forecast_batch(connection, rows, misread, new_ids)
+
+    async def _forecast_batch(
+        self, connection: Connection, rows: Sequence[Row], misread: Mapping[UUID, int], new_ids: set[str]
+    ) -> Stored:
+        """Count users and collect warnings. Only an unknown id without an email address becomes a user."""
+        named = [(row, row.person) for row in rows if row.person]
+        found = await find_ids(connection, [person for _, person in named])
+        created = 0
+        updated = 0
+        for place, (row, person) in enumerate(named):
+            if place in found or person.external_id in new_ids:
+                updated += not row.faults
+            elif person.external_id and not person.email:
+                new_ids.add(person.external_id)
+                created += not row.faults
+        ids = {named[place][0].line: user_id for place, (user_id, _) in found.items()}
+        notes: list[ImportFault] = await at_former_addresses(
+            connection, [row for row in rows if row.has_left], ids
+        )
+        notes += [
+            note(Adjustment.CORRECTED_SUPPRESSIONS, line, _CORRECTED, "$.email") for line in misread.values()
+        ]
+        notes += await warn_of_ended_subscriptions(connection, rows, ids, self.imports.opt_out_keys)
+        if not self.suppressions.rows.stop_security:
+            notes += await _warn_of_stricter_entries(connection, rows, self._suppression_cause)
+        return Stored(created, updated, notes)
+
+
+async def _find_misread(connection: Connection, rows: Sequence[Row]) -> dict[UUID, int]:
+    """The manual entries that these lines correct, each with its line."""
+    given = [(row.line, row.person.email) for row in rows if row.corrects_manual and row.person]
+    found = await connection.fetch(_MISREAD, *zip(*given, strict=True), IMPORT_SOURCE) if given else []
+    return {row["id"]: row["line"] for row in found}
+
+
+async def _warn_of_stricter_entries(
+    connection: Connection, rows: Sequence[Row], cause: SuppressionCause
+) -> list[ImportFault]:
+    """Warnings for lines that would allow some emails, but whose address has an entry that allows fewer."""
+    allowing = [
+        (row.line, row.person.email, reason)
+        for row in rows
+        if row.person
+        and (reason := row.consent.suppressed)
+        and allowed_after(reason, cause, is_required=False, is_imported=True)
+    ]
+    found = await connection.fetch(_STRICTER, *zip(*allowing, strict=True)) if allowing else []
+    return [
+        note(Adjustment.STRICTER_SUPPRESSIONS, row["line"], _STAYS_STRICTER[row["allows"]], "$.email")
+        for row in found
+    ]
+
+
+def _build_suppressions(rows: Sequence[Row]) -> list[NewSuppression]:
+    """Bounces do not expire, or one broadcast would then go to the dead addresses of many years."""
+    return [
+        NewSuppression(
+            email=row.person.email,
+            reason=reason,
+            source=BLOCKED_SOURCE if reason is SuppressionReason.MANUAL else IMPORT_SOURCE,
+        )
+        for row in rows
+        if row.person and row.person.email and (reason := row.consent.suppressed)
+    ]
