@@ -22,7 +22,7 @@ from tidings.email.senders.domains import EmailDomainConfig, open_domain
 from tidings.email.senders.sender import EmailSenders
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain, sender_address
 from tidings.kit.production import is_reserved
-from tidings.kit.settings import SECRET, Port, SettingsError, about
+from tidings.kit.settings import SECRET, CannotStart, Port, about
 
 
 class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
@@ -118,9 +118,10 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         try:
             sender = str(sender_address(self.sender))
         except UnusableAddress as error:
-            raise SettingsError(
-                f"The email service cannot start.\n  TIDINGS_EMAIL_SENDER is malformed ({error}): "
-                "the sender (From) of emails, for example Example <hello@mail.example.com>"
+            raise CannotStart(
+                "email",
+                f"TIDINGS_EMAIL_SENDER is malformed ({error}): "
+                "the sender (From) of emails, for example Example <hello@mail.example.com>",
             ) from error
         force_setattr(self, "sender", sender)
         force_setattr(self, "email_sender", sender)
@@ -161,10 +162,11 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
             file = Path(self.providers_file)
             return read_providers(file, EMAIL_KINDS.config_type, domains=EmailDomainConfig, only=one_server)
         if not one_server:
-            raise SettingsError(
-                "The email service cannot start.\n  TIDINGS_EMAIL_SMTP_HOST is not set: the SMTP server, "
+            raise CannotStart(
+                "email",
+                "TIDINGS_EMAIL_SMTP_HOST is not set: the SMTP server, "
                 "for example smtp.example.com. Or list providers in email_providers.toml in the secrets "
-                "folder (TIDINGS_EMAIL_PROVIDERS_FILE)"
+                "folder (TIDINGS_EMAIL_PROVIDERS_FILE)",
             )
         return providers_in_order(one_server)
 

@@ -5,7 +5,7 @@ from typing import Annotated
 
 from msgspec import field
 
-from tidings.kit.settings import CACHE_SCHEME, HttpSettings, MetricsSecret, Port, SettingsError, about
+from tidings.kit.settings import CACHE_SCHEME, CannotStart, HttpSettings, MetricsSecret, Port, about
 
 
 class IntakeSettings(HttpSettings, frozen=True, kw_only=True):
@@ -83,7 +83,6 @@ class IntakeSettings(HttpSettings, frozen=True, kw_only=True):
             SettingsError: only one of the two files is set.
         """
         if (self.certificate_file is None) != (self.key_file is None):
-            raise SettingsError(
-                "The intake service cannot start.\n  Set TIDINGS_INTAKE_CERTIFICATE_FILE and "
-                "TIDINGS_INTAKE_KEY_FILE, or neither"
+            raise CannotStart(
+                "intake", "Set TIDINGS_INTAKE_CERTIFICATE_FILE and TIDINGS_INTAKE_KEY_FILE, or neither"
             )

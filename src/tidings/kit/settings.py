@@ -24,6 +24,14 @@ class SettingsError(ValueError):
     """One or more variables are missing or malformed. The message names each, the reason, and an example."""
 
 
+class CannotStart(SettingsError):
+    """A settings error whose message names the service. `fault` is the message without that line."""
+
+    def __init__(self, service: str, fault: str) -> None:
+        super().__init__(f"The {service} service cannot start.\n  {fault}")
+        self.fault = fault
+
+
 class Settings(msgspec.Struct, frozen=True, kw_only=True):
     """The base of every service's settings. The `Meta` of each field contains a description and an example.
 
@@ -244,7 +252,7 @@ def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
         folder = open_folder(environ)
     except UnreadableFile as error:
         fault = f"TIDINGS_SECRETS_FOLDER is not usable: {error}"
-        raise SettingsError(f"The {service} service cannot start.\n  {fault}") from error
+        raise CannotStart(service, fault) from error
     values: dict[str, Any] = {}
     faults: list[str] = []
     hints = typing.get_type_hints(kind, include_extras=True)
@@ -264,7 +272,7 @@ def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
         except msgspec.ValidationError as error:
             faults.append(f"{source} is malformed ({error}): {_describe_setting(hint)}")
     if faults:
-        raise SettingsError(f"The {service} service cannot start.\n  " + "\n  ".join(faults))
+        raise CannotStart(service, "\n  ".join(faults))
     return kind(**values)
 
 

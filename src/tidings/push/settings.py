@@ -14,7 +14,7 @@ from tidings.delivery.providers_file import (
 )
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.production import is_reserved
-from tidings.kit.settings import Port, SettingsError, about
+from tidings.kit.settings import CannotStart, Port, about
 from tidings.push.providers.fcm.provider import FcmConfig
 from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.webpush.provider import WebPushConfig
@@ -116,17 +116,19 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
             )
         if self.vapid_private_key is not None:
             if self.vapid_subject is None:
-                raise SettingsError(
-                    "The push service cannot start.\n  TIDINGS_PUSH_VAPID_SUBJECT is not set: where a push "
-                    "service complains, for example mailto:ops@example.com"
+                raise CannotStart(
+                    "push",
+                    "TIDINGS_PUSH_VAPID_SUBJECT is not set: where a push "
+                    "service complains, for example mailto:ops@example.com",
                 )
             configs["webpush"] = WebPushConfig(subject=self.vapid_subject, private_key=self.vapid_private_key)
         if not configs:
-            raise SettingsError(
-                "The push service cannot start.\n  TIDINGS_PUSH_FCM_CREDENTIALS_FILE is not set: a Firebase "
+            raise CannotStart(
+                "push",
+                "TIDINGS_PUSH_FCM_CREDENTIALS_FILE is not set: a Firebase "
                 "service account's key, or push_fcm_credentials.json in the secrets folder. For Web Push, "
                 "save push_vapid_private_key there (TIDINGS_PUSH_VAPID_PRIVATE_KEY). For other providers, "
-                "save push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE)"
+                "save push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE)",
             )
         return providers_in_order(configs)
 

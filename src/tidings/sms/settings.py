@@ -9,7 +9,7 @@ from msgspec import Meta, ValidationError, convert
 from tidings.delivery.providers_file import Providers, read_file_setting, read_providers, simulator_concerns
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
-from tidings.kit.settings import Port, SettingsError, about
+from tidings.kit.settings import CannotStart, Port, SettingsError, about
 from tidings.sms.limits import COUNTRIES_IN_FILE, COUNTRIES_VARIABLE, SmsLimits
 from tidings.sms.providers.config import DEFAULT, SmsProviderFields
 from tidings.sms.providers.registry import SMS_KINDS
@@ -61,7 +61,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
             )
         else:
             return
-        raise SettingsError(f"The SMS service cannot start.\n  {fault}")
+        raise CannotStart("SMS", fault)
 
     def _countries_of_file(self) -> tuple[str, ...]:
         if not os.path.isfile(self.providers_file):  # noqa: PTH113 - that may raise errors

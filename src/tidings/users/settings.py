@@ -6,7 +6,7 @@ from msgspec import Meta
 from tidings.contracts.channels import OptionalChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.formats.wall_clock import zone_named
-from tidings.kit.settings import CacheUrl, DefaultTimeZone, GatewayUrl, Port, SettingsError, about
+from tidings.kit.settings import CacheUrl, CannotStart, DefaultTimeZone, GatewayUrl, Port, about
 
 
 class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
@@ -78,12 +78,12 @@ class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
         """
         if unknown := unknown_country([self.phone_country] if self.phone_country else []):
             fault = f"TIDINGS_USERS_PHONE_COUNTRY is malformed: {unknown}"
-            raise SettingsError(f"The user service cannot start.\n  {fault}")
+            raise CannotStart("user", fault)
         try:
             zone_named(self.default_time_zone or "UTC")
         except ValueError as error:
             fault = f"TIDINGS_DEFAULT_TIME_ZONE is malformed: {error}"
-            raise SettingsError(f"The user service cannot start.\n  {fault}") from error
+            raise CannotStart("user", fault) from error
 
     @property
     def default_zone_name(self) -> str | None:

@@ -11,7 +11,7 @@ from dns.rdatatype import RdataType
 from dns.resolver import NXDOMAIN, Answer, NoAnswer
 
 from tidings.kit.production import is_reserved
-from tidings.kit.settings import SettingsError
+from tidings.kit.settings import CannotStart
 
 ANSWER_SECONDS = 4.0
 """The time limit for all queries of one check, and so for each query."""
@@ -78,7 +78,8 @@ def _parse_nameserver(server: str) -> tuple[str, int]:
         parts = urlsplit(f"//{server}")
         return str(ip_address(parts.hostname or "")), parts.port or 53
     except ValueError as error:
-        raise SettingsError(
-            f"The email service cannot start.\n  TIDINGS_EMAIL_DNS_SERVER is not an IP address ({error}), "
-            "for example 10.0.0.2 or 127.0.0.1:5353"
+        raise CannotStart(
+            "email",
+            f"TIDINGS_EMAIL_DNS_SERVER is not an IP address ({error}), "
+            "for example 10.0.0.2 or 127.0.0.1:5353",
         ) from error

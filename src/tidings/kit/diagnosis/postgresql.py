@@ -13,7 +13,7 @@ from tidings.kit.ids import now
 from tidings.kit.postgres.database import NO_WRITES, Database
 from tidings.kit.postgres.migrations import Migrator
 from tidings.kit.postgres.urls import connected
-from tidings.kit.settings import SettingsError
+from tidings.kit.settings import CannotStart
 
 _DURABILITY_SETTINGS = ("fsync", "synchronous_commit", "full_page_writes")
 _LOCAL = frozenset({"off", "local"})
@@ -35,9 +35,8 @@ def database_checks(
     async def check_migrations() -> Iterable[Finding]:
         try:
             lacking, indexes = await Migrator(url, schema, f"tidings.{schema}").missing()
-        except SettingsError as error:
-            # The first line only says that the service cannot start.
-            return [tables.error(*fault_and_remedy(str(error).partition("\n")[2]))]
+        except CannotStart as error:
+            return [tables.error(*fault_and_remedy(error.fault))]
         if indexes:
             message = f"Some queries are slow, because indexes are missing: {', '.join(indexes)}"
             remedy = f"After an upgrade, wait until they are built. Otherwise run `tidings migrate {schema}`"

@@ -19,7 +19,7 @@ from tidings.kit.http.process import (
     set_up_process,
     shared_server,
 )
-from tidings.kit.settings import HttpSettings, LogSettings, SettingsError
+from tidings.kit.settings import CannotStart, HttpSettings, LogSettings, SettingsError
 from tidings.kit.telemetry.gauges import GaugeRefresher
 from tidings.kit.telemetry.logs import current_service
 from tidings.kit.telemetry.loop_delay import watching_loop
@@ -91,10 +91,9 @@ class _HostedService:
             await self._service.run(self.settings)
         except SettingsError as error:
             await report_failed_start(self.name, self.settings, error)
-            introduction = f"The {self.name} service cannot start."
-            if str(error).startswith(introduction):
+            if isinstance(error, CannotStart):
                 raise
-            raise SettingsError(f"{introduction}\n  {error}") from error
+            raise CannotStart(self.name, str(error)) from error
         except Exception as error:
             log.error("service_failed", error=repr(error))  # noqa: TRY400 - the end of the process shows the traceback
             raise

@@ -17,7 +17,7 @@ from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_ind
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
 from tidings.kit.postgres.session_limits import KEEPALIVES, TABLE_WAIT, lock_timeout_sql, migration_limits_sql
 from tidings.kit.postgres.urls import connected
-from tidings.kit.settings import SettingsError
+from tidings.kit.settings import CannotStart
 from tidings.kit.telemetry.outage_logger import OutageLogger
 
 CONNECT_TIMEOUT = 5.0
@@ -162,11 +162,8 @@ async def retry_until_available(
         await asyncio.sleep(PAUSE)
 
 
-def _unusable_url_error(schema: str, setting: str, address: str, why: str) -> SettingsError:
-    return SettingsError(
-        f"The {schema} service cannot start.\n"
-        f"  TIDINGS_{schema.upper()}_{setting} is not usable at {address}: {why}"
-    )
+def _unusable_url_error(schema: str, setting: str, address: str, why: str) -> CannotStart:
+    return CannotStart(schema, f"TIDINGS_{schema.upper()}_{setting} is not usable at {address}: {why}")
 
 
 async def migrate(url: str, schema: str, package: str, min_timeout: float = CONNECT_TIMEOUT) -> list[Index]:
