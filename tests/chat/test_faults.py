@@ -14,7 +14,7 @@ from support.serving import service_process
 from tidings.chat.app import open_app
 from tidings.chat.settings import ChatSettings
 from tidings.contracts.codes import Reason, Status
-from tidings.contracts.messages import SENT_AGAIN
+from tidings.contracts.stored_details import SENT_AGAIN
 
 SENT_AT_ONCE = (Status.SENT, 1)
 

@@ -18,7 +18,7 @@ from support.smtp_provider import config_at, email, smtp_sending
 from support.stack import Stack
 from support.timeouts import LONG_TIMEOUT
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.messages import SENT_AGAIN
+from tidings.contracts.stored_details import SENT_AGAIN
 
 pytestmark = [pytest.mark.long, needs_root]
 

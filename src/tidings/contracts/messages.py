@@ -22,8 +22,6 @@ REPUBLISHED = "x-republished"
 """The header of a delivery message that a gateway may have published before."""
 REQUEUED = "requeued"
 """The value of that header if the broker had confirmed the earlier message, so a worker may have sent it."""
-SENT_AGAIN = "[sent again: "
-"""The start of a remark at the end of the `detail` of a send that may be a duplicate."""
 
 
 class EventFacts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

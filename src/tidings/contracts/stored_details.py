@@ -1,7 +1,7 @@
 """The words that programs recognise in the `detail` of stored events and decisions.
 
 These rows have no field for the facts below, and earlier releases have written them too. So never change
-these words. Everywhere else, programs decide by codes and fields.
+these words.
 """
 
 from typing import Final
@@ -16,6 +16,8 @@ ON_PROVIDERS_LIST: Final = (
 """Begins the detail of such an email's event. The remedy and the provider's words follow."""
 CANNOT_REACH: Final = "it does not reach this address or device"
 """Says why a provider was left out."""
+SENT_AGAIN: Final = "[sent again: "
+"""Begins a remark at the end of the detail of a send that may be a duplicate."""
 TAKEN: Final = "taken"
 """The result of a call that the provider has accepted."""
 
@@ -24,7 +26,7 @@ _FROM: Final = "from "
 
 
 def describe_call(provider: str, result: str) -> str:
-    """The detail of the step `provider`, for a call."""
+    """The detail of the step `provider`, for a call or for the one that a dry run would make."""
     return f"{provider}: {result}"
 
 

@@ -13,7 +13,7 @@ from delivery.providers.test_batches import template_with
 from support.answering import Answering, answering, http
 from support.polling import eventually
 from tidings.contracts.codes import Priority, Reason, Status, WhenAmbiguous
-from tidings.contracts.messages import SENT_AGAIN
+from tidings.contracts.stored_details import SENT_AGAIN
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Acknowledge, Delay, Reject
 from tidings.kit.ids import now

@@ -17,8 +17,8 @@ from support.reports import Reports
 from support.world import WELCOME, World
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, WhenAmbiguous
 from tidings.contracts.ledger import ledger_key
-from tidings.contracts.messages import SENT_AGAIN
 from tidings.contracts.providers import BreakerState
+from tidings.contracts.stored_details import SENT_AGAIN
 from tidings.delivery.outcome import Evidence, Refused
 from tidings.delivery.routing.routes import SenderRoute
 from tidings.delivery.routing.senders import FIRST_PAUSE, REFUSALS_IN_A_ROW, RejectedSenders

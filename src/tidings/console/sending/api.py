@@ -20,6 +20,7 @@ from tidings.console.variables.typed import JSON
 from tidings.contracts.codes import Reason, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Would
 from tidings.contracts.scopes import Scope
+from tidings.contracts.stored_details import read_call
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
@@ -74,7 +75,7 @@ def _on_channel(dry: DryRun | ChannelOutlook, channel: ChannelOutlook | None) ->
 def _name_first_providers(steps: Iterable[ExplainedStep]) -> str:
     """The provider that would be tried first, for each device or destination."""
     first = [step for step in steps if step.step == Step.PROVIDER and step.verdict is Verdict.PASSED]
-    names = dict.fromkeys(step.provider or (step.detail or "").partition(":")[0] for step in first)
+    names = dict.fromkeys(step.provider or read_call(step.detail)[0] for step in first)
     return listed(names)
 
 

@@ -9,7 +9,7 @@ import structlog
 from msgspec import structs
 
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
-from tidings.contracts.messages import SENT_AGAIN
+from tidings.contracts.stored_details import SENT_AGAIN
 from tidings.delivery.channel import OutboundMessage, Provider
 from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.entries import (

@@ -20,7 +20,7 @@ import msgspec
 from prometheus_client import Counter, Histogram
 
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
-from tidings.contracts.stored_details import CANNOT_REACH
+from tidings.contracts.stored_details import CANNOT_REACH, describe_call
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
 from tidings.delivery.ledger.claims import ALLOW_DUPLICATES, SendClaim
@@ -266,7 +266,7 @@ class FailoverRouter(Generic[Content, Target]):
         by weight, a real send may choose another one.
         """
         if self._is_sandboxed(outbound):
-            trace.note(Step.PROVIDER, Verdict.PASSED, f"{self.channel.sandbox.name}: {TRIED_FIRST}")
+            trace.note(Step.PROVIDER, Verdict.PASSED, describe_call(self.channel.sandbox.name, TRIED_FIRST))
             return None
         order = self._order_routes(outbound, WhenAmbiguous.RETRY, None, trace)
         if order and self.channel.pacer and (held := await self.channel.pacer.dry_run(outbound)):
@@ -274,7 +274,7 @@ class FailoverRouter(Generic[Content, Target]):
             return held
         for index, route in enumerate(order):
             if await route.would_admit(self._max_budget_wait(order, index)):
-                trace.note(Step.PROVIDER, Verdict.PASSED, f"{route.provider.name}: {TRIED_FIRST}")
+                trace.note(Step.PROVIDER, Verdict.PASSED, describe_call(route.provider.name, TRIED_FIRST))
                 return None
             trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skip_reason())
         return self.routes.hold_outcome(order) if order else _no_provider_refusal(outbound)

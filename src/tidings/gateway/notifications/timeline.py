@@ -10,7 +10,8 @@ from uuid import UUID
 import msgspec
 
 from tidings.contracts.codes import Status
-from tidings.contracts.messages import SENT_AGAIN, StatusEvent
+from tidings.contracts.messages import StatusEvent
+from tidings.contracts.stored_details import SENT_AGAIN
 from tidings.gateway.notifications.progress import FROM_PROVIDERS, StateTransitions
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import StoredTrace, stored_traces

@@ -18,8 +18,9 @@ from support.servers import PATIENCE, ValkeyNode
 from support.serving import serving
 from support.world import WELCOME, World, fresh_address
 from tidings.contracts.codes import Channel, Priority
-from tidings.contracts.messages import REPUBLISHED, SENT_AGAIN, DeliveryMessage
+from tidings.contracts.messages import REPUBLISHED, DeliveryMessage
 from tidings.contracts.queues import topology, work_queue
+from tidings.contracts.stored_details import SENT_AGAIN
 from tidings.email.settings import EmailSettings
 from tidings.gateway.app import open_app
 from tidings.kit.broker import open_broker
