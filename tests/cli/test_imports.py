@@ -33,6 +33,14 @@ async def test_importing_a_file(stack: Stack, tmp_path: Path) -> None:
     assert (await run_command("audiences", "show", tag, "--home", str(stack.home)))[1].startswith("2 users")
 
 
+async def test_advice_names_an_example_country(stack: Stack, tmp_path: Path) -> None:
+    """The warning about a local number shows how to write a country."""
+    file = tmp_path / "people.csv"
+    file.write_text(f"email,phone\n{uuid4().hex}@example.com,07900 900123\n")
+    _, shown = await run_command("users", "import", str(file), "--dry-run", "--home", str(stack.home))
+    assert "such as --phone-country GB" in " ".join(shown.split())
+
+
 async def test_file_without_header(stack: Stack, tmp_path: Path) -> None:
     """Addresses need no header, a dropped number is a warning, and a wrong option is named once."""
     file = tmp_path / "people.csv"

@@ -14,14 +14,14 @@ from tidings.cli.confirmations import confirm
 from tidings.cli.errors import CannotContinue
 from tidings.cli.options import EnumChoice, json_option
 from tidings.cli.output import counted, exit_unless, out, print_result, table
-from tidings.cli.remedies import with_options
+from tidings.cli.remedies import word_for_command
 from tidings.cli.target import with_client
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.imports import (
     UNSUPPORTED_SPREADSHEET,
     Imported,
     TableOptions,
-    problem_of,
+    read_fault_code,
     with_name_warning,
 )
 from tidings.client.sdk import Tidings
@@ -183,7 +183,7 @@ def _describe_rejection(error: RemoteProblem) -> str:
         return f"--{fault.field.removeprefix('$.').replace('_', '-')}: {fault.message}"
     if fault.code == ImportProblem.UNSUPPORTED_SPREADSHEET:
         return UNSUPPORTED_SPREADSHEET
-    message = with_options(error.problem.detail, fault.remedies)
+    message = word_for_command(error.problem.detail, fault.remedies)
     if fault.code == ImportProblem.NO_HEADER:
         return f"{message}. Or say what a column contains, such as --column 1=external_id"
     return message
@@ -205,7 +205,7 @@ async def _import_table(client: Tidings, content: bytes, options: TableOptions) 
     try:
         return await _follow_import(client, content, options)
     except RemoteProblem as error:
-        if options["columns"] or ImportProblem.NO_HEADER not in map(problem_of, error.problem.errors):
+        if options["columns"] or ImportProblem.NO_HEADER not in map(read_fault_code, error.problem.errors):
             raise
         outline = await client.users.outline_import(
             content, sheet=options.get("sheet"), encoding=options.get("encoding")
@@ -253,7 +253,7 @@ def show_result(result: Imported, *, dry_run: bool) -> None:
     _show_faults(result.errors[:-1] if ended else result.errors, "error", "red")
     _show_faults([ended] if ended else [], "error", "red")
     for sentence in result.effects:
-        out(with_options(sentence, [ADD_CATEGORY]))
+        out(word_for_command(sentence, [ADD_CATEGORY]))
     counts = [f"{result.created:,} added", f"{result.updated:,} updated", f"{result.failed:,} rejected"]
     others = {"opted out": result.opted_out, "suppressed": result.suppressed}
     counts += [f"{count:,} {words}" for words, count in others.items() if count]
@@ -282,6 +282,6 @@ def _show_faults(
     faults: Sequence[ImportFault], noun: str, style: str, *, most: int = MAX_SHOWN, which: str = ""
 ) -> None:
     for fault in faults[:most]:
-        out(f"Line {fault.line}, {noun}: {with_options(fault.message, fault.remedies)}", style=style)
+        out(f"Line {fault.line}, {noun}: {word_for_command(fault.message, fault.remedies)}", style=style)
     if more := len(faults[most:]):
         out(f"And {counted(more, f'more {noun}')}{which}. To see all, add --json", style=style)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from tidings.kit.errors import Remedy, split_at_remedies
 
 
-def with_options(message: str, remedies: Sequence[Remedy]) -> str:
+def word_for_command(message: str, remedies: Sequence[Remedy]) -> str:
     """A message of the API, with an option in the place of each remedy."""
     parts = split_at_remedies(message, remedies)
     return "".join(part if isinstance(part, str) else f"add {_format_option(part)}" for part in parts)
@@ -19,6 +19,8 @@ def _format_option(remedy: Remedy) -> str:
             return f"--encoding {encoding}"
         case "column", correction:
             return f"--column '{correction}'"
+        case "phone_country", _:
+            return f"its country, such as {option} GB"
         case "confirmed", "false":
             return "--unconfirmed"
         case _, "true":

@@ -88,7 +88,9 @@ class Imported(ImportCounts, frozen=True, kw_only=True):
     @property
     def ended_by(self) -> ImportFault | None:
         """The error that ended the import before the end of the file."""
-        return next((one for one in self.errors[-1:] if problem_of(one) == ImportProblem.ENDED_EARLY), None)
+        return next(
+            (one for one in self.errors[-1:] if read_fault_code(one) == ImportProblem.ENDED_EARLY), None
+        )
 
     @property
     def adjusted(self) -> list[tuple[int, str, str]]:
@@ -122,7 +124,7 @@ class TableOptions(TypedDict, total=False):
     dry_run: bool
 
 
-def problem_of(fault: FieldFault | ImportFault) -> str | None:
+def read_fault_code(fault: FieldFault | ImportFault) -> str | None:
     """The code of a fault. Release 1.1 sends none, so two of its sentences are recognised."""
     if fault.code:
         return fault.code

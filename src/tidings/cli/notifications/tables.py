@@ -6,7 +6,7 @@ from itertools import groupby
 import click
 
 from tidings.cli.output import counted, moment, out, table
-from tidings.cli.remedies import with_options
+from tidings.cli.remedies import word_for_command
 from tidings.contracts.codes import Reason, Status, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Explanation, Would
 from tidings.contracts.notifications import Accepted, LeftOut, Notification, TimelineEvent
@@ -59,7 +59,7 @@ def show_remarks(accepted: Accepted) -> None:
 def show_warnings(warnings: Sequence[RequestWarning]) -> None:
     """Print warnings to stderr, where scripts do not take them for the result."""
     for one in warnings:
-        message = with_options(one.message, one.remedies)
+        message = word_for_command(one.message, one.remedies)
         click.secho(f"Warning: {message} ({one.code})", fg="yellow", err=True)
 
 

@@ -44,18 +44,18 @@ RECEIPTS_WITHIN: Final = timedelta(minutes=10)
 """How long after sending the page waits for a delivery report."""
 
 
-class Remedy(NamedTuple):
+class RemedyPage(NamedTuple):
     """A page on which the problem of a notification can be fixed, and what to do on it."""
 
     path: str
     words: str
 
 
-_BLOCKED: Final = Remedy("/suppressions/of/{person}", "See why the address is suppressed")
-_ADDRESS: Final = Remedy("/people/{person}/details", "Change the address")
-_WISHES: Final = Remedy("/people/{person}/preferences", "Check their preferences")
-_PROVIDERS: Final = Remedy("/providers", "Check the providers")
-_BY_REASON: Final[Mapping[Reason, Remedy]] = {
+_BLOCKED: Final = RemedyPage("/suppressions/of/{person}", "See why the address is suppressed")
+_ADDRESS: Final = RemedyPage("/people/{person}/details", "Change the address")
+_WISHES: Final = RemedyPage("/people/{person}/preferences", "Check their preferences")
+_PROVIDERS: Final = RemedyPage("/providers", "Check the providers")
+_BY_REASON: Final[Mapping[Reason, RemedyPage]] = {
     Reason.ADDRESS_SUPPRESSED: _BLOCKED,
     Reason.HARD_BOUNCE: _BLOCKED,
     Reason.RECIPIENT_REFUSED: _ADDRESS,
@@ -63,11 +63,11 @@ _BY_REASON: Final[Mapping[Reason, Remedy]] = {
     Reason.CATEGORY_SWITCHED_OFF: _WISHES,
     Reason.FREQUENCY_CAPPED: _WISHES,
     Reason.QUIET_HOURS: _WISHES,
-    **{kind.missing: Remedy(_ADDRESS.path, f"Add their {kind.noun}") for kind in SINGLE_KINDS},
+    **{kind.missing: RemedyPage(_ADDRESS.path, f"Add their {kind.noun}") for kind in SINGLE_KINDS},
     Reason.NO_EMAIL_ADDRESS: _ADDRESS,
-    Reason.NO_PUSH_TOKEN: Remedy("/people/{person}/devices", "Check their devices"),
-    Reason.NO_DESTINATION: Remedy("/people/{person}/destinations", "Add a destination"),
-    Reason.TOPIC_MUTED: Remedy("/people/{person}/topics", "See what they have muted"),
+    Reason.NO_PUSH_TOKEN: RemedyPage("/people/{person}/devices", "Check their devices"),
+    Reason.NO_DESTINATION: RemedyPage("/people/{person}/destinations", "Add a destination"),
+    Reason.TOPIC_MUTED: RemedyPage("/people/{person}/topics", "See what they have muted"),
     Reason.NO_PUSH_PROVIDER: _PROVIDERS,
     Reason.CREDENTIAL_REFUSED: _PROVIDERS,
     Reason.PROVIDER_THROTTLED: _PROVIDERS,
@@ -76,16 +76,16 @@ _BY_REASON: Final[Mapping[Reason, Remedy]] = {
 }
 
 
-def remedy(one: Notification, explained: Explanation, recipient: User | None) -> Remedy | None:
+def remedy(one: Notification, explained: Explanation, recipient: User | None) -> RemedyPage | None:
     """The best page to start with; None if there is none."""
     if one.redacted_at is not None:
         return None
     reason = explained.reason or one.reason
     known = _BY_REASON.get(reason) if reason else None
     if known is not None and (recipient is not None or known is _PROVIDERS):
-        return Remedy(known.path.format(person=recipient.id if recipient else ""), known.words)
+        return RemedyPage(known.path.format(person=recipient.id if recipient else ""), known.words)
     if explained.dead_letter_id is not None:
-        return Remedy(f"/dead-letters/{explained.dead_letter_id}", "Fix and replay it")
+        return RemedyPage(f"/dead-letters/{explained.dead_letter_id}", "Fix and replay it")
     return None
 
 

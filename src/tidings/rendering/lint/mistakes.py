@@ -10,6 +10,7 @@ LARGEST_COUNT: Final = 100_000
 """Maximum number of repetitions by a number that is written in the source."""
 CONVERT: Final = "`tidings templates convert` translates it"
 """The advice for sources that are Handlebars."""
+_JOIN_OR_CONVERT = f"write {{{{ first_name }}}}. Or if it calls a helper of Handlebars, {CONVERT}"
 _LANGUAGES = "each language has its own files in Tidings"
 _ADDRESS = "the address is a variable: {{ link }}"
 
@@ -26,46 +27,33 @@ class Mistake(NamedTuple):
         return Fault(path=path, message=f"{place}, {self.message}", code=code)
 
 
-class _Language(NamedTuple):
-    pattern: re.Pattern[str]
-    name: str
-    advice: str
-    is_convertible: bool = False
-
-
 # Patterns for text that the engine cannot read; the first match counts. Each begins where the other language
 # begins.
 _OTHER_LANGUAGES = (
-    _Language(
-        re.compile(r"\{\{\{|\{\{~?\s*+(?:[#/^>&@]|!(?!=)|\.\./|else\b)"),
-        "Handlebars or Mustache",
-        CONVERT,
-        is_convertible=True,
-    ),
-    _Language(re.compile(r"\{\{\s*+\.Subscriber\."), "listmonk's language", CONVERT, is_convertible=True),
-    _Language(
+    (re.compile(r"\{\{\{|\{\{~?\s*+(?:[#/^>&@]|!(?!=)|\.\./|else\b)"), "Handlebars or Mustache", CONVERT),
+    (re.compile(r"\{\{\s*+\.Subscriber\."), "listmonk's language", CONVERT),
+    (
         re.compile(r"\{\{-?\s*+(?:\.\w|(?:range|with|if|template|block|define)\s++[.$\"])"),
         "a Go template",
         "write {{ name }}, and {% for item in items %}…{% endfor %}",
     ),
-    _Language(re.compile(r"\{\{-?\s*+\$|\{!!"), "Blade, Smarty or PHP", "write {{ name }}"),
-    _Language(re.compile(r"\{\{\s*+(?:var|data):"), "Mailjet's language", 'write {{ name|default("…") }}'),
-    _Language(re.compile(r"\{\{\s*+pm:"), "Postmark's language", CONVERT, is_convertible=True),
-    _Language(
+    (re.compile(r"\{\{-?\s*+\$|\{!!"), "Blade, Smarty or PHP", "write {{ name }}"),
+    (re.compile(r"\{\{\s*+(?:var|data):"), "Mailjet's language", 'write {{ name|default("…") }}'),
+    (re.compile(r"\{\{\s*+pm:"), "Postmark's language", CONVERT),
+    (
         re.compile(r"\{\{\s*+[A-Za-z]++(?:\s++[A-Za-z]++)++\s*+\}\}"),
         "not a variable name, because it contains spaces",
-        f"write {{{{ first_name }}}}. Or if it calls a helper of Handlebars, {CONVERT}",
-        is_convertible=True,
+        _JOIN_OR_CONVERT,
     ),
-    _Language(re.compile(r"\{\{\s*+\w++\s++[\w\"']"), "Handlebars", CONVERT, is_convertible=True),
-    _Language(re.compile(r"\|\s*+default\s*+:"), "Liquid or Django", 'write default("friend")'),
-    _Language(
+    (re.compile(r"\{\{\s*+\w++\s++[\w\"']"), "Handlebars", CONVERT),
+    (re.compile(r"\|\s*+default\s*+:"), "Liquid or Django", 'write default("friend")'),
+    (
         re.compile(r"\|\s*+\w++\s*+:"),
         "Liquid or Django",
         'write it with parentheses: date("d MMMM y")',
     ),
-    _Language(re.compile(r"&&|\|\||\?\?|\?:"), "JavaScript or Twig", "write and, or, default(…)"),
-    _Language(re.compile(r"\{\{[^{}?]*+\?"), "JavaScript or Twig", 'write {{ "a" if b else "c" }}'),
+    (re.compile(r"&&|\|\||\?\?|\?:"), "JavaScript or Twig", "write and, or, default(…)"),
+    (re.compile(r"\{\{[^{}?]*+\?"), "JavaScript or Twig", 'write {{ "a" if b else "c" }}'),
 )
 _UNKNOWN = re.compile(r"unknown statement (?:end)?(\w++)|(\b\w++) is unknown\Z")
 _STATEMENTS = {
@@ -165,12 +153,11 @@ def _explain_foreign_syntax(message: str, source: str, line: int | None) -> Mist
         return Mistake(f"{message}; that is {known[0]}: {known[1]}") if known else None
     lines = source.split("\n")
     where = lines[line - 1] if line and line <= len(lines) else source
-    for language in _OTHER_LANGUAGES:
-        if found := language.pattern.search(where):
+    for pattern, language, advice in _OTHER_LANGUAGES:
+        if found := pattern.search(where):
             shown = where[found.start() :][:30].partition("}}")[0].strip()
-            return Mistake(
-                f"{message}; `{shown}` is {language.name}: {language.advice}", language.is_convertible
-            )
+            is_convertible = advice in {CONVERT, _JOIN_OR_CONVERT}
+            return Mistake(f"{message}; `{shown}` is {language}: {advice}", is_convertible)
     return None
 
 

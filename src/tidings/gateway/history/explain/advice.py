@@ -1,7 +1,7 @@
 """Advice on notifications that need a person's help to continue."""
 
 from collections.abc import Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
@@ -80,39 +80,32 @@ _RESEND_BY_REASON: Final[Mapping[Reason, str]] = {
 """The advice that ends with sending the notification again."""
 
 
-class _Advice(NamedTuple):
-    text: str | None
-    is_about_resending: bool = False
-
-
 def advice(found: Notification, outage: Reason | None = None) -> str | None:
     """Advise the caller what to do about a notification's state, or about the `outage` that delays it.
 
     Returns None if there is nothing to do.
     """
-    text, is_about_resending = _advice_for_state(found, outage)
-    if is_about_resending and "$.content" in found.deleted_secrets:
-        return f"{text} Its content was deleted, so send it from your application with a new `request_id`."
-    return text
-
-
-def _advice_for_state(found: Notification, outage: Reason | None) -> _Advice:
     reason = outage or found.reason
     if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
         text = "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
-        return _Advice(text, is_about_resending=True)
+        return _advise_resending(found, text)
     if found.status is Status.EXPIRED and found.deleted_secrets:
-        return _Advice(_NEEDS_NEW_CODE)
+        return _NEEDS_NEW_CODE
     if misses := unreached_targets(found):
         return _partial_delivery_advice(found, misses[0])
     if found.status is Status.SENT and reason is None:
         reports = CHANNELS[found.channel].has_webhooks
-        return _Advice(
-            "Nothing. Some providers report later whether it has arrived." if reports else "Nothing."
-        )
+        return "Nothing. Some providers report later whether it has arrived." if reports else "Nothing."
     if outage is None and (own := _channel_advice(found, reason)):
-        return _Advice(f"{own} Then replay its dead letter." if found.settled else own, found.settled)
+        return _advise_resending(found, f"{own} Then replay its dead letter.") if found.settled else own
     return _default_advice(found, reason)
+
+
+def _advise_resending(found: Notification, text: str) -> str:
+    """Advice that is about sending the notification again, with a remark if its content is gone."""
+    if "$.content" in found.deleted_secrets:
+        return f"{text} Its content was deleted, so send it from your application with a new `request_id`."
+    return text
 
 
 def _channel_advice(found: Notification, reason: Reason | None, target: str | None = None) -> str | None:
@@ -126,45 +119,41 @@ def _channel_advice(found: Notification, reason: Reason | None, target: str | No
     return CHANNELS[found.channel].advice.get(reason) if reason else None
 
 
-def _partial_delivery_advice(found: Notification, miss: TimelineEvent) -> _Advice:
+def _partial_delivery_advice(found: Notification, miss: TimelineEvent) -> str:
     """The advice if only some of the user's addresses were reached. There is no dead letter then."""
     own = _channel_advice(found, miss.reason, miss.target)
     if not miss.status.settled:
-        return _Advice(own or f"{_AUTO_RETRY}.")
+        return own or f"{_AUTO_RETRY}."
     if miss.provider is None and CHANNELS[found.channel].single_kind:
-        return _Advice("If the reader of the copy needs the email, send them a notification of their own.")
+        return "If the reader of the copy needs the email, send them a notification of their own."
     remedy = own or "Solve the problem that the provider reports."
     text = f"{remedy} If you send the notification again, the others get it twice."
-    return _Advice(text, is_about_resending=True)
+    return _advise_resending(found, text)
 
 
-def _default_advice(found: Notification, reason: Reason | None) -> _Advice:
+def _default_advice(found: Notification, reason: Reason | None) -> str | None:
     if is_skipped(found):
-        return _Advice(
-            "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
-        )
+        return "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
     stops = (one.detail or "" for one in found.timeline if one.status is Status.SUPPRESSED)
     stop = next(stops, "")
     if name := stop.partition(NO_CATEGORY)[2]:
-        return _Advice(
-            f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
-        )
+        return f"The category `{name}` does not exist, so opt-outs apply. Correct its name, or add it."
     if any(ON_PROVIDERS_LIST in (one.detail or "") for one in found.timeline if one.status is found.status):
         text = "Remove the address from the provider's own suppression list. Then send the email again."
-        return _Advice(text, is_about_resending=True)
+        return _advise_resending(found, text)
     reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
-        return _Advice(f"{_AUTO_RETRY}.")
+        return f"{_AUTO_RETRY}."
     if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
-        return _Advice("Nothing for now. It is sent when the limit against fraud allows it.")
+        return "Nothing for now. It is sent when the limit against fraud allows it."
     return _advice_for_reason(found, reason, stop)
 
 
-def _advice_for_reason(found: Notification, reason: Reason | None, stop: str) -> _Advice:
+def _advice_for_reason(found: Notification, reason: Reason | None, stop: str) -> str | None:
     if left_out(found):
-        return _Advice(_ALL_LEFT_OUT)
+        return _ALL_LEFT_OUT
     if f"{ON_SUPPRESSION_LIST}{SuppressionReason.STOPPED}" in stop:
-        return _Advice(_ASK_FOR_START, is_about_resending=True)
+        return _advise_resending(found, _ASK_FOR_START)
     if reason and reason in _RESEND_BY_REASON:
-        return _Advice(_RESEND_BY_REASON[reason], is_about_resending=True)
-    return _Advice(_BY_REASON.get(reason) if reason else None)
+        return _advise_resending(found, _RESEND_BY_REASON[reason])
+    return _BY_REASON.get(reason) if reason else None
