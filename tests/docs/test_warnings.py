@@ -1,7 +1,5 @@
 """The table of warnings is complete, and its page is current."""
 
-from typing import get_args, get_type_hints
-
 import msgspec
 
 from docs.warning_codes import warning_codes
@@ -18,20 +16,20 @@ def listed(name: str) -> set[str]:
 
 
 def test_table_has_the_codes_of_the_source():
-    """contracts/warnings.toml lists every code that the source emits, and no others."""
+    """warnings.toml lists every code that the source emits, and no others."""
     assert {section["type"]: listed(section["type"]) for section in SECTIONS.values()} == warning_codes()
 
 
 def test_types_agree_with_the_table():
-    """The enums have no unused members, and the type of a template's warning allows each of its codes."""
+    """The enums have no unused members."""
     assert (set(Adjustment), set(ImportProblem)) == (listed("Adjustment"), listed("ImportProblem"))
-    assert listed("RenderWarning") <= set(get_args(get_type_hints(RenderWarning)["code"]))
 
 
 def test_newer_codes_can_be_read():
     """A code of a later release is read like any other."""
     newer = {"code": "newer", "kind": "newer", "line": 1, "field": "$", "message": "Something new"}
     assert msgspec.convert(newer, RequestWarning).code == "newer"
+    assert msgspec.convert(newer, RenderWarning).code == "newer"
     assert msgspec.convert(newer, ImportFault).kind == "newer"
 
 

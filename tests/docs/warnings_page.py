@@ -1,12 +1,12 @@
-"""Generates docs/reference/warnings.md from the table of codes in the source."""
+"""Generates docs/reference/warnings.md from the table of codes in warnings.toml."""
 
 import tomllib
-from importlib.resources import files
+from pathlib import Path
 
 from docs.markdown import ROOT, table
 
 PAGE = ROOT / "docs" / "reference" / "warnings.md"
-SECTIONS = tomllib.loads(files("tidings.contracts").joinpath("warnings.toml").read_text("utf-8"))
+SECTIONS = tomllib.loads(Path(__file__).with_name("warnings.toml").read_text("utf-8"))
 
 _OPENING = """\
 # Warnings
@@ -14,8 +14,8 @@ _OPENING = """\
 A warning names a probable mistake that did not stop your request. Its `message` has the details. A code
 never changes, but later releases can add codes, so accept unknown ones.
 
-Let your programs decide by the code, never by the message. Some warnings and errors also have `remedies`:
-each `parameter` and `value` that the message suggests.
+Let your programs decide by the code, never by the message. Some warnings and errors also have
+[`remedies`](../errors.md#codes-and-remedies-of-faults), which are hints for display.
 
 <!-- `make reference` generates this page. -->
 """

@@ -1,7 +1,7 @@
 """The content for each channel: in templates, in requests, on the broker, and as it is sent."""
 
 from collections.abc import Mapping
-from typing import Annotated, Any, Final, Literal, get_args, get_type_hints
+from typing import Annotated, Any, Final, get_args, get_type_hints
 
 import msgspec
 
@@ -93,31 +93,11 @@ class MessageContent(msgspec.Struct, ByChannel, frozen=True, kw_only=True, omit_
 class RenderWarning(Outgoing, frozen=True, kw_only=True):
     """A warning about something that works but is probably a mistake.
 
-    `field` is a JSONPath into the template or the request. `merge_tag` is a tag that another service or
-    library would replace, such as `*|FNAME|*` or the date pattern `YYYY`.
+    `code` never changes, but later releases can add codes. `field` is a JSONPath into the template or the
+    request.
     """
 
-    code: Literal[
-        "unused_variable",
-        "missing_text",
-        "missing_unsubscribe_link",
-        "missing_default",
-        "merge_tag",
-        "html_too_large",
-        "push_too_large",
-        "several_parts",
-        "unknown_category",
-        "not_compiled",
-        "partial_changed",
-        "missing_expiry",
-        "expires_before_fallback",
-        "optional_category",
-        "missing_manner",
-        "unmarked_secret",
-        "less_protection",
-        "empty_link",
-        "unnamed_time_zone",
-    ]
+    code: str
     field: str
     message: str
 

@@ -1,4 +1,4 @@
-"""Warnings in the responses to requests that were accepted. `warnings.toml` lists their codes."""
+"""Warnings about requests that were accepted. docs/reference/warnings.md lists their codes."""
 
 import json
 from collections.abc import Iterable
