@@ -8,8 +8,10 @@ import pytest
 from playwright.async_api import expect
 
 from tidings.client.sdk import Tidings
+from tidings.console.imports.advice import with_controls
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.users import NewUser
+from tidings.kit.errors import suggest
 from users.test_import_workbooks import as_xlsx
 
 LISTMONK = "uuid,email,name,attributes,status"
@@ -256,6 +258,23 @@ async def test_advice_leads_to_folded_columns(page):
     await page.get_by_role("link", name="Do not import").click()
     await page.get_by_label("Read status as").select_option("Do not import")
     await expect(page.get_by_role("button", name="Import 1 line")).to_be_enabled()
+
+
+async def test_advice_only_names_controls_for_this_file(page):
+    """No link leads to opting out listmonk's subscribers, and a column is read differently, not renamed."""
+    await page.goto("/import-people")
+    content = f"{LISTMONK},# promo opt in\n,{uuid4().hex}@example.com,Ada,,enabled,yes"
+    await choose(page, "listmonk.csv", content.encode())
+    fault = page.get_by_role("alert").filter(has_text="listmonk")
+    await expect(fault).to_contain_text("To store its text, read it as “Attribute”")
+    await expect(fault).not_to_contain_text("rename")
+    await expect(fault.locator("a:not([href='#columns'])")).to_have_count(0)
+
+
+def test_advice_for_unconfirmed_addresses():
+    """The page has no control for `confirmed=false`, so it describes a column with the same effect."""
+    remedy = suggest("confirmed", "false")
+    assert "“no” in every line" in with_controls(remedy.text, remedy)[0]
 
 
 async def test_new_list_gets_the_category(page):

@@ -141,7 +141,7 @@ async def test_advice_about_consent_names_each_meaning(users: httpx.AsyncClient,
         headers={"Content-Type": "text/csv"},
     )
     advice = re.search(
-        r"wants no messages, rename it to '(.+?)', or '(.+?)' if they only refuse marketing"
+        r"wants no messages, rename it to '(.+?)', or rename it to '(.+?)' if they only refuse marketing"
         r".+?wants messages, rename it to '(.+?)'.+?rename it to '(.+?)'",
         answer.text,
     )

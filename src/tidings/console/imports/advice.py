@@ -1,5 +1,6 @@
 """The API's advice about a file, with the controls of the page instead of parameters."""
 
+import re
 from typing import Final, NamedTuple
 
 from tidings.client.imports import UNSUPPORTED_SPREADSHEET
@@ -21,13 +22,15 @@ Advice = list[str | Link]
 
 _READ_AS: Final = Link("“Read as”", "columns")
 _DO_NOT_IMPORT: Final = Link("“Do not import”", "columns")
+_CONFIRMED: Final = f" “{label_of_correction('confirmed')}”"
 _CONTROLS: Final[dict[str, Advice]] = {
     "category": ["choose the ", Link("“Category”", "category")],
     "charset": [Link("choose its encoding", "encoding")],
+    "confirmed": [Link("read a column as", "columns"), _CONFIRMED],
     "empty_cells": ["choose ", Link("“Clear stored values”", "empty_cells")],
     "phone_country": ["choose its country under ", Link("“Phone country”", "phone_country")],
 }
-"""The words for the parameters whose value does not matter here."""
+"""The words for a parameter, unless `_name_control` has others for its value."""
 USERS_IN_JSON: Final[Advice] = [
     "Save users as CSV. If this JSON file is a provider's list, choose ",
     Link(f"“{MEANINGS[ImportMeaning.UNSUBSCRIBES].label}”", "means-unsubscribes"),
@@ -56,15 +59,7 @@ def advise(fault: FieldFault | ImportFault) -> Advice:
         case ImportProblem.UNSUPPORTED_SPREADSHEET:
             return [UNSUPPORTED_SPREADSHEET]
         case ImportProblem.UNCLEAR_COLUMN:
-            return [
-                *advice,
-                ". You can do that here: under ",
-                _READ_AS,
-                ", choose a meaning or ",
-                _DO_NOT_IMPORT,
-            ]
-        case ImportProblem.SECOND_FILE_NEEDED:  # the controls on this page are for the first file
-            return [part.text if isinstance(part, Link) else part for part in advice]
+            return [*advice, ". To leave a column out, choose ", _DO_NOT_IMPORT, " for it under ", _READ_AS]
         case _:
             return advice
 
@@ -83,8 +78,8 @@ def _name_control(remedy: Remedy) -> Advice:
             return ["choose ", Link(f"“{MEANINGS[ImportMeaning(means)].label}”", f"means-{means}")]
         case "column", correction:
             return _name_correction(correction)
-        case "confirmed", _:
-            return [Link("read a column as", "columns"), f" “{label_of_correction('confirmed')}”"]
+        case "confirmed", "false":  # the page has no control for all lines
+            return ["add a column with “no” in every line, and ", Link("read it as", "columns"), _CONFIRMED]
         case "date_order", order:
             return [f"choose “{order.replace('_', ' ').capitalize()}” under ", Link("“Dates”", "date_order")]
         case "decimal_mark", mark:
@@ -95,7 +90,7 @@ def _name_control(remedy: Remedy) -> Advice:
 
 def _name_correction(correction: str) -> Advice:
     column, _, meaning = correction.rpartition("=")
-    subject = f"column {column.removeprefix('#')}" if column.startswith("#") else "it"
+    subject = f"column {column.removeprefix('#')}" if re.fullmatch(r"#\d+", column) else "it"
     if meaning == AS_NOTHING:
         return ["choose ", _DO_NOT_IMPORT, f" for {subject}"]
     return [Link(f"read {subject} as", "columns"), f" “{label_of_correction(meaning)}”"]

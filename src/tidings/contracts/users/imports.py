@@ -28,7 +28,6 @@ class ImportProblem(StrEnum):
     NO_HEADER = "no_header"
     UNCLEAR_COLUMN = "unclear_column"
     UNSUPPORTED_SPREADSHEET = "unsupported_spreadsheet"
-    SECOND_FILE_NEEDED = "second_file_needed"
 
 
 class ImportMeaning(StrEnum):

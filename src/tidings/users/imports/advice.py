@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from msgspec import UNSET, UnsetType
 
 from tidings.contracts.users import ImportFault
-from tidings.contracts.users.imports import Adjustment, ImportProblem
+from tidings.contracts.users.imports import AS_ATTRIBUTE, Adjustment, ImportProblem
 from tidings.kit.errors import FieldFault, Remedy, suggest
 
 
@@ -29,6 +29,16 @@ def join_faults(faults: Sequence[FieldFault]) -> FieldFault:
 def read_as(column: str, meaning: str) -> Remedy:
     """The remedy that corrects how a column is read."""
     return suggest("column", f"{column}={meaning}")
+
+
+def rename_to(column: str, name: str) -> Remedy:
+    """Like `read_as`, but its words ask to change the file, which also works for a key in JSON."""
+    return suggest("column", f"{column}={name}", f"rename it to {name!r}")
+
+
+def rename_to_attribute(column: str, attribute: str) -> Remedy:
+    """Like `rename_to`, for a column that is only an attribute, such as `attributes.plan`."""
+    return suggest("column", f"{column}={AS_ATTRIBUTE}", f"rename it to {attribute}")
 
 
 def at_line(line: int, fault: FieldFault, kind: Adjustment | UnsetType = UNSET) -> ImportFault:

@@ -11,10 +11,7 @@ from litestar.params import QueryParameter
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportMeaning, ImportOutline, SuppressionReason
 from tidings.kit.concurrency.fair_queuing import time_sliced
-from tidings.kit.errors import (
-    UnsupportedMediaType,
-    invalid_field,
-)
+from tidings.kit.errors import UnsupportedMediaType, invalid_field
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.http.callers import check_caller
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run

@@ -12,11 +12,7 @@ from litestar.openapi.spec import Example, OpenAPIMediaType, Operation, RequestB
 from litestar.openapi.spec.enums import OpenAPIType
 
 from tidings.contracts.users import ImportEvent
-from tidings.kit.errors import (
-    ContentTooLarge,
-    TooSlow,
-    Unprocessable,
-)
+from tidings.kit.errors import ContentTooLarge, TooSlow, Unprocessable
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.examples import example_of
 from tidings.users import examples

@@ -6,12 +6,7 @@ from contextlib import suppress
 import msgspec
 
 from tidings.contracts.users import ImportFault
-from tidings.contracts.users.imports import (
-    AS_ATTRIBUTE,
-    AS_CATEGORY,
-    AS_NOTHING,
-    Adjustment,
-)
+from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING, Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise, at_line, read_as
 from tidings.users.imports.batches import MAX_WARNINGS

@@ -11,7 +11,7 @@ from functools import cached_property
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME
 from tidings.contracts.users.imports import ImportProblem
 from tidings.kit.errors import FieldFault, suggest
-from tidings.users.imports.advice import advise, join_faults, read_as
+from tidings.users.imports.advice import advise, join_faults, read_as, rename_to, rename_to_attribute
 from tidings.users.imports.lines import MAX_LINE, Line, UnreadableImport, chained
 from tidings.users.imports.reading.cells import split
 from tidings.users.imports.reading.confirmations import CONFIRMED, may_state_confirmation
@@ -306,11 +306,12 @@ def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, 
         message = f"The column {refusing[0]!r} may contain opt-outs"
         raise UnreadableImport(line, ask_about_consent(refusing[0], message))
     if not has_address and (address := next(filter(may_be_address, unknown), None)):
+        use = rename_to(address, "email")
+        keep = rename_to_attribute(address, attribute_named(address))
         message = (
-            f"The column {address!r} may contain the email address. If so, rename it to 'email'. "
-            f"To store its text, rename it to {attribute_named(address)}"
+            f"The column {address!r} may contain the email address. If so, {use}. To store its text, {keep}"
         )
-        raise UnreadableImport(line, advise(message, code=ImportProblem.UNCLEAR_COLUMN))
+        raise UnreadableImport(line, advise(message, use, keep))
     if unknown and others is OtherColumns.REFUSE:
         raise UnreadableImport(line, _describe_unknown(unknown[:MAX_NAMED]))
 

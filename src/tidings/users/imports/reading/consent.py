@@ -10,6 +10,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.users import SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY, Adjustment
 from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import rename_to_attribute
 from tidings.users.imports.batches import ReadRow, Report, note
 from tidings.users.imports.reading.names import (
     EVERYTHING,
@@ -30,6 +31,8 @@ _LONGEST_CHOICE = 60
 _REFUSING_CELL = re.compile(
     r"(?:dnc|werbesperre|keinewerbung|no(?:e?mails?|marketing|contact|consent)|nepascontacter|nocontactar|optin)"
 )
+NOT_CONSENT = rename_to_attribute("<name>", "attributes.<name>")
+"""The remedy in every error of `consent_in`."""
 
 
 class _Meaning(Enum):
@@ -255,8 +258,7 @@ def _parse_consent(channel: Channel, part: ColumnPart, cell: str, category: str 
         words = "yes or no" if part is ColumnPart.SUBSCRIBED else "subscribed or unsubscribed"
     raise ValueError(
         f"{cell!r} in the column for {part.value!r} does not say whether this user wants "
-        f"{_WANTED[channel]}. Write {words}. If the column is about something else, rename it to "
-        "attributes.<name>"
+        f"{_WANTED[channel]}. Write {words}. If the column is about something else, {NOT_CONSENT}"
     )
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable
 
 from tidings.contracts.users import ImportMeaning
-from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
+from tidings.contracts.users.imports import ADD_CATEGORY
 from tidings.kit.errors import FieldFault, Remedy, suggest
 from tidings.users.imports.advice import advise
 from tidings.users.imports.reading.names import plain
@@ -34,9 +34,10 @@ def describe_export(names: Collection[str], subject: Subject) -> FieldFault | No
         message = (
             "This looks like an export of listmonk, in which people who have unsubscribed from a list are "
             "still 'enabled'. Also export each list's unsubscribed subscribers, and import that file "
-            f"afterwards. For that file, {_UNSUBSCRIBES}"
+            "afterwards, as people who unsubscribed (means=unsubscribes, or --means unsubscribes)"
         )
-        return advise(message, _UNSUBSCRIBES, code=ImportProblem.SECOND_FILE_NEEDED)
+        # A remedy would lead to the control for this file, and so opt out all its subscribers.
+        return advise(message)
     if "suppressionreason" in letters:
         message = (
             f"This looks like Postmark's suppressions. {_AS_USERS}. To opt them out, {_UNSUBSCRIBES}. "

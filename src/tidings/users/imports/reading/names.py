@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from enum import StrEnum
 from unicodedata import normalize
 
-from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY, ImportProblem
+from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY
 from tidings.kit.errors import FieldFault
-from tidings.users.imports.advice import advise
+from tidings.users.imports.advice import advise, rename_to, rename_to_attribute
 
 ATTRIBUTE = "attributes."
 
@@ -201,13 +201,17 @@ def resembles_consent(header: str) -> bool:
 def ask_about_consent(header: str, problem: str) -> FieldFault:
     """The fault of an unknown column that looks like consent. Its name does not show what yes means."""
     sms = "sms " if is_about_texts(header) else ""
-    advice = (
-        f"If yes in it means that the user wants no messages, rename it to '{sms}unsubscribed', or "
-        f"'{sms}marketing opt out' if they only refuse marketing. If yes means that the user wants messages, "
-        f"rename it to '{sms}subscribed'. If its cells are words such as subscribed and unsubscribed, rename "
-        f"it to '{sms}subscription status'. To store its text, rename it to {attribute_named(header)}"
+    refuses = rename_to(header, f"{sms}unsubscribed")
+    no_marketing = rename_to(header, f"{sms}marketing opt out")
+    agrees = rename_to(header, f"{sms}subscribed")
+    status = rename_to(header, f"{sms}subscription status")
+    keep = rename_to_attribute(header, attribute_named(header))
+    message = (
+        f"{problem}. If yes in it means that the user wants no messages, {refuses}, or {no_marketing} if "
+        f"they only refuse marketing. If yes means that the user wants messages, {agrees}. If its cells are "
+        f"words such as subscribed and unsubscribed, {status}. To store its text, {keep}"
     )
-    return advise(f"{problem}. {advice}", code=ImportProblem.UNCLEAR_COLUMN)
+    return advise(message, refuses, no_marketing, agrees, status, keep)
 
 
 def may_be_address(header: str) -> bool:

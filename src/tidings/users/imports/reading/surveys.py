@@ -9,14 +9,9 @@ import msgspec
 
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportColumn, ImportFault
-from tidings.contracts.users.imports import (
-    ADDED_COLUMNS,
-    AS_CATEGORY,
-    Adjustment,
-    ImportProblem,
-)
+from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY, Adjustment
 from tidings.kit.errors import FieldFault
-from tidings.users.imports.advice import advise, at_line
+from tidings.users.imports.advice import advise, at_line, rename_to
 from tidings.users.imports.batches import BATCH_ROWS, Report, note
 from tidings.users.imports.lines import Unreadable
 from tidings.users.imports.reading.cells import Cells
@@ -160,12 +155,13 @@ class Table:
             fields = self.header.fields
             fields[place] = str(fields[place]).replace(ColumnPart.ANY_STATUS, ColumnPart.STATUS, 1)
         elif words:
+            remedy = rename_to(self.header.cells[place], "subscription status")
             message = (
                 f"In the column {self.header.cells[place]!r}, {', '.join(map(repr, sorted(words)[:10]))} may "
                 "describe an account, so these users are not opted out. If the column is about consent, "
-                "rename it to 'subscription status'"
+                f"{remedy}"
             )
-            self.warn(advise(message, code=ImportProblem.UNCLEAR_COLUMN))
+            self.warn(advise(message, remedy))
 
     def _list_attribute_columns(self) -> list[tuple[int, str]]:
         return [

@@ -15,18 +15,11 @@ from tidings.kit.http.spellings import normalize_input
 from tidings.users.imports.advice import at_line
 from tidings.users.imports.batches import note
 from tidings.users.imports.reading.columns import IDENTIFYING
-from tidings.users.imports.reading.confirmations import (
-    CONFIRMED,
-    read_confirmation,
-)
+from tidings.users.imports.reading.confirmations import CONFIRMED, read_confirmation
 from tidings.users.imports.reading.consent import Consent, clear_consent_in
 from tidings.users.imports.reading.empty_cells import find_empty_keys
 from tidings.users.imports.reading.languages import language_tag
-from tidings.users.imports.reading.names import (
-    ATTRIBUTE,
-    ColumnPart,
-    is_consent,
-)
+from tidings.users.imports.reading.names import ATTRIBUTE, ColumnPart, is_consent
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options, Row, at_fault, kept_note
 from tidings.users.imports.reading.uploads import shape_fault

@@ -12,11 +12,7 @@ from tidings.users.imports.advice import at_line
 from tidings.users.imports.batches import MAX_WARNINGS, Report
 from tidings.users.imports.lines import Line
 from tidings.users.imports.reading.columns import OtherColumns, name_warning
-from tidings.users.imports.reading.confirmations import (
-    CONFIRMED,
-    describe_unread_key,
-    may_state_confirmation,
-)
+from tidings.users.imports.reading.confirmations import CONFIRMED, describe_unread_key, may_state_confirmation
 from tidings.users.imports.reading.consent import cell_warning, consent_in, count_reasons
 from tidings.users.imports.reading.exports import describe_export
 from tidings.users.imports.reading.names import (
@@ -31,11 +27,7 @@ from tidings.users.imports.reading.names import (
 from tidings.users.imports.reading.rows import Options, Row, at_fault
 from tidings.users.imports.reading.subjects import Subject
 from tidings.users.imports.reading.uploads import read_objects, shape_fault
-from tidings.users.imports.reading.user_fields import (
-    read_user,
-    with_confirmation,
-    with_opt_out,
-)
+from tidings.users.imports.reading.user_fields import read_user, with_confirmation, with_opt_out
 
 _FIELDS = {plain(name) for name in FIELDS}
 _FIRST_LINE = ""
@@ -75,7 +67,8 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
     if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
         given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
     if unclear := next((key for key in others if field_of(key) is None and may_refuse(key)), None):
-        row = at_fault(line, [ask_about_consent(unclear, f"{unclear!r} may contain an opt-out")])
+        fault = ask_about_consent(unclear, f"{unclear!r} may contain an opt-out")
+        row = at_fault(line, [_without_corrections(fault)])
     elif options.confirmed and doubtful:
         row = at_fault(line, [FieldFault(field="$", message=describe_unread_key(doubtful))])
     else:
@@ -115,4 +108,10 @@ def _warn_about_keys(
             warning = name_warning(key) or cell_warning(key, value if isinstance(value, str) else "")
         if warning:
             warned.add(key)
-            report.warnings.append(at_line(line, warning))
+            report.warnings.append(at_line(line, _without_corrections(warning)))
+
+
+def _without_corrections(fault: FieldFault) -> FieldFault:
+    """A fault without the remedies that correct a column, because only tables have columns."""
+    remedies = tuple(one for one in fault.remedies if one.parameter != "column")
+    return msgspec.structs.replace(fault, remedies=remedies)

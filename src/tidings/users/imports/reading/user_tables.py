@@ -8,25 +8,17 @@ from functools import partial
 import msgspec
 
 from tidings.contracts.users import ImportFault
-from tidings.contracts.users.imports import Adjustment, ImportProblem
-from tidings.kit.errors import FieldFault
+from tidings.contracts.users.imports import Adjustment
 from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import Line
 from tidings.users.imports.reading.attribute_keys import AttributeKeys
 from tidings.users.imports.reading.columns import IDENTIFYING, OtherColumns
-from tidings.users.imports.reading.confirmations import (
-    CONFIRMED,
-)
-from tidings.users.imports.reading.consent import Consent, clear_consent_in, consent_in
+from tidings.users.imports.reading.confirmations import CONFIRMED
+from tidings.users.imports.reading.consent import NOT_CONSENT, Consent, clear_consent_in, consent_in
 from tidings.users.imports.reading.empty_cells import DetailColumns
 from tidings.users.imports.reading.headers import find_header
-from tidings.users.imports.reading.names import (
-    ATTRIBUTE,
-    TEXTS,
-    ColumnPart,
-    is_consent,
-)
+from tidings.users.imports.reading.names import ATTRIBUTE, TEXTS, ColumnPart, is_consent
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options, Row, at_fault
 from tidings.users.imports.reading.surveys import Table
@@ -92,17 +84,17 @@ def _of_cells(
     try:
         consent, unclear = _consent_of(choices, options, has_phone="phone" in given)
     except ValueError as error:
-        faults.append(advise(str(error), code=ImportProblem.UNCLEAR_COLUMN))
+        faults.append(advise(str(error), NOT_CONSENT))
     notes = shorten(line, given)
     if unclear:
         drops_phone = given.pop("phone", "")
         effect = WITHOUT_PHONE if drops_phone else "The line is accepted without this cell"
         kind = Adjustment.DROPPED_PHONES if drops_phone else Adjustment.DROPPED_CELLS
-        warning = advise(f"{unclear}. {effect}", code=ImportProblem.UNCLEAR_COLUMN, field="$.phone")
+        warning = advise(f"{unclear}. {effect}", NOT_CONSENT, field="$.phone")
         notes.append(at_line(line, warning, kind))
     if not faults and not given.keys() & _NAMING:
-        message = unclear or "This line needs an external_id, an email address, a phone number or a name"
-        faults.append(FieldFault(field="$", message=message))
+        message = "This line needs an external_id, an email address, a phone number or a name"
+        faults.append(advise(unclear, NOT_CONSENT) if unclear else advise(message))
     if faults:
         return at_fault(line, faults)
     if keeps_others:

@@ -19,7 +19,7 @@ _KEPT_CONFIRMED = (
 )
 _KEPT_AGAINST_LIST = (
     "The account {!r} keeps its {}, and does not take {}, because a mailing list may be outdated. {}. If the "
-    "file has your accounts' current addresses, give it a confirmed column, or {}"
+    "file has your accounts' current addresses, read a column as confirmed, or {}"
 )
 _REST_IS_STORED = "The rest of the line is stored"
 _STAYS_OFF_LIST = (
