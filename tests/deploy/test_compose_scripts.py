@@ -146,6 +146,17 @@ def test_going_back_to_1_0_and_forward(server):
     assert [set(server.images(one)) for one in SERVICES] == [{"new"}] * len(SERVICES)
 
 
+def test_stopped_installation_changes_its_release(server):
+    """Stopped containers are replaced too, so release 1.0 never has to run beside this one."""
+    server.start()
+    for image in ("1.0", "new"):
+        for service in SERVICES:
+            server.run("docker", "compose", "--file", "compose.production.yaml", "stop", service)
+        assert server.run(UPGRADE, image=image).returncode == 0
+        containers = server.state["containers"].values()
+        assert {(one["image"], one["healthy"]) for one in containers} == {(image, True)}
+
+
 @pytest.mark.parametrize(
     ("options", "reason"),
     [({"image": "missing"}, "Unable to find image"), ({"clone": "staging"}, "belong to the installation in")],
