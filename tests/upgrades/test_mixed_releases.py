@@ -221,8 +221,12 @@ async def test_running_release_1_0_is_named(settings, users, process_of_then, ca
         async with running_gateway(settings) as gateway:
             await eventually(partial(has_reported, "gateway"))
             finding = await find_outdated(gateway)
+            findings = (await call(gateway, "GET", "diagnosis"))["findings"]
+    assert "releases" not in [one["subject"] for one in findings]
     assert (finding["severity"], finding["processes"]) == ("error", [report.name])
-    (logged,) = [one for one in capsys.readouterr().out.splitlines() if "outdated_release_runs" in one]
+    log = capsys.readouterr().out
+    assert "new_features_wait" not in log
+    (logged,) = [one for one in log.splitlines() if "outdated_release_runs" in one]
     assert report.name in logged
     for advice in ("Stop these processes", "upgrade to 1.1 first"):
         assert advice in finding["remedy"]

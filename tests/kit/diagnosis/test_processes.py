@@ -5,13 +5,14 @@ import pytest
 
 from tidings.kit.diagnosis.findings import Area, Severity, Subject
 from tidings.kit.diagnosis.processes import check_processes
-from tidings.kit.diagnosis.reports import DATA_FORMAT, ProcessReport, url_without_login
+from tidings.kit.diagnosis.reports import DATA_FORMAT, PREVIOUS_FORMAT, ProcessReport, url_without_login
 from tidings.kit.ids import now
 
 
 def report(service, process, **changed):
     """The report of a process."""
-    return ProcessReport(**{"service": service, "process": process, "release": "2", "at": now()} | changed)
+    usual = {"release": "2", "data_format": DATA_FORMAT, "at": now()}
+    return ProcessReport(service=service, process=process, **usual | changed)
 
 
 def problems(*reports, **answered):
@@ -54,10 +55,16 @@ def test_several_releases_are_reported():
     assert found["releases"].severity == "warning"
 
 
-def test_previous_release_with_the_same_version_is_reported():
+def test_other_release_with_the_same_version_is_reported():
     """The data format tells the releases apart, because a build can have any version."""
-    found = problems(report("email", "a:1", data_format=DATA_FORMAT), report("email", "b:1"))
-    assert "New features wait" in found["releases"].detail
+    found = problems(report("email", "a:1", data_format=DATA_FORMAT + 1), report("email", "b:1"))
+    assert "Several releases are running" in found["releases"].detail
+
+
+def test_outdated_process_is_not_an_unfinished_upgrade():
+    """A process from before the previous release gets no advice here, because it has to be stopped."""
+    outdated = report("email", "b:1", release="1", data_format=PREVIOUS_FORMAT - 1)
+    assert problems(report("email", "a:1"), outdated) == {}
 
 
 @pytest.mark.parametrize(

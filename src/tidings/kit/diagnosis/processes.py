@@ -31,7 +31,8 @@ def check_processes(
     message = ", ".join(f"{count} {service}" for service, count in sorted(counts.items()))
     yield Subject(Area.SERVICES, "processes").ok(f"Running: {message or 'none has reported yet'}")
     yield from _check_missing_reports(running, responders)
-    yield from _check_mixed_releases(running)
+    # `check_outdated_processes` has the only advice for outdated processes.
+    yield from _check_mixed_releases([one for one in running if not one.is_outdated])
     yield from _check_missing_settings(running)
     for setting, area in _SHARED.items():
         yield from _check_setting_matches(running, setting, area)
