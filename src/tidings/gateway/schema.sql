@@ -255,10 +255,6 @@ CREATE INDEX callback_deliveries_old ON callback_deliveries (created_at);
 CREATE INDEX callback_deliveries_out ON callback_deliveries (endpoint_id) WHERE (queued_at IS NOT NULL);
 CREATE INDEX callback_deliveries_undone ON callback_deliveries (endpoint_id, created_at)
     WHERE (status = ANY (ARRAY['failed', 'missed']));
-CREATE TRIGGER earlier_release_is_noted AFTER DELETE ON callback_deliveries
-    FOR EACH STATEMENT
-    WHEN ((current_setting('tidings.reads_short_rows', true) IS DISTINCT FROM 'on'))
-    EXECUTE FUNCTION note_earlier_release();
 
 
 CREATE TABLE callback_endpoints (
@@ -1080,19 +1076,19 @@ end
 $$;
 
 
-CREATE FUNCTION included_in(digest uuid, its_message jsonb, its_user text) RETURNS SETOF notifications
+CREATE FUNCTION included_in(digest uuid, its_message jsonb, of_user text) RETURNS SETOF notifications
     LANGUAGE sql STABLE PARALLEL SAFE
     AS $_$
     select e.* from (
-        select id from notifications where digest_id = digest
+        select id from notifications where digest_id = included_in.digest
         union
         select (listed #>> '{}')::uuid from jsonb_path_query(
-            its_message,
+            included_in.its_message,
             '$.variables.events[*].id ? (@ like_regex "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")'
         ) as listed
     ) as included (event_id)
     cross join lateral (select * from notifications where id = event_id offset 0) as e
-    where e.digest_id is not null and e.user_id = its_user
+    where e.digest_id is not null and e.user_id = included_in.of_user
 $_$;
 
 
@@ -1184,18 +1180,7 @@ end
 $$;
 
 
-CREATE FUNCTION note_earlier_release() RETURNS trigger
-    LANGUAGE plpgsql
-    SET search_path TO 'gateway'
-    AS $$
-begin
-    update earlier_release set until = greatest(until, now() + interval '3 minutes');
-    return null;
-end
-$$;
-
-
-CREATE FUNCTION other_notification_in(broadcast uuid, person text, original uuid) RETURNS TABLE(description
+CREATE FUNCTION other_notification_in(broadcast uuid, of_user text, original uuid) RETURNS TABLE(description
         text)
     LANGUAGE sql STABLE
     AS $$
@@ -1203,20 +1188,22 @@ CREATE FUNCTION other_notification_in(broadcast uuid, person text, original uuid
         (
             select format('the notification %s (%s)', id, status)
             from notifications cross join reach_of(id, status, reason)
-            where user_id = person_id
+            where user_id = each_user_id
                 and coalesce(
                     broadcast_id, retried_in, case when replay_of is not null then broadcast_of(id) end
-                ) = broadcast
-                and may_reach and (id > original or is_sent_or_waiting)
+                ) = other_notification_in.broadcast
+                and may_reach and (id > other_notification_in.original or is_sent_or_waiting)
             limit 1
         ),
         (
             select 'a notification left to send' from broadcast_recipients
-            where user_id = person_id::uuid and broadcast_id is not distinct from broadcast
+            where user_id = each_user_id::uuid
+                and broadcast_id is not distinct from other_notification_in.broadcast
                 and due_at is not null
         )
     ))
-    from unnest(person || other_user_ids(person)) as person_id
+    from unnest(other_notification_in.of_user || other_user_ids(other_notification_in.of_user))
+        as each_user_id
 $$;
 
 
@@ -1237,17 +1224,17 @@ CREATE FUNCTION reach_of(notification uuid, its_status text, its_reason text) RE
     LANGUAGE sql STABLE PARALLEL SAFE
     AS $$
     select is_sent_or_waiting, may_have_arrived,
-        is_sent_or_waiting or its_status <> 'bounced' and (
-            coalesce(its_reason, '') in ('outcome_unknown', 'delivery_limit', 'handler_failed')
+        is_sent_or_waiting or reach_of.its_status <> 'bounced' and (
+            coalesce(reach_of.its_reason, '') in ('outcome_unknown', 'delivery_limit', 'handler_failed')
             or may_have_arrived
         ) as may_reach
     from (
         select
-            its_status not in ('failed', 'bounced', 'dead_lettered', 'suppressed', 'expired', 'cancelled')
+            reach_of.its_status not in ('failed', 'bounced', 'dead_lettered', 'suppressed', 'expired', 'cancelled')
                 as is_sent_or_waiting,
             (
                 select true from events e
-                where e.notification_id = notification and e.reason = 'outcome_unknown' limit 1
+                where e.notification_id = reach_of.notification and e.reason = 'outcome_unknown' limit 1
             ) is true as may_have_arrived
     ) as known
 $$;
@@ -1277,19 +1264,20 @@ end
 $$;
 
 
-CREATE FUNCTION recipient_in(broadcast uuid, person text) RETURNS TABLE(round integer, revision bigint,
+CREATE FUNCTION recipient_in(broadcast uuid, of_user text) RETURNS TABLE(round integer, revision bigint,
         details jsonb, shared_address uuid, holder_notification uuid)
     LANGUAGE sql STABLE PARALLEL SAFE
     AS $$
     select r.round,
         case when r.round is not null then 1 + (
-            select count(*) from broadcast_revisions where broadcast_id = broadcast and last_round < r.round
+            select count(*) from broadcast_revisions
+            where broadcast_id = recipient_in.broadcast and last_round < r.round
         ) end as revision,
         r.details, r.shared_address, r.holder_notification
-    from (select case when length(person) = 36 then person end::uuid as user_id) as wanted
+    from (select case when length(recipient_in.of_user) = 36 then recipient_in.of_user end::uuid as user_id) as wanted
     join broadcast_recipients r on r.user_id = wanted.user_id
-        and (r.user_id, r.broadcast_id) >= (wanted.user_id, broadcast)
-        and (r.user_id, r.broadcast_id) <= (wanted.user_id, broadcast)
+        and (r.user_id, r.broadcast_id) >= (wanted.user_id, recipient_in.broadcast)
+        and (r.user_id, r.broadcast_id) <= (wanted.user_id, recipient_in.broadcast)
 $$;
 
 
@@ -1332,7 +1320,7 @@ CREATE FUNCTION repeats_of(original uuid) RETURNS TABLE(id uuid, may_reach boole
     LANGUAGE sql STABLE PARALLEL SAFE
     AS $$
     with recursive repeats as (
-        select id, status, reason from notifications where replay_of = original
+        select id, status, reason from notifications where replay_of = repeats_of.original
         union all
         select later.* from repeats cross join lateral (
             select id, status, reason from notifications where replay_of = repeats.id offset 0

@@ -200,6 +200,15 @@ async def _stop_endpoint(
         await record_endpoint_stopped(connection, row, news)
 
 
+def _first_due_sql(endpoint: str) -> str:
+    """SQL for the time at which the first pending event of the row `endpoint` is due."""
+    return f"""(
+        select due_at from callback_deliveries
+        where endpoint_id = {endpoint}.id and status = 'pending' and due_at is not null
+        order by due_at limit 1
+    )"""
+
+
 # The plans are kept, so they must not depend on how small the table was. The statements share their settings,
 # which saves six round trips. The commit does not wait for the disk: if a power failure takes results, their
 # events are posted again.
@@ -207,13 +216,9 @@ _BEGIN_ROUND = f"""
 {planner_sql(PLAN_ONCE | BY_KEY | IN_INDEX_ORDER)};
 set local synchronous_commit = off
 """
-_FIRST_DUE = """(
-    select due_at from callback_deliveries
-    where endpoint_id = {endpoint}.id and status = 'pending' and due_at is not null order by due_at limit 1
-)"""
 NEXT_CALLBACK = f"""
 select min(greatest(e.rest_until, e.leased_until, d.due_at))
-from callback_endpoints e cross join lateral {_FIRST_DUE.format(endpoint="e")} d where e.status = 'active'
+from callback_endpoints e cross join lateral {_first_due_sql("e")} d where e.status = 'active'
 """
 _LOCK = "select id, failures from callback_endpoints where id = any($1::uuid[]) order by id for update"
 # Waiting for a free endpoint could deadlock, because the round has already locked its own.
@@ -222,7 +227,7 @@ update callback_endpoints set leased_by = $1, leased_until = now() + $3
 where id = any(array(
     select id from callback_endpoints e
     where leased_by = $1 or status = 'active' and (leased_until > now() or rest_until > $2) is not true
-        and {_FIRST_DUE.format(endpoint="e")} <= $2
+        and {_first_due_sql("e")} <= $2
     order by id for update skip locked
 ))
 returning id, url, secret, old_secret, older_secrets, old_secret_until, failures,

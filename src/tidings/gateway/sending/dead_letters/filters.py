@@ -76,18 +76,21 @@ BY_QUERY = {"asked": Provide(DeadLetterQuery, sync_to_thread=False), "wanted": P
 """Gives a route the parameter `wanted` with the filter."""
 
 
-LAST_PROVIDER = """(
-    select e.provider from events e
-    where e.notification_id = {letter}.notification_id and e.provider is not null
-    order by e.attempt desc, e.at desc limit 1
-)"""
-"""SQL for the provider of the last attempt at the notification of a dead `letter`."""
+def last_provider_sql(letter: str) -> str:
+    """SQL for the provider of the last attempt at the notification of the dead letter in the row `letter`."""
+    return f"""(
+        select e.provider from events e
+        where e.notification_id = {letter}.notification_id and e.provider is not null
+        order by e.attempt desc, e.at desc limit 1
+    )"""  # noqa: S608 - an alias of ours
+
+
 GROUP = "left(md5(concat_ws(chr(31), reason, coalesce(provider, ''), coalesce(template_id, ''), cause)), 12)"
 LETTERS = f"""
 (
     select *, {GROUP} as "group"
     from (
-        select d.*, case when last_provider is null then {LAST_PROVIDER.format(letter="d")}
+        select d.*, case when last_provider is null then {last_provider_sql("d")}
             else nullif(last_provider, '') end as provider
         from dead_letters d
     ) as with_provider

@@ -18,7 +18,7 @@ from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.states import NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
-from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, filter_sql
+from tidings.gateway.sending.dead_letters.filters import GROUP, LETTERS, filter_sql, last_provider_sql
 from tidings.kit.audit.store import record as audit
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.postgres.planner import PLAN_ONCE
@@ -235,7 +235,7 @@ with chosen as materialized (
     select id from dead_letters where last_provider is null and recorded_at < $1
     order by id limit $2 for update skip locked
 )
-update dead_letters d set last_provider = coalesce({LAST_PROVIDER.format(letter="d")}, '')
+update dead_letters d set last_provider = coalesce({last_provider_sql("d")}, '')
 where id = any(array(select id from chosen)) returning 1
 """
 _EDIT = """
