@@ -157,6 +157,7 @@ async def start_installed(folder):
     try:
         await eventually(stack._is_ready)
         stack.ready = stack.read_ready()
+        stack.http.headers["Authorization"] = f"Bearer {stack.ready['api_key']}"
         yield stack
     finally:
         await stack.stop()
@@ -171,6 +172,18 @@ async def assert_email_arrives(stack, folder):
     status = await run_client(stack, folder / "application/bin/python", "-I", "-c", PYTHON)
     assert status in {"sent", "delivered"}
     assert [email["subject"] for email in await stack.inbox("python@example.com")] == ["Hello"]
+
+
+async def assert_style_is_inlined(stack):
+    """The ready-made templates have no style sheet to inline, so this sends a new template."""
+    content = {"subject": "Hello", "html": "<style>p { color: teal }</style><p>Hello</p>"}
+    template = {"id": "styled", "category": "transactional", "content": {"en": {"email": content}}}
+    (await stack.http.post(f"{stack.gateway}/v1/templates", json=template)).raise_for_status()
+    request = {"request_id": "styled", "to": "styled@example.com", "template_id": "styled"}
+    accepted = await stack.http.post(f"{stack.gateway}/v1/notifications", json=request)
+    await stack.wait_settled(accepted.raise_for_status().json()["id"])
+    (email,) = await stack.inbox("styled@example.com")
+    assert '<p style="color:teal">' in email["html"].replace(": ", ":")
 
 
 @pytest.mark.usefixtures("installed_from_dist")
@@ -190,7 +203,7 @@ async def test_git_urls_deliver_an_email(version_from_git, folder):
 
 
 async def test_git_url_works_with_the_newest_libraries(folder):
-    """Without the lock file, Tidings starts and sends a ready-made template."""
+    """Without the lock file, Tidings starts, sends a ready-made template, and inlines a style sheet."""
     await asyncio.to_thread(install_from_git, folder)
     # A new release of a library can break this test, so a failure shows the versions.
     print(await asyncio.to_thread(run, folder / "tidings/bin/pip", "freeze"))  # noqa: T201
@@ -200,6 +213,7 @@ async def test_git_url_works_with_the_newest_libraries(folder):
         await run_client(stack, folder / "tidings/bin/tidings", *send, *variables, "--timeout", TIMEOUT)
         (email,) = await stack.inbox("newest@example.com")
         assert email["subject"] == "Welcome, Ada"
+        await assert_style_is_inlined(stack)
 
 
 def test_git_url_installs_the_typescript_client(folder):

@@ -62,6 +62,5 @@ async def test_draft_is_published_and_sent(settings, process_of_then):
         notification = {"channel": "email", "template_id": draft["template_id"]}
         request = {"request_id": "news", "audience": "everyone", "notification": notification}
         broadcast = await call(gateway, "POST", "broadcasts", request)
-        assert (await call(gateway, "GET", f"broadcasts/drafts/{draft['id']}"))["broadcast_id"] == broadcast[
-            "id"
-        ]
+        sent_draft = await call(gateway, "GET", f"broadcasts/drafts/{draft['id']}")
+        assert sent_draft["broadcast_id"] == broadcast["id"]

@@ -426,6 +426,16 @@ async def test_names_of_operations_are_valid_ids(users, name):
     assert (await users.delete(f"/users/{name}")).status_code == 204
 
 
+async def test_confirmed_and_merge_cannot_be_null(users, name, email):
+    """Null is rejected for both fields, instead of counting as a field that is left out."""
+    await identify(users, name)
+    changed = await users.patch(f"/users/{name}", json={"confirmed": None})
+    created = await users.post("/users", json={"email": email, "merge": None})
+    for field, response in {"$.confirmed": changed, "$.merge": created}.items():
+        assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
+        assert [error["field"] for error in response.json()["errors"]] == [field]
+
+
 async def confirm_all(users, path="/users/confirm"):
     pages = []
     while not pages or pages[-1]["next_cursor"]:
