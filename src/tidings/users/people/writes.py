@@ -210,7 +210,7 @@ class UserWriter:
     async def _locking_guests(self, new: NewUser, user_ids: Sequence[UUID] = ()) -> AsyncIterator[Connection]:
         """A transaction that has locked all users whom a confirmation in `new` may merge."""
         timeout = CONFIRMING_SECONDS if new.confirmed else DATABASE_TIMEOUT
-        async with self.database.transaction(timeout=timeout, by_key=bool(new.confirmed)) as connection:
+        async with self.database.transaction(timeout=timeout, by_key=True) as connection:
             await lock_with_guests(connection, [new], user_ids)
             yield connection
 
@@ -221,7 +221,7 @@ class UserWriter:
         may_take_over = not is_stated and await self.takeovers.are_enabled(self.database)
         timeout = DATABASE_TIMEOUT
         if new.external_id and new.addresses and (is_stated or may_take_over):
-            async with self.database.connection() as connection:
+            async with self.database.connection(by_key=True) as connection:
                 await settle_placeholders(connection, [new])
                 found = await find_ids(connection, [new]) if may_take_over else {}
             if any(name is None for _, name in found.values()):
@@ -230,7 +230,7 @@ class UserWriter:
             async with self._locking_guests(new) as connection:
                 yield connection, None
             return
-        async with self.database.transaction(timeout=timeout) as connection:
+        async with self.database.transaction(timeout=timeout, by_key=True) as connection:
             attached = await attach_ids(connection, [new], prepare=self.takeovers.prepare)
             yield connection, next(iter(attached), None)
 
