@@ -35,6 +35,14 @@ NOT_ON_shipped := tests/cli/test_backup.py::test_old_programs_are_refused
 NOT_ON_oldest := $(NOT_ON_shipped) tests/kit/test_resets.py::test_reset_connections_to_a_cluster
 PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS) $(addprefix --deselect=,$(NOT_ON_$(SERVERS)))
 QUICK := not process and not long
+# These take half of the CPU time of all tests that need only .venv. So `make test` does not even import them, unless
+# ARGS names one. Their tests with the mark `system` or `long` stay with those targets.
+EXPENSIVE_TESTS = $(sort $(addprefix tests/, \
+	cli/test_backup.py delivery/ledger delivery/providers/test_one_in_ten.py durability \
+	gateway/faults gateway/growth gateway/history/events gateway/http/test_anything_sent.py gateway/notifications \
+	$(addprefix gateway/sending/,broadcasts cancel claims dead_letters digests discussions schedules) \
+	gateway/test_lock_order.py gateway/upkeep http_contract outbox push/test_one_in_ten.py push/test_several_apps.py \
+	typescript upgrades users/test_cache_faults.py) $(wildcard tests/users/test_import*.py))
 # The tests that depend on a server's version: plans, migrations, the ledger, brokers, backups, the doctor and a proof.
 VERSION_TESTS = tests/test_server_versions.py \
 	$(sort $(shell find tests -name 'test_*plans*.py' -o -name test_growth.py)) \
@@ -59,13 +67,14 @@ SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layou
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help up test test-quick test-system test-long test-newest-python test-oldest-servers test-shipped-servers \
-	stories fuzz packages check format docs reference dist unfit
+.PHONY: help up test test-quick test-expensive test-system test-long test-newest-python test-oldest-servers \
+	test-shipped-servers stories fuzz packages check format docs reference dist unfit
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
-	@echo "make test        run the tests that need nothing but .venv (about eight minutes)"
+	@echo "make test        run the cheaper tests that need nothing but .venv (about five minutes)"
 	@echo "make test-quick  run only those of them that need no server (about a minute)"
+	@echo "make test-expensive  run the other tests that need nothing but .venv, such as those of broadcasts"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
 	@echo "make test-newest-python  run the quick tests and the first journey on the newest Python"
@@ -81,9 +90,13 @@ help:
 up: $(READY)
 	@exec $(BIN)/tidings up $(ARGS)
 
-# Each test belongs to exactly one of `test`, `test-system` and `test-long`.
+# Each test belongs to exactly one of `test`, `test-expensive`, `test-system` and `test-long`.
 test: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
-	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) $(ARGS)
+	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) \
+		$(addprefix --ignore=,$(EXPENSIVE_TESTS)) $(ARGS)
+
+test-expensive: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
+	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) $(EXPENSIVE_TESTS) $(ARGS)
 
 test-quick: $(READY_TO_TEST)
 	@exec $(PYTEST) -m "$(QUICK)" -n $(PROCESSES) $(ARGS)

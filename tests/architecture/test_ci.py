@@ -10,7 +10,7 @@ import yaml
 from support.programs import require_program
 
 ROOT = Path(__file__).parents[2]
-USUAL = ["packages", "check", "test", "test-system"]
+USUAL = ["packages", "check", "test", "test-expensive", "test-system"]
 FURTHER = ["test-newest-python", "test-oldest-servers", "test-shipped-servers", "test-long"]
 PASSED = '<testcase file="tests/test_slow.py" time="7"/>'
 FAILED = '<testcase file="tests/test_wrong.py" time="1"><failure/></testcase>'

@@ -31,7 +31,7 @@ _LEFT_OUT = {
     "not system and not long": "Tests that need a browser, RabbitMQ, a whole installation or another program "
     "were left out. `make test-system` runs them.",
     "system and not long": "Only tests that need a browser, RabbitMQ, a whole installation or another "
-    "program were selected. `make test` runs the others.",
+    "program were selected. `make test` and `make test-expensive` run the others.",
 }
 
 
@@ -57,6 +57,10 @@ class Needs:
         """Say which target runs the rest, because a folder may have tests for both."""
         if note := _LEFT_OUT.get(terminalreporter.config.option.markexpr):
             terminalreporter.write_line(note)
+        if terminalreporter.config.option.ignore:
+            terminalreporter.write_line(
+                "`make test-expensive` runs the folders and files that cost the most."
+            )
 
 
 def _marks(item: pytest.Item) -> set[str]:
