@@ -206,7 +206,7 @@ async def test_git_url_works_with_the_newest_libraries(folder):
     """Without the lock file, Tidings starts, sends a ready-made template, and inlines a style sheet."""
     await asyncio.to_thread(install_from_git, folder)
     # A new release of a library can break this test, so a failure shows the versions.
-    print(await asyncio.to_thread(run, folder / "tidings/bin/pip", "freeze"))  # noqa: T201
+    print(await asyncio.to_thread(run, folder / "tidings/bin/pip", "freeze"))  # noqa: T201 - for failures
     async with start_installed(folder) as stack:
         send = ("send", "--to", "newest@example.com", "--template", "welcome", "--wait")
         variables = ("--var", "name=Ada", "--var", "link=https://example.com/start")

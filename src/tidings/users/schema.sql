@@ -1061,16 +1061,16 @@ end
 $$;
 
 
-CREATE FUNCTION subjects_of(id uuid, email text, phone text, confirmations jsonb, keys bytea[]) RETURNS
-        TABLE(subject bytea, kind text, is_unconfirmed boolean)
+CREATE FUNCTION subjects_of(id uuid, email text, phone text, confirmations jsonb, padded_keys bytea[]) RETURNS
+        TABLE(subject bytea, is_unconfirmed boolean)
     LANGUAGE sql STABLE PARALLEL SAFE
     AS $$
-    select uuid_send(id), 'user', false
+    select uuid_send(id), false
     union all
-    select address_digest(address, pads), kind, is_unconfirmed
-    from addresses_of(email, phone, confirmations), unnest(keys) as pads where address is not null
+    select address_digest(address, pads), is_unconfirmed
+    from addresses_of(email, phone, confirmations), unnest(padded_keys) as pads where address is not null
     union all
-    select token_sha256, 'device', false from push_tokens where user_id = subjects_of.id
+    select token_sha256, false from push_tokens where user_id = subjects_of.id
 $$;
 
 
@@ -1114,10 +1114,12 @@ CREATE FUNCTION users_at(kind text, address text) RETURNS TABLE(id uuid, externa
     AS $$
     (
         select id, external_id, preferences, is_unconfirmed(confirmations, lower(email)) from users
-        where kind = 'email' and lower(email) = lower(address) and erased_at is null order by created_at desc, id desc
+        where users_at.kind = 'email' and lower(email) = lower(users_at.address) and erased_at is null
+        order by created_at desc, id desc
     ) union all (
         select id, external_id, preferences, is_unconfirmed(confirmations, phone) from users
-        where kind = 'phone' and phone = address and erased_at is null order by created_at desc, id desc
+        where users_at.kind = 'phone' and phone = users_at.address and erased_at is null
+        order by created_at desc, id desc
     )
 $$;
 

@@ -2,7 +2,7 @@
 -- PostgreSQL copies these bodies into a statement when it plans it, so the plan can use indexes. That only works
 -- without `strict` and `set`, and with arguments that contain no subquery.
 
--- The kind of address to which a channel sends. It is null unless a user has at most one such address.
+-- The kind of address to which a channel sends. It is null for channels without a single address, such as push.
 create function address_kind_of(channel text) returns text language sql immutable parallel safe as $$
     select case channel when 'email' then 'email' when 'sms' then 'phone' end
 $$;
@@ -32,15 +32,15 @@ returns table (kind text, address text, key text, is_unconfirmed boolean) langua
     select 'phone', phone, phone, is_unconfirmed(confirmations, phone)
 $$;
 
--- The subjects under which `opt_outs` can have rows for a user: the id, each address with each key, and each device.
-create function subjects_of(id uuid, email text, phone text, confirmations jsonb, keys bytea[])
-returns table (subject bytea, kind text, is_unconfirmed boolean) language sql stable parallel safe as $$
-    select uuid_send(id), 'user', false
+-- The subjects under which `opt_outs` can have rows for a user: the id, each digest of each address, and each device.
+create function subjects_of(id uuid, email text, phone text, confirmations jsonb, padded_keys bytea[])
+returns table (subject bytea, is_unconfirmed boolean) language sql stable parallel safe as $$
+    select uuid_send(id), false
     union all
-    select address_digest(address, pads), kind, is_unconfirmed
-    from addresses_of(email, phone, confirmations), unnest(keys) as pads where address is not null
+    select address_digest(address, pads), is_unconfirmed
+    from addresses_of(email, phone, confirmations), unnest(padded_keys) as pads where address is not null
     union all
-    select token_sha256, 'device', false from push_tokens where user_id = subjects_of.id
+    select token_sha256, false from push_tokens where user_id = subjects_of.id
 $$;
 
 -- The users who have an address now.
@@ -50,10 +50,12 @@ returns table (id uuid, external_id text, preferences jsonb, is_unconfirmed bool
 language sql stable parallel safe as $$
     (
         select id, external_id, preferences, is_unconfirmed(confirmations, lower(email)) from users
-        where kind = 'email' and lower(email) = lower(address) and erased_at is null order by created_at desc, id desc
+        where users_at.kind = 'email' and lower(email) = lower(users_at.address) and erased_at is null
+        order by created_at desc, id desc
     ) union all (
         select id, external_id, preferences, is_unconfirmed(confirmations, phone) from users
-        where kind = 'phone' and phone = address and erased_at is null order by created_at desc, id desc
+        where users_at.kind = 'phone' and phone = users_at.address and erased_at is null
+        order by created_at desc, id desc
     )
 $$;
 

@@ -9,8 +9,9 @@ addresses, but not to an unconfirmed address, which may be a stranger's. Three s
 2. `with_opt_outs` turns their switches off in the contact's preferences, whatever those said before.
 3. `find_refusal` (contracts/users/consent.py) reads the preferences. Required categories ignore them.
 
-An account's unconfirmed address can also have a guest, who is another user. The account's opt-outs stop that
-guest through copies under the guest's own id, which `separate_guests.py` stores.
+An account is a user with an `external_id`, and a guest is one without. An account's unconfirmed address can
+also have a guest. The account's opt-outs stop that guest through copies under the guest's own id, which
+`separate_guests.py` stores.
 """
 
 from collections import Counter
@@ -45,8 +46,8 @@ OPT_OUTS_FOR_DELIVERY: Final = """
 """The opt-outs that stop notifications to the user in a row of `users`. `$2` is `OptOuts.keys`.
 
 These are the opt-outs of the user, of the user's devices and of the user's addresses, whoever made them.
-At an unconfirmed email address, only opt-outs from emails count: its owner can stop the emails that arrive
-there, but not the account's other channels. A phone number only ever has opt-outs from its own channels.
+At an unconfirmed email address, only opt-outs for the email channel count: its owner can stop the emails that
+arrive there, but not the account's other channels. A phone number only has opt-outs for its own channels.
 """
 
 OPT_OUTS_OF_USER: Final = """

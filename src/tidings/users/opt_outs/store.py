@@ -215,7 +215,8 @@ class OptOuts:
         An opt-out also applies to `address`, which the user may not have any more. An opt-in ends the
         opt-outs at the user's present addresses. Anywhere else it only ends the user's own.
         A choice only reaches an unconfirmed address if its owner made it, so if it is `address`.
-        But an opt-out stops the guest there, and at a former address while the present one is unconfirmed.
+        An opt-out still stops the guest at that address. While the present address is unconfirmed, it also
+        stops the guest at a former one.
         """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
         stopped: list[UUID] = []

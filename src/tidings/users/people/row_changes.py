@@ -1,4 +1,8 @@
-"""Stores changes to the details of users, in the one order that keeps their opt-outs."""
+"""Stores changes to the details of users, in the order that keeps their opt-outs.
+
+Only imported accounts take another way: they are upserted without a lock, so `write_accounts` in
+`imports/storing/user_store.py` has the same order.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
@@ -17,16 +21,24 @@ from tidings.users.people.store import Forget
 from tidings.users.set_times import note_set_times
 
 _COLUMNS = (*FIELDS, "readings", "origin")
-_UPDATE = f"""
-    update users set {", ".join(f"{name} = given.{name}" for name in _COLUMNS if name != "name")},
-        name = case
-            when given.name_parts is null then given.name
-            else merged_name(given.name, given.name_parts, users.name, users.attributes)
-        end,
-        updated_at = now()
-    from {given_rows(USER_TYPES | {"readings": "jsonb", "origin": "text", "name_parts": "jsonb"})}
-    where users.id = given.id
-"""  # noqa: S608 - constants of ours
+
+
+def _update_sql(assigned: Sequence[str]) -> str:
+    return f"""
+        update users set {", ".join(f"{name} = given.{name}" for name in assigned if name != "name")},
+            name = case
+                when given.name_parts is null then given.name
+                else merged_name(given.name, given.name_parts, users.name, users.attributes)
+            end,
+            updated_at = now()
+        from {given_rows(USER_TYPES | {"readings": "jsonb", "origin": "text", "name_parts": "jsonb"})}
+        where users.id = given.id
+    """  # noqa: S608 - constants of ours
+
+
+_UPDATE = _update_sql(_COLUMNS)
+_UPDATE_DETAILS = _update_sql([name for name in _COLUMNS if name != "external_id"])
+"""Assigning the unique `external_id`, even its old value, would make the checks of foreign keys wait."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +48,8 @@ class RowChange:
     `values`: the new values of fields, `readings` and `origin`. Without any, the row is not updated.
     `claimed`: the details that the caller sets itself, so that they no longer count as inherited.
     `times`: when the caller wrote each detail.
-    `name_parts`: the attributes of an imported line, whose `name` may only be a first or a last name.
+    `name_parts`: the attributes of an imported line, whose `name` may only be a first or a last name. With
+    them, a `name` of None keeps the stored name.
     `sets_addresses`: opt-outs are exchanged with the addresses even if these stay the same.
     `drops_mistaken`: a new address also clears the details that `PUT` has kept for the old one.
     """
@@ -55,6 +68,10 @@ class RowChange:
         """The id in the row."""
         user_id: UUID = self.row["id"]
         return user_id
+
+    @property
+    def changes_external_id(self) -> bool:
+        return bool("external_id" in self.values and self.values["external_id"] != self.row["external_id"])
 
     @property
     def is_move(self) -> bool:
@@ -97,5 +114,6 @@ async def _update_rows(connection: Connection, changes: Sequence[RowChange]) -> 
         values = [one.values[name] if name in one.values else one.row[name] for name in _COLUMNS]
         rows_by_turn[earlier[one.user_id]].append((one.user_id, *values, one.name_parts))
         earlier[one.user_id] += 1
+    statement = _UPDATE if any(one.changes_external_id for one in changes) else _UPDATE_DETAILS
     for rows in rows_by_turn.values():
-        await connection.execute(_UPDATE, *map(list, zip(*rows, strict=True)))
+        await connection.execute(statement, *map(list, zip(*rows, strict=True)))

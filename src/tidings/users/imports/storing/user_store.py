@@ -111,6 +111,7 @@ class LineWriter:
                 await self._refuse_at_former_addresses(connection, accounts[key], stored)
                 person = without_former_addresses(accounts[key].person, stored)
                 accounts[key] = replace(accounts[key], person=person)
+        # Keep these steps in the order of `write_changes`.
         async with self.opt_outs.moving(connection, list(moving)):
             new_ids = [user_id for *_, user_id in own]
             rows = await connection.fetch(IMPORT_USERS, new_ids, *_to_columns(list(accounts.values())))
