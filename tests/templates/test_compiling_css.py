@@ -77,17 +77,24 @@ def test_rows_in_a_loop_stay_in_their_table() -> None:
         "<style>a:hover { color: red } [data-ogsc] p { color: #fff }</style>",
         '<style media="print">p { color: red }</style>',
         "<style>{% if dark %}p { color: #fff }{% endif %}</style>",
-        '<link rel="stylesheet" href="http://127.0.0.1:9/absent.css">',
         "<style>@media {</style>",
         "<!--[if mso]><style>p { color: red }</style><![endif]-->",
     ],
 )
 def test_sheets_that_cannot_be_inlined_stay(sheet: str) -> None:
-    """Media queries, states and conditional sheets are kept as they are; nothing is fetched."""
+    """Media queries, states and conditional sheets are kept as they are."""
     html = form(html=f"{sheet}<p>x</p>").html or ""
     assert html.startswith(sheet)
     assert html.endswith("x</p>")
     assert "color" not in html.removeprefix(sheet)
+
+
+def test_linked_sheet_is_not_read(tmp_path) -> None:
+    """The link stays, and only the template's own rules are inlined."""
+    linked = tmp_path / "linked.css"
+    linked.write_text("p { color: red }")
+    head = f'<link rel="stylesheet" href="{linked}">{SHEET}'
+    assert form(html=f"{head}<p>x</p>").html == f'{head}<p style="margin: 0">x</p>'
 
 
 TEXTS = ["{{ a }}", "{{ '<p>' }}", " text ", "&lt;", "{% if a %}x{% else %}<i>y</i>{% endif %}", "é🎉"]

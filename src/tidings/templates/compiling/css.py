@@ -31,7 +31,7 @@ MAX_DEPTH = 1_000
 """Elements inside one another. The parser looks through all that are open for each new one."""
 
 _MARK = "data-tidings-element"
-_INLINER = CSSInliner(load_remote_stylesheets=False)
+_INLINER = CSSInliner(link_tags="remove", keep_uninlined_css="none")  # It never loads a linked style sheet.
 _QUOTE = '"'
 _ENTITIES = {'"': "&quot;", "'": "&#x27;"}
 _SELECTED_BY = frozenset({"class", "id"})
