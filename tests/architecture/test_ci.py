@@ -41,8 +41,8 @@ def test_usual_run(tmp_path):
     """It leaves out the long tests, and prints the slowest files."""
     code, stages, shown = run_ci(tmp_path)
     assert (code, stages) == (0, USUAL), shown
-    assert "14 s  tests/test_slow.py" in shown
-    assert "\nCI: 2 passed, 0 failed\n" in shown
+    assert "21 s  tests/test_slow.py" in shown
+    assert "\nCI: 3 passed, 0 failed\n" in shown
 
 
 def test_workflow_runs_all_stages(tmp_path):
