@@ -1,36 +1,20 @@
 """The warnings in the response to a request that is accepted."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import Final
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reached
-from tidings.contracts.example_brand import find_examples
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import Recipient
 from tidings.contracts.results import Reaction
-from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.unsubscribe_tag import tag_warnings
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
-from tidings.gateway.sending.accept.content_checks import CheckedContent
-from tidings.gateway.sending.accept.exposure_warnings import exposed_address_warnings, exposed_secret_warnings
-from tidings.gateway.sending.accept.recipient_warnings import (
-    attribute_warnings,
-    shared_address_warnings,
-    unstated_address_warnings,
-)
+from tidings.gateway.sending.accept.exposure_warnings import exposed_address_warnings
 from tidings.gateway.sending.accept.recipients import RecipientFinder
-from tidings.gateway.sending.accept.rows import Addressing
-from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.sensitive_content import sensitive_content_warnings
-from tidings.gateway.sending.accept.template_warnings import example_brand_warnings, warn_of_misleading_times
-from tidings.gateway.sending.accept.timing import late_fallback_warnings
-from tidings.gateway.sending.digests.holding import has_only_sender
-from tidings.gateway.sending.time_zones import LOCAL_TIME_IN_UTC
-from tidings.kit.security.auth import Principal
 
 MAX_CHECKED: Final = 100
 """How many entries of a list are checked for an address or a browser."""
@@ -44,13 +28,13 @@ OTHER_RECIPIENT: Final = RequestWarning(
     "a key in one batch",
 )
 
-_UNKNOWN_ACTOR: Final = RequestWarning(
+UNKNOWN_ACTOR: Final = RequestWarning(
     code="unknown_actor",
     field="$.actor",
     message="No user has this id, so no one is left out as the actor, and templates have no `actor`",
 )
 
-_SKIPS_DIGEST: Final = RequestWarning(
+SKIPS_DIGEST: Final = RequestWarning(
     code="email_skips_digest",
     field="$.email",
     message="The email is sent singly, because the digest of its category would lose these options. To let "
@@ -58,63 +42,15 @@ _SKIPS_DIGEST: Final = RequestWarning(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class RequestWarner:
-    """Finds the warnings for a valid request. It changes nothing about the notifications."""
-
-    recipients: RecipientFinder
-    senders: SenderChecks
-
-    async def warn_of_content(
-        self, request: NewNotification, category: str | None, *, cached: bool
-    ) -> list[RequestWarning]:
-        """The warnings that follow from a request alone, and about an unknown category.
-
-        A repeated request gets them again, so its response does not have to be stored.
-        """
-        warnings = list(exposed_address_warnings(request))
-        if request.content:
-            warnings += [*tag_warnings(request.content), *sensitive_content_warnings(request)]
-        is_named = category != DEFAULT_CATEGORY
-        if category and is_named and await self.senders.lacks_category(category, cached=cached):
-            field = "$.category" if request.content else "$.template_id"
-            warnings.append(unknown_category_warning(category, field))
-        return warnings
-
-    async def warn_of_delivery(
-        self, request: NewNotification, content: CheckedContent, addressing: Addressing, caller: Principal
-    ) -> list[RequestWarning]:
-        """The warnings for a request that may not be delivered as the caller expects."""
-        recipients = addressing.recipients
-        people = addressing.participants
-        warnings = [] if people is None else list(people.warnings)
-        if people is not None and request.actor is not None and not people.actor_ids:
-            warnings.append(_UNKNOWN_ACTOR)
-        policy = addressing.digest_policy
-        if policy and Channel.EMAIL in policy.channels and not has_only_sender(content.email.parts):
-            warnings.append(_SKIPS_DIGEST)
-        if content.template.shown_times:
-            warnings += warn_of_misleading_times(request.variables, content.template.shown_times)
-        if request.to is not None or request.fallback is not None:
-            warnings += await _channel_warnings(
-                request, recipients, self.recipients, by_template=content.by_template
-            )
-        if request.to is not None:
-            warnings += shared_address_warnings(request.channels, recipients)
-            warnings += attribute_warnings(recipients)
-            warnings += unstated_address_warnings(recipients)
-        if request.fallback is not None:
-            warnings += late_fallback_warnings(recipients, by_template=content.by_template)
-        if content.template.secrets:
-            warnings += exposed_secret_warnings(request, content.template.secrets)
-        template = content.template.compiled
-        if template is not None and template.partials and find_examples(template.partials):
-            requested = request.email.sender if request.email else None
-            sender_id = self.senders.likely_sender(requested, template.category, caller.senders)
-            warnings += example_brand_warnings(request, template, sender_id)
-        if addressing.assumes_utc:
-            warnings.append(LOCAL_TIME_IN_UTC)
-        return warnings
+def content_warnings(request: NewNotification, unknown: str | None) -> list[RequestWarning]:
+    """The warnings that follow from a request alone, and about its category if that is `unknown`."""
+    warnings = list(exposed_address_warnings(request))
+    if request.content:
+        warnings += [*tag_warnings(request.content), *sensitive_content_warnings(request)]
+    if unknown is not None:
+        field = "$.category" if request.content else "$.template_id"
+        warnings.append(unknown_category_warning(unknown, field))
+    return warnings
 
 
 def nested_field_path(field: str) -> str:
@@ -130,7 +66,7 @@ def unknown_category_warning(category: str, field: str) -> RequestWarning:
     return RequestWarning(code="unknown_category", field=field, message=message)
 
 
-async def _channel_warnings(
+async def channel_warnings(
     request: NewNotification,
     recipients: Sequence[ResolvedRecipient],
     finder: RecipientFinder,
