@@ -35,14 +35,16 @@ NOT_ON_shipped := tests/cli/test_backup.py::test_old_programs_are_refused
 NOT_ON_oldest := $(NOT_ON_shipped) tests/kit/test_resets.py::test_reset_connections_to_a_cluster
 PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS) $(addprefix --deselect=,$(NOT_ON_$(SERVERS)))
 QUICK := not process and not long
-# These take half of the CPU time of all tests that need only .venv. So `make test` does not even import them, unless
-# ARGS names one. Their tests with the mark `system` or `long` stay with those targets.
+# These take half of the CPU time of all tests that need only .venv. So `make test` does not even import them.
+# Their tests with the mark `system` or `long` stay with those targets.
 EXPENSIVE_TESTS = $(sort $(addprefix tests/, \
 	cli/test_backup.py delivery/ledger delivery/providers/test_one_in_ten.py durability \
 	gateway/faults gateway/growth gateway/history/events gateway/http/test_anything_sent.py gateway/notifications \
 	$(addprefix gateway/sending/,broadcasts cancel claims dead_letters digests discussions schedules) \
 	gateway/test_lock_order.py gateway/upkeep http_contract outbox push/test_one_in_ten.py push/test_several_apps.py \
 	typescript upgrades users/test_cache_faults.py) $(wildcard tests/users/test_import*.py))
+# If ARGS names tests, `make test` and `make test-expensive` both run those.
+UNLESS_NAMED = $(if $(filter tests%,$(ARGS)),,$(1))
 # The tests that depend on a server's version: plans, migrations, the ledger, brokers, backups, the doctor and a proof.
 VERSION_TESTS = tests/test_server_versions.py \
 	$(sort $(shell find tests -name 'test_*plans*.py' -o -name test_growth.py)) \
@@ -73,8 +75,8 @@ unexport PYTHONDONTWRITEBYTECODE
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
 	@echo "make test        run the cheaper tests that need nothing but .venv (about five minutes)"
-	@echo "make test-quick  run only those of them that need no server (about a minute)"
 	@echo "make test-expensive  run the other tests that need nothing but .venv, such as those of broadcasts"
+	@echo "make test-quick  run only the tests that need no server (about a minute)"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
 	@echo "make test-newest-python  run the quick tests and the first journey on the newest Python"
@@ -93,10 +95,11 @@ up: $(READY)
 # Each test belongs to exactly one of `test`, `test-expensive`, `test-system` and `test-long`.
 test: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
 	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) \
-		$(addprefix --ignore=,$(EXPENSIVE_TESTS)) $(ARGS)
+		$(call UNLESS_NAMED,$(addprefix --ignore=,$(EXPENSIVE_TESTS))) $(ARGS)
 
 test-expensive: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
-	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) $(EXPENSIVE_TESTS) $(ARGS)
+	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) \
+		$(call UNLESS_NAMED,$(EXPENSIVE_TESTS)) $(ARGS)
 
 test-quick: $(READY_TO_TEST)
 	@exec $(PYTEST) -m "$(QUICK)" -n $(PROCESSES) $(ARGS)
