@@ -11,7 +11,7 @@ from tidings.client.sdk import Tidings
 from tidings.console.imports.advice import with_controls
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.users import NewUser
-from tidings.kit.errors import suggest
+from tidings.kit.errors import Remedy, suggest
 from users.test_import_workbooks import as_xlsx
 
 LISTMONK = "uuid,email,name,attributes,status"
@@ -269,6 +269,12 @@ async def test_advice_only_names_controls_for_this_file(page):
     await expect(fault).to_contain_text("To store its text, read it as “Attribute”")
     await expect(fault).not_to_contain_text("rename")
     await expect(fault.locator("a:not([href='#columns'])")).to_have_count(0)
+
+
+def test_advice_without_a_control_keeps_its_words():
+    """The page cannot read a column as an opt-out from marketing by SMS, so it advises renaming it."""
+    remedy = Remedy(parameter="column", value="Promo=sms marketing opt out", text="rename it")
+    assert "".join(with_controls("To fix this, rename it", remedy)) == "To fix this, rename it"
 
 
 def test_advice_for_unconfirmed_addresses():

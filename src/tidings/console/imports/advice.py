@@ -76,8 +76,8 @@ def _name_control(remedy: Remedy) -> Advice:
     match remedy.parameter, remedy.value:
         case "means", means if means in MEANINGS:
             return ["choose ", Link(f"“{MEANINGS[ImportMeaning(means)].label}”", f"means-{means}")]
-        case "column", correction:
-            return _name_correction(correction)
+        case "column", _:
+            return _name_correction(remedy)
         case "confirmed", "false":  # the page has no control for all lines
             return ["add a column with “no” in every line, and ", Link("read it as", "columns"), _CONFIRMED]
         case "date_order", order:
@@ -88,9 +88,12 @@ def _name_control(remedy: Remedy) -> Advice:
             return _CONTROLS.get(parameter, [remedy.text])
 
 
-def _name_correction(correction: str) -> Advice:
-    column, _, meaning = correction.rpartition("=")
+def _name_correction(remedy: Remedy) -> Advice:
+    column, _, meaning = remedy.value.rpartition("=")
     subject = f"column {column.removeprefix('#')}" if re.fullmatch(r"#\d+", column) else "it"
     if meaning == AS_NOTHING:
         return ["choose ", _DO_NOT_IMPORT, f" for {subject}"]
-    return [Link(f"read {subject} as", "columns"), f" “{label_of_correction(meaning)}”"]
+    label = label_of_correction(meaning)
+    if label == meaning:  # the page does not offer this correction
+        return [remedy.text]
+    return [Link(f"read {subject} as", "columns"), f" “{label}”"]
