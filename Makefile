@@ -35,14 +35,20 @@ NOT_ON_shipped := tests/cli/test_backup.py::test_old_programs_are_refused
 NOT_ON_oldest := $(NOT_ON_shipped) tests/kit/test_resets.py::test_reset_connections_to_a_cluster
 PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS) $(addprefix --deselect=,$(NOT_ON_$(SERVERS)))
 QUICK := not process and not long
-# These take half of the CPU time of all tests that need only .venv. So `make test` does not even import them.
+# These take more than half of the CPU time of all tests that need only .venv. So `make test` does not even import them.
 # Their tests with the mark `system` or `long` stay with those targets.
-EXPENSIVE_TESTS = $(sort $(addprefix tests/, \
-	cli/test_backup.py delivery/ledger delivery/providers/test_one_in_ten.py durability \
-	gateway/faults gateway/growth gateway/history/events gateway/http/test_anything_sent.py gateway/notifications \
+EXPENSIVE_TESTS = $(sort $(wildcard $(addprefix tests/, \
+	deploy durability http_contract outbox typescript upgrades \
+	$(addprefix broker/,test_quarantine.py test_round_trips.py) \
+	$(addprefix chat/,test_faults.py test_order.py test_pace.py test_retries.py) \
+	$(addprefix cli/,test_backup.py test_doctor.py test_init_database.py test_migrate.py test_private_folders.py) \
+	$(addprefix delivery/,ledger pipeline/test_bundles.py providers/test_one_in_ten.py test_worker_end.py) \
+	$(addprefix gateway/,faults front/diagnosis growth history/events notifications upkeep) \
+	$(addprefix gateway/,http/test_anything_sent.py test_lock_order.py) \
 	$(addprefix gateway/sending/,broadcasts cancel claims dead_letters digests discussions schedules) \
-	gateway/test_lock_order.py gateway/upkeep http_contract outbox push/test_one_in_ten.py push/test_several_apps.py \
-	typescript upgrades users/test_cache_faults.py) $(wildcard tests/users/test_import*.py))
+	$(addprefix kit/http/,test_shutdown.py test_slow_clients.py) \
+	$(addprefix push/,test_one_in_ten.py test_several_apps.py) \
+	$(addprefix users/,test_cache_faults.py test_import*.py test_merge_races.py test_plans.py test_schema.py))))
 # If ARGS names tests, `make test` and `make test-expensive` both run those.
 UNLESS_NAMED = $(if $(filter tests%,$(ARGS)),,$(1))
 # The tests that depend on a server's version: plans, migrations, the ledger, brokers, backups, the doctor and a proof.
