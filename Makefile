@@ -37,7 +37,7 @@ PYTEST = $(WITH_SERVERS) $(BIN)/pytest $(PYTEST_OPTIONS) $(addprefix --deselect=
 QUICK := not process and not long
 # These take more than half of the CPU time of all tests that need only .venv. So `make test` does not even import them.
 # Their tests with the mark `system` or `long` stay with those targets.
-EXPENSIVE_TESTS = $(sort $(wildcard $(addprefix tests/, \
+EXPENSIVE_TESTS = $(sort $(wildcard tests/users/test_import*.py) $(addprefix tests/, \
 	deploy durability http_contract outbox typescript upgrades \
 	$(addprefix broker/,test_quarantine.py test_round_trips.py) \
 	$(addprefix chat/,test_faults.py test_order.py test_pace.py test_retries.py) \
@@ -48,8 +48,9 @@ EXPENSIVE_TESTS = $(sort $(wildcard $(addprefix tests/, \
 	$(addprefix gateway/sending/,broadcasts cancel claims dead_letters digests discussions schedules) \
 	$(addprefix kit/http/,test_shutdown.py test_slow_clients.py) \
 	$(addprefix push/,test_one_in_ten.py test_several_apps.py) \
-	$(addprefix users/,test_cache_faults.py test_import*.py test_merge_races.py test_plans.py test_schema.py))))
-# If ARGS names tests, `make test` and `make test-expensive` both run those.
+	$(addprefix users/,test_cache_faults.py test_merge_races.py test_plans.py test_schema.py)))
+# If ARGS names tests, `make test` and `make test-expensive` both run those. Begin such a path with `tests`, and
+# join an option to its path with `=`.
 UNLESS_NAMED = $(if $(filter tests%,$(ARGS)),,$(1))
 # The tests that depend on a server's version: plans, migrations, the ledger, brokers, backups, the doctor and a proof.
 VERSION_TESTS = tests/test_server_versions.py \

@@ -27,7 +27,7 @@ REASON: Final = "The message in the inbox was withdrawn"
 class Withdrawals:
     """Cancels the notifications of withdrawn messages and removed followers.
 
-    If PostgreSQL or Redis is down, the steps raise `Unavailable`, because the notifications may still be sent.
+    If PostgreSQL or Redis is down, the steps raise `Unavailable`: the notifications may still be sent.
     """
 
     notifications: SearchStore
