@@ -59,8 +59,9 @@ LONGEST_FILES = (
     "tests/journeys/test_mail_servers.py",
     "tests/deploy/test_dist.py",
     "tests/journeys/test_merge_kills.py",
+    "tests/stories/test_stories.py",
 )
-"""Their long tests come next, for the same reason. The first ones compute while those of `@real` wait."""
+"""Their tests come next, for the same reason. The first ones compute while those of `@real` wait."""
 CRITICAL_HOURS = (0, 8)
 """The hours in UTC at which the servers reset all daily limits, and at which digests are due by default."""
 BEFORE_CRITICAL_SECONDS = 45
@@ -170,10 +171,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def _order(item: pytest.Item) -> tuple[bool, int, bool, bool, str]:
     system, file = system_in(item.nodeid), item.nodeid.partition("::")[0]
-    is_longest = file in LONGEST_FILES and item.get_closest_marker("long") is not None
     return (
         system not in LONGEST_SYSTEMS,
-        LONGEST_FILES.index(file) if is_longest else len(LONGEST_FILES),
+        LONGEST_FILES.index(file) if file in LONGEST_FILES else len(LONGEST_FILES),
         system is None,
         item.get_closest_marker("journey") is None,
         system or "",
