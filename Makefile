@@ -81,7 +81,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
-	@echo "make test        run the cheaper tests that need nothing but .venv (about five minutes)"
+	@echo "make test        run the cheaper tests that need nothing but .venv (about seven minutes on two cores)"
 	@echo "make test-expensive  run the other tests that need nothing but .venv, such as those of broadcasts"
 	@echo "make test-quick  run only the tests that need no server (about a minute)"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
