@@ -8,6 +8,7 @@ import pytest
 
 from support.world import fresh_address
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER
+from tidings.kit.security.auth import ServiceTokens
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
 from users.test_recipients import ids_of
@@ -305,3 +306,70 @@ async def test_erasure_forgets_the_lists_that_a_user_has_left(users, connection)
     assert "left_lists" in await tables_with(connection, ada["id"])
     await erase(users, external_id=ada["external_id"])
     assert "left_lists" not in await tables_with(connection, ada["id"])
+
+
+async def channels_off(users, user_id):
+    """The channels with a single address on which workers send the user no optional messages."""
+    preferences = (await users.get(f"/users/{user_id}/contact")).json()["preferences"]
+    return [channel for channel in ("email", "sms") if preferences.get(channel) is False]
+
+
+@pytest.mark.parametrize("waiting", [{}, {"after": GOODBYE}])
+async def test_erasure_unsubscribes_the_guests_at_unconfirmed_addresses(users, add_user, waiting):
+    """Each guest loses the channel of the address at once, and a repeated call adds no audit entry."""
+    former, email, phone = fresh_address(), fresh_address(), fresh_phone()
+    guests = [
+        await add_user(email=former),
+        await add_user(email=email),
+        await add_user(email=None, phone=phone),
+    ]
+    bob = await identify(users, email=email)
+    ada = await identify(users, email=former)
+    await identify(users, external_id=ada["external_id"], email=email, phone=phone)
+    assert [await channels_off(users, one) for one in guests] == [[], [], []]
+    for _ in range(2):
+        await erase(users, external_id=ada["external_id"], unsubscribe=True, **waiting)
+    await users.patch(f"/users/{ada['id']}/preferences?by=recipient", json={"email": True})
+    assert [await channels_off(users, one) for one in guests] == [["email"], ["email"], ["sms"]]
+    assert await channels_off(users, bob["id"]) == []
+    log = await users.get("/audit-log", params={"action": "preferences.changed", "subject": guests[1]})
+    assert [one["detail"]["refused"] for one in log.json()["entries"]] == [["email"]]
+    await erase(users, external_id=ada["external_id"])
+    assert await channels_off(users, guests[1]) == ["email"]
+
+
+@pytest.mark.parametrize(("unsubscribe", "off"), [(True, ["email"]), (False, [])])
+async def test_erasure_unsubscribes_a_paired_guest_on_request(users, add_user, unsubscribe, off):
+    """An unstated address is not confirmed either."""
+    email = fresh_address()
+    external_id = f"id-{uuid4()}"
+    await add_user(external_id=external_id, email=email)
+    guest = await add_user(email=email)
+    await erase(users, external_id=external_id, unsubscribe=unsubscribe)
+    assert await channels_off(users, guest) == off
+
+
+@pytest.mark.parametrize("confirmed", [True, False])
+async def test_unsubscribing_erasure_leaves_no_opt_out_at_erased_addresses(users, add_user, confirmed):
+    """Another account at the address, and the person who returns, still get their messages."""
+    email = fresh_address()
+    other = await identify(users, email=email, confirmed=True)
+    await add_user(email=email)
+    ada = await identify(users, email=email, confirmed=confirmed)
+    await erase(users, external_id=ada["external_id"], addresses=[email], unsubscribe=True)
+    returned = await identify(users, external_id=ada["external_id"], email=email, confirmed=True)
+    assert [await channels_off(users, one["id"]) for one in (other, returned)] == [[], []]
+
+
+async def test_unsubscribing_erasure_needs_a_live_key(users, users_settings):
+    """A test key erases nothing if it also asks to unsubscribe."""
+    ada = await identify(users, email=fresh_address())
+    token = ServiceTokens("gateway", *users_settings.service_secrets).sign(
+        "users", ["users:write"], sandbox=True
+    )
+    body = {"external_id": ada["external_id"], "unsubscribe": True}
+    response = await users.post(
+        "/users/erase", json=body, headers={"Authorization": f"Bearer {token}"}, auth=None
+    )
+    assert (response.status_code, response.json()["code"]) == (403, "live_key_required")
+    assert not await is_erased(users, ada["id"])

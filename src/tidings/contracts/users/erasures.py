@@ -21,6 +21,7 @@ class NewErasure(Incoming, frozen=True, kw_only=True):
     addresses: Annotated[
         list[Annotated[str, Meta(min_length=1, max_length=500)]], Meta(max_length=MAX_ADDRESSES)
     ] = []
+    unsubscribe: bool = False
     after: UUID | None = None
 
 

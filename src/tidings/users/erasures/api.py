@@ -19,6 +19,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users import examples
 from tidings.users.erasures.store import Eraser, ErasureOutcome
+from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.people.api import INVALID, UNKNOWN_USER, IncludePaired, Phones, UserInPath
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import address_forms, refuse, unstorable
@@ -28,7 +29,7 @@ MAX_LINKS = 20
 
 MERGED_USER = "`merged_user`"
 _EXAMPLE = example_of(
-    request=NewErasure(external_id="customer-4799", addresses=["eve@example.com"]),
+    request=NewErasure(external_id="customer-4799", addresses=["eve@example.com"], unsubscribe=True),
     response_body=ErasureResult(erased=[examples.ADA.id]),
 )
 
@@ -40,7 +41,7 @@ routes = Routes("/users", guards=[requires("users:write")], errors={409: MERGED_
     summary="Erase a person",
     status_code=200,
     operation_class=_EXAMPLE,
-    errors={422: f"`unknown_notification`, {INVALID}"},
+    errors={403: "`missing_scope` or `live_key_required`", 422: f"`unknown_notification`, {INVALID}"},
 )
 async def erase_person(
     data: JSONBody[NewErasure],
@@ -54,15 +55,20 @@ async def erase_person(
     also names guests who remain at the person's other addresses. The call is safe to repeat: if Tidings does
     not know the person, `erased` is empty.
 
-    With `after`, the erasure waits for that notification for up to an hour, and nothing else is sent to the
-    person.
+    With `unsubscribe`, the guests who remain at the account's unconfirmed addresses get no more optional
+    messages, such as newsletters. With `after`, the erasure waits for that notification for up to an hour,
+    and nothing else is sent to the person.
     """
+    if data.unsubscribe:
+        refuse_test_key(request.user)
     if data.external_id is None and not data.addresses:
         raise invalid_field("$", "Name the person with an `external_id`, `addresses` or both")
     refuse(unstorable(data))
     addresses = _normalise_addresses(data.addresses, phone_numbers)
     after = _read_last_notifications(request) if data.after else []
-    outcome = await eraser.erase_person(data.external_id, addresses, after=after, actor=request.user.owner)
+    outcome = await eraser.erase_person(
+        data.external_id, addresses, unsubscribe=data.unsubscribe, after=after, actor=request.user.owner
+    )
     result = ErasureResult(erased=outcome.user_ids, erase_by=outcome.erase_by)
     return Response(result, headers=warning_headers(_build_warnings(outcome, addresses, request.user)))
 
@@ -183,10 +189,12 @@ def _read_last_notifications(request: AuthenticatedRequest) -> list[UUID]:
     """The notifications that the gateway has found for `after`.
 
     Raises:
-        Unprocessable: the request has not come through the gateway.
+        Unprocessable: the request has not come through a gateway that knows all its fields.
     """
     try:
         return msgspec.json.decode(request.headers.get(LAST_NOTIFICATIONS_HEADER, ""), type=list[UUID])
     except msgspec.DecodeError as error:
-        message = "Only the gateway can look up a notification. Send this request to the gateway"
+        message = (
+            "Only the gateway can look up a notification. Send this request to a gateway of this release"
+        )
         raise invalid_field("$.after", message, code="unknown_notification") from error

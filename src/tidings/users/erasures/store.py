@@ -27,11 +27,15 @@ from tidings.users.locks import IN_ORDER, lock_users
 from tidings.users.merged_ids import NAMED_ROW, remaining_id
 from tidings.users.older_calls.pairs import paired_with, related_to
 from tidings.users.older_calls.placeholders import end_placeholders
+from tidings.users.opt_outs.separate_guests import unsubscribe_guests
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.erasures import ADD_ERASURE
 from tidings.users.people.identities import lock_names
 from tidings.users.people.store import USER, Forget
 from tidings.users.replies.store import has_unconfirmed_replies
+
+ERASURE_SECONDS = 5.0
+"""The limit for a transaction that erases users, which has many statements."""
 
 ERASE_USER = f"""
     update users set
@@ -98,16 +102,23 @@ class Eraser:
     opt_outs: OptOuts
 
     async def erase_person(
-        self, external_id: str | None, addresses: Sequence[str], *, after: Sequence[UUID], actor: str
+        self,
+        external_id: str | None,
+        addresses: Sequence[str],
+        *,
+        unsubscribe: bool,
+        after: Sequence[UUID],
+        actor: str,
     ) -> ErasureOutcome:
         """Erase an account and the guests at `addresses`, or store that this waits for notifications.
 
-        If `after` is empty, the erasure is immediate, even if an earlier one waits.
+        If `after` is empty, the erasure is immediate, even if an earlier one waits. `unsubscribe` never
+        waits, so it holds whichever process completes the erasure.
 
         Raises:
             Conflict: `merged_user`.
         """
-        async with self.database.transaction() as connection:
+        async with self.database.transaction(timeout=ERASURE_SECONDS) as connection:
             account_id = await connection.fetchval(NAMED_ROW, external_id, None)
             person = await _lock_person(connection, [account_id] if account_id else [], addresses)
             merged_ids = await _find_merged_ids(connection, person.user_ids)
@@ -116,6 +127,8 @@ class Eraser:
             meant_ids = set[UUID]()
             if external_id and not account_id:
                 meant_ids = await _find_by_id_or_address(connection, external_id)
+            if unsubscribe and account_id in person.user_ids:
+                await self._unsubscribe_guests(connection, account_id, person, actor=actor)
             erase_by = None
             if after:
                 erase_by = await self._postpone_erasure(connection, person, after, actor=actor)
@@ -142,7 +155,7 @@ class Eraser:
             NotFound: there is no such user.
             Conflict: `merged_user`.
         """
-        async with self.database.transaction() as connection:
+        async with self.database.transaction(timeout=ERASURE_SECONDS) as connection:
             as_id = None if only_external else uuid_of(name)
             found = None if "\0" in name else await connection.fetchval(NAMED_ROW, name, as_id)
             user_id = USER.found(found, name)
@@ -162,7 +175,7 @@ class Eraser:
 
     async def complete_pending(self, erasure_id: UUID) -> None:
         """Carry out an erasure that has waited for its last notifications."""
-        async with self.database.transaction() as connection:
+        async with self.database.transaction(timeout=ERASURE_SECONDS) as connection:
             pending = await pending_store.read_pending(connection, erasure_id)
             if pending is None:
                 return
@@ -180,6 +193,16 @@ class Eraser:
         for erasure_id in overdue:
             await self.complete_pending(erasure_id)
         return bool(overdue)
+
+    async def _unsubscribe_guests(
+        self, connection: Connection, account_id: UUID, person: _LockedPerson, *, actor: str
+    ) -> None:
+        """Stop the guests who remain. The opt-out of an erased guest would stay with the address."""
+        stopped = await unsubscribe_guests(connection, account_id, except_for=person.user_ids)
+        for guest_id, channels in stopped.items():
+            detail = {"fields": [], "refused": channels}
+            await record(connection, actor, "preferences.changed", str(guest_id), detail)
+        await self.forget(connection, list(stopped))
 
     async def _postpone_erasure(
         self, connection: Connection, person: _LockedPerson, after: Sequence[UUID], *, actor: str

@@ -79,6 +79,24 @@ _REFUSE_FOR_GUESTS = """
     on conflict do nothing
 """
 
+# `$3` is the guests to stop. Those at an unstated address are added: an account's opt-out usually reaches
+# them through the address. Without a `said_by`, the account cannot take the opt-out back.
+_UNSUBSCRIBE_GUESTS = """
+    insert into opt_outs (subject, channel, category)
+    select uuid_send(id), $2::text, '' from (
+        select unnest($3::uuid[]) as id
+        union
+        select guest.id
+        from users as account, addresses_of(account.email, account.phone, account.confirmations) as own,
+            users_at(own.kind, own.address) as guest
+        where account.id = $1 and own.kind = address_kind_of($2)
+            and is_unstated(account.confirmations, own.key) and guest.external_id is null
+    ) as guests
+    where id <> all($4::uuid[])
+    order by 1
+    on conflict do nothing returning subject
+"""
+
 # A guest with preferences may have subscribed since the account opted out.
 # Each `offset` makes PostgreSQL read rows by their key. For a plain join, it may read the whole table.
 _REFUSE_FOR_IMPORTED_GUESTS = """
@@ -111,6 +129,21 @@ async def refuse_for_guests(
             choices = [one for one in refused if one.channel == channel]
             await connection.execute(_REFUSE_FOR_GUESTS, account_id, guests, *to_columns(choices))
             stopped += guests
+    return stopped
+
+
+async def unsubscribe_guests(
+    connection: Connection, account_id: UUID, *, except_for: Collection[UUID]
+) -> dict[UUID, list[Channel]]:
+    """Turn whole channels off for the guests at the addresses that an account has not confirmed.
+
+    Returns the channels that each guest has lost. The account and the addresses get no opt-out.
+    """
+    stopped: dict[UUID, list[Channel]] = {}
+    for channel in sorted(one for one in CHANNELS if CHANNELS[one].single_kind):
+        guests = await find_guests_to_stop(connection, account_id, [channel])
+        for row in await connection.fetch(_UNSUBSCRIBE_GUESTS, account_id, channel, guests, list(except_for)):
+            stopped.setdefault(UUID(bytes=row["subject"]), []).append(channel)
     return stopped
 
 
