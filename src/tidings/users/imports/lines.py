@@ -14,6 +14,8 @@ from tidings.users.imports.advice import advise
 MAX_LINE = 64 * 1024
 """In characters."""
 MAX_BYTES = 64 * 1024 * 1024
+MAX_EMPTY_LINES = 1_100_000
+"""Lines without a letter or a digit. They rarely become rows, but a whole sheet can have 1,048,576."""
 NOT_STORED = "Nothing of this line is stored, not even an opt-out"
 TOO_LONG = f"This line is longer than {MAX_LINE // 1024} KiB. {NOT_STORED}"
 
@@ -32,6 +34,7 @@ _GIVE_ENCODING = suggest(
     "charset", "windows-1252", "give its encoding: Content-Type: text/csv; charset=windows-1252"
 )
 _END = re.compile(r"\r\n?|\n")
+_WORD = re.compile(r"\w")
 
 
 class Unreadable(Exception):
@@ -76,18 +79,22 @@ async def read_lines(chunks: Chunks, charset: str | None = None) -> AsyncIterato
     """Read lines, numbered from 1. A byte-order mark overrides `charset`; without either, it is UTF-8.
 
     Raises:
-        TooLargeImport: the upload is larger than 64 MiB. The lines before that are returned.
+        TooLargeImport: the upload has more than 64 MiB, or too many empty lines. Earlier lines are returned.
         UnreadableImport: the file is a workbook, the `charset` is unknown, or UTF-16 is damaged.
     """
     number = 1
     parts = list[str]()
     size = 0
+    empty = 0
     try:
         async for text in read_texts(chunks, charset):
             begin = 0
             for end in _END.finditer(text):
                 parts.append(text[begin : end.end()])
-                yield _build_line(number, parts, size + end.end() - begin)
+                line = _build_line(number, parts, size + end.end() - begin)
+                empty += not _WORD.search(line.text)
+                _limit_empty_lines(empty)
+                yield line
                 number, parts, size, begin = number + 1, [], 0, end.end()
             size += len(text) - begin
             if size <= MAX_LINE:
@@ -133,6 +140,11 @@ async def chained(first: Sequence[Line], rest: AsyncIterator[Line]) -> AsyncIter
         yield line
     async for line in rest:
         yield line
+
+
+def _limit_empty_lines(count: int) -> None:
+    if count > MAX_EMPTY_LINES:
+        raise TooLargeImport(1, f"An import can have up to {MAX_EMPTY_LINES:,} empty lines")
 
 
 def _build_line(number: int, parts: list[str], size: int) -> Line:

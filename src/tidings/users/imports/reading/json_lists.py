@@ -7,7 +7,8 @@ import re
 from collections.abc import AsyncIterator, Iterable
 from tempfile import SpooledTemporaryFile
 
-from tidings.users.imports.lines import MAX_LINE, Chunks, Line, UnreadableImport, read_texts
+from tidings.users.imports.batches import MAX_TABLE_ROWS
+from tidings.users.imports.lines import MAX_LINE, Chunks, Line, TooLargeImport, UnreadableImport, read_texts
 from tidings.users.imports.reading.surveys import IN_MEMORY
 
 MAX_KEYS = 100
@@ -24,7 +25,8 @@ async def json_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]
     Without a list, the file is read as a series of objects. A text counts as an email address.
 
     Raises:
-        TooLargeImport: the upload is larger than 64 MiB.
+        TooLargeImport: the upload is larger than 64 MiB. Or it has too many items, also empty ones. The items
+            within that limit are returned first.
         UnreadableImport: the file is not such a list.
     """
     keys: dict[str, None] = {}
@@ -32,6 +34,8 @@ async def json_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]
     with SpooledTemporaryFile(IN_MEMORY) as waiting:
         async for item in _read_items(_Window(read_texts(chunks, charset))):
             count += 1
+            if count > MAX_TABLE_ROWS:
+                break
             cells = {"email": item} if isinstance(item, str) else item
             if not isinstance(cells, dict):
                 raise UnreadableImport(count, "This item of the list is neither an object nor an address")
@@ -46,6 +50,8 @@ async def json_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]
         for number, line in enumerate(waiting, 1):
             cells = json.loads(line)
             yield Line(number, _format_csv_line(cells.get(key, "") for key in keys))
+    if count > MAX_TABLE_ROWS:
+        raise TooLargeImport(count, f"An import can have up to {MAX_TABLE_ROWS:,} rows")
 
 
 def cell_of(value: object) -> str:
