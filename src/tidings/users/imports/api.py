@@ -18,7 +18,7 @@ from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.durability import CONFIRMS_ITSELF, READS_ONLY
 from tidings.kit.http.routes import Routes
-from tidings.kit.security.auth import AuthenticatedRequest, requires
+from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users import examples
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.categories.store import CategoryStore
@@ -51,6 +51,7 @@ from tidings.users.imports.storing.leaver_store import LeaverStore
 from tidings.users.imports.storing.list_categories import ListCategory
 from tidings.users.imports.storing.overlaps import ImportForecast, Overlaps
 from tidings.users.imports.storing.store import ImportStore
+from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.suppressions.causes_store import CauseStore
 from tidings.users.suppressions.store import SuppressionStore
@@ -150,7 +151,10 @@ routes = Routes(
     summary="Import users",
     responses=RESPONSES,
     operation_class=upload_of({NDJSON: examples.NDJSON, CSV: examples.CSV}),
-    errors={422: "`unreadable_import`, `unknown_audience` or `audience_has_filter`"},
+    errors={
+        403: "`missing_scope` or `live_key_required`",
+        422: "`unreadable_import`, `unknown_audience` or `audience_has_filter`",
+    },
     opt=CONFIRMS_ITSELF,
 )
 async def import_users(
@@ -189,7 +193,8 @@ async def import_users(
 
     If a file `means` unsubscribes, bounces or complaints, its lines only stop messages, also for users who
     are added later. Such a file can also be a list from a provider's API, as `application/json`.
-    With `means` or `category`, the response says in `effects` who gets what afterwards.
+    With `means` or `category`, the response says in `effects` who gets what afterwards. Only a live
+    key can import opt-outs.
 
     Fields that a line leaves out do not change. Nor do null or empty ones, unless `empty_cells` is `clear`.
 
@@ -236,6 +241,8 @@ async def import_users(
             listed = ListCategory(audience_store, audience, category, report)
             report.effects = lambda: [*effects.sentences(), *listed.sentences()]
             store = listed.giving(store, actor=request.user.owner, dry_run=dry_run)
+    if not dry_run:
+        store = _guard_opt_outs(store, request.user)
     return await stream_events(upload, import_rows(rows, store, report, dry_run=dry_run))
 
 
@@ -336,6 +343,17 @@ def _read_rows(
         return (read_ndjson if is_ndjson else read_csv)(lines, options, report)
     reader = LeaverReader(options, report)
     return reader.read_ndjson(lines) if is_ndjson else reader.read_csv(lines)
+
+
+def _guard_opt_outs(store: Store[Row], caller: Principal) -> Store[Row]:
+    """The same function, which raises `Forbidden` for a test key's batch that has an opt-out."""
+
+    async def check_and_store(rows: Sequence[Row], import_id: UUID) -> Stored:
+        if any(row.consent.refused for row in rows):
+            refuse_test_key(caller)
+        return await store(rows, import_id)
+
+    return check_and_store
 
 
 def _build_phone_reader(country: str | None) -> ImportedPhones:

@@ -12,7 +12,7 @@ import msgspec
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportSummary
 from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment, ImportProblem
 from tidings.kit.concurrency.fair_queuing import time_sliced
-from tidings.kit.errors import FieldFault, NotFound, Unavailable
+from tidings.kit.errors import FieldFault, Forbidden, NotFound, Unavailable
 from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import new_id
 from tidings.users.imports.advice import advise, at_line
@@ -109,18 +109,22 @@ async def import_rows(
 ) -> AsyncIterator[ImportEvent]:
     """Store rows, and report after each batch its errors and the progress. None only asks for the progress.
 
-    The last event is the summary. If the import ends early, because there are too many rows, the database is
-    not responding or the audience was deleted, the error before it names the first line that was not stored.
+    The last event is the summary. If the import ends early, the error before it names the first line that was
+    not stored. The causes are too many rows, a database that is not responding, a deleted audience, and a
+    batch that the caller must not store.
 
     Raises:
+        Forbidden: before the first event.
         UnreadableImport: before anything is stored.
     """
     counts = ImportCounts()
     import_id = new_id()
     counted = Counter[str]()
     guesses = list[ImportFault]()
+    has_reported = False
     async for batch, end in _split_into_batches(rows, report.most_rows):
         if batch is None:
+            has_reported = True
             yield ImportEvent(progress=counts)
             continue
         if isinstance(end, UnreadableImport) and not counts.lines:
@@ -129,7 +133,9 @@ async def import_rows(
         kept = [row for row in batch if not row.faults or row.notes]
         try:
             stored = await store(kept, import_id) if kept else Stored(created=0, updated=0)
-        except (Unavailable, NotFound) as error:
+        except (Unavailable, NotFound, Forbidden) as error:
+            if isinstance(error, Forbidden) and not (has_reported or counts.lines):
+                raise
             yield _build_abort_event(batch[0].line, advise(error.detail))
             break
         counts = ImportCounts(
@@ -145,11 +151,8 @@ async def import_rows(
             yield event
         if batch:
             yield ImportEvent(progress=counts)
-        if end:
-            yield _build_abort_event(end.line, end.fault)
-        elif not counts.lines:
-            message = "The file has no lines with data, so nothing was imported"
-            yield ImportEvent(warning=ImportFault(line=1, field="$", message=message))
+        if end or not counts.lines:
+            yield _build_abort_event(end.line, end.fault) if end else _warn_of_empty_file()
     for event in _report_findings(report, dry_run=dry_run):
         yield event
     yield ImportEvent(
@@ -207,6 +210,11 @@ async def _split_into_batches(
         yield batch, end
     else:
         yield batch, None
+
+
+def _warn_of_empty_file() -> ImportEvent:
+    message = "The file has no lines with data, so nothing was imported"
+    return ImportEvent(warning=ImportFault(line=1, field="$", message=message))
 
 
 def _build_abort_event(line: int, cause: FieldFault) -> ImportEvent:

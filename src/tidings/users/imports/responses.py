@@ -12,7 +12,7 @@ from litestar.openapi.spec import Example, OpenAPIMediaType, Operation, RequestB
 from litestar.openapi.spec.enums import OpenAPIType
 
 from tidings.contracts.users import ImportEvent
-from tidings.kit.errors import ContentTooLarge, TooSlow, Unprocessable
+from tidings.kit.errors import ContentTooLarge, Forbidden, TooSlow, Unprocessable
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.examples import example_of
 from tidings.users import examples
@@ -63,6 +63,7 @@ async def stream_events(upload: Chunks, events: AsyncIterator[ImportEvent]) -> D
 
     Raises:
         ContentTooLarge: the upload is too large, and nothing was stored.
+        Forbidden: the caller must not store the first batch, and nothing was stored.
         Unprocessable: the upload cannot be read, and nothing was stored.
     """
     async with refusing(upload):
@@ -72,9 +73,12 @@ async def stream_events(upload: Chunks, events: AsyncIterator[ImportEvent]) -> D
 
 @asynccontextmanager
 async def refusing(upload: Chunks) -> AsyncIterator[None]:
-    """Turn the error of an upload that cannot be read into the response."""
+    """Turn the error of an upload that cannot be read or stored into the response."""
     try:
         yield
+    except Forbidden:
+        await drain(upload)
+        raise
     except TooLargeImport as error:
         await drain(upload)
         raise ContentTooLarge(f"{error}, and nothing was stored", code="body_too_large") from error
