@@ -98,11 +98,37 @@ async def test_guests_other_choice_does_not_keep_the_accounts_opt_out(users, new
     assert await obstacles_of(users, ada["id"]) == {}
 
 
-async def test_guest_stays_stopped_when_the_account_changes_its_address(users, news, email, guest, ada):
+@pytest.mark.parametrize("has_token", [False, True])
+async def test_subscription_of_a_new_id_takes_over_no_guest(users, news, email, guest, has_token):
+    """The address is unconfirmed, as after `identify`, also if an inbox token has named the id before."""
+    external_id = uuid4().hex
+    if has_token:
+        wanted = {"to": {"external_id": external_id}, "actor": "test", "id_is_enough": True}
+        found = await users.post("/recipients?for_token=true", json={"recipients": [wanted]})
+        assert found.raise_for_status().json()["recipients"][0]["placeholder"]
+    await change(users, "unsubscribe", email, news)
+    for _ in range(2):
+        result = await change(users, "subscribe", {"external_id": external_id, "email": email}, news)
+        assert result["user_id"] != guest
+    assert (await users.get(f"/users/{external_id}")).json()["confirmed"] == {"email": False}
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+
+
+async def test_subscription_of_a_known_id_leaves_its_address_unstated(users, add_user, news, email):
+    """Only a new id makes `confirmed` default to false."""
+    to = {"external_id": uuid4().hex, "email": email}
+    account = await add_user(**to)
+    await change(users, "subscribe", to, news)
+    assert (await change(users, "subscribe", email, news))["user_id"] == account
+
+
+@pytest.mark.parametrize("confirmed", [False, True])
+async def test_guest_stays_stopped_when_the_account_changes_its_address(
+    *, users, news, email, guest, ada, confirmed
+):
     """The owner of the address can subscribe again, which leaves the account's opt-out alone."""
     await change(users, "unsubscribe", ada["id"], news)
-    body = {"external_id": ada["external_id"], "email": fresh_address()}
-    (await users.post("/users/identify", json=body)).raise_for_status()
+    await move(users, ada, confirmed=confirmed)
     assert await obstacles_of(users, guest) == {"marketing": OFF}
     assert (await change(users, "subscribe", email, news))["obstacle"] is None
     assert await obstacles_of(users, ada["id"]) == {"marketing": OFF}

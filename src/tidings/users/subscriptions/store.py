@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from asyncpg import Record
+from msgspec.structs import replace
 
 from tidings.contracts.channels import CHANNELS, channels_with, kind_of
 from tidings.contracts.codes import Channel
@@ -39,6 +40,13 @@ from tidings.users.recipients.store import NotStored, RecipientStore
 from tidings.users.validation import refuse
 
 _IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"
+# A placeholder gives way to the guest at an address, so its id still counts as new.
+_IS_NEW_ID = """
+    select not exists (
+        select from users
+        where external_id = $1 and not exists (select from placeholders where user_id = users.id)
+    )
+"""
 _UNCONFIRMED_MEMBERS = """
     select id from users_at($2, $3) as users
     where is_unconfirmed and exists (
@@ -84,7 +92,7 @@ class SubscriptionStore:
         """Store the recipient, add them to the list, and turn the category on."""
         known = await self.categories.all()
         category = await self._choose_category(audience_id, change, known)
-        named = await self._read_recipient(change.to, actor)
+        named = await self._read_subscriber(change.to, actor)
         channel = change.channel or _default_channel(named)
         user_id = named if isinstance(named, UUID) else await self._store_recipient(named)
 
@@ -215,6 +223,15 @@ class SubscriptionStore:
             return await self._find_by_id(to)
         named, faults = read_recipient(WantedRecipient(to=to, actor=actor), self.phones)
         _refuse_recipient(faults)
+        return named
+
+    async def _read_subscriber(self, to: To, actor: str) -> NamedUser | UUID:
+        """Read a recipient. Beside a new id, `confirmed` defaults to false, so no guest is taken over."""
+        named = await self._read_recipient(to, actor)
+        if isinstance(to, str) or to.external_id is None or to.confirmed is not None:
+            return named
+        if await self.database.fetchval(_IS_NEW_ID, to.external_id):
+            return await self._read_recipient(replace(to, confirmed=False), actor)
         return named
 
     async def _find_by_id(self, name: str) -> UUID:
