@@ -22,6 +22,7 @@ MAX_FILES = 10
 SQL_WITH_EACH_KIND = [
     PACKAGE / "users" / name
     for name in (
+        "audiences/category_changes.py",
         "opt_outs/lookup.py",
         "opt_outs/store.py",
         "opt_outs/separate_guests.py",

@@ -32,6 +32,24 @@ async def test_list_gets_the_category(users: httpx.AsyncClient) -> None:
     await users.delete(f"/audiences/{name}")
 
 
+@pytest.mark.parametrize("title", ["Trips", None])
+async def test_list_gets_its_own_category(users: httpx.AsyncClient, title: str | None) -> None:
+    """The list's id as `category` creates the category and a missing list, but only with a stored file."""
+    name = f"list-{uuid4().hex[:8]}"
+    address = fresh_address()
+    file = f"email,subscribed\n{address},no\n"
+    if title:
+        await users.put(f"/audiences/{name}", json={"name": title})
+    tried = await imported(users, file, audience=name, category=name, dry_run=True)
+    assert (await send(users, "email,odd\n", audience=name, category=name)).status_code == 422
+    assert (await send(users, file, category=name)).status_code == 422
+    assert (await users.get(f"/categories/{name}")).status_code == 404
+    assert await imported(users, file, audience=name, category=name) == tried
+    assert (await users.get(f"/categories/{name}")).json()["name"] == (title or name)
+    assert (await users.get(f"/audiences/{name}")).json()["category"] == name
+    assert [one["category"] for one in (await stored(users, address))["opt_outs"]] == [name]
+
+
 @pytest.mark.parametrize(("last", "warns"), [("contact_id", True), ("unsubscribed", False), ("LEID", False)])
 async def test_contacts_as_unsubscribes(users: httpx.AsyncClient, last: str, warns: bool) -> None:
     """A file with many details causes a warning, unless it may well be about people who left."""

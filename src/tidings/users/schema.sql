@@ -31,6 +31,7 @@ CREATE TABLE audiences (
     name text NOT NULL,
     filter json,
     category text,
+    last_optional_category text,
     CONSTRAINT audiences_number_key UNIQUE (number),
     CONSTRAINT audiences_pkey PRIMARY KEY (id)
 );

@@ -80,13 +80,18 @@ async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: Pa
     "/{audience_id:str}",
     summary="Add or replace an audience",
     operation_class=example_of(
-        requests={"A list": {"name": "Beta testers"}, "A filter": msgspec.to_builtins(PRO)},
+        requests={
+            "A list": {"name": "Beta testers"},
+            "A newsletter": {"name": "Weekly news", "category": "weekly"},
+            "A filter": msgspec.to_builtins(PRO),
+        },
         response_body=EXAMPLE,
     ),
     request_max_body_size=MAX_FILTER_BYTES,
     responses={201: ResponseSpec(Audience, description="The audience was created")},
     errors={
-        409: "`too_many_audiences`, `other_kind_of_audience` or `built_in_audience`",
+        403: "`missing_scope`, `live_key_required` or `sender_not_allowed`",
+        409: "`too_many_audiences`, `too_many_categories`, `other_kind_of_audience` or `built_in_audience`",
         413: TOO_LARGE,
         422: f"`unknown_category` or {INVALID}",
     },
@@ -101,9 +106,12 @@ async def put_audience(
 
     A filter is evaluated each time the audience is used. Add users to a list with `POST
     /audiences/{audience_id}/members`, or with an import.
+
+    For a newsletter, send the list's own id as `category`. If that category is missing, it is created with
+    the list's name. If a list's category changes, users who have left the list stay unsubscribed.
     """
     refuse([*id_faults(audience_id, field="$.audience_id"), *unstorable(data)])
-    audience, is_new = await audience_store.put(audience_id, data, actor=request.user.owner)
+    audience, is_new = await audience_store.put(audience_id, data, request.user)
     warnings = []
     if (
         data.category
@@ -112,7 +120,7 @@ async def put_audience(
     ):
         message = (
             f"Another list has the category {data.category}, so unsubscribing from one stops both, and "
-            "subscribing to one can restart the other. Give each list a category of its own"
+            f"subscribing to one can restart the other. {advise_own_category(audience_id, data.category)}"
         )
         warnings.append(RequestWarning(code="shared_category", field="$.category", message=message))
     return Response(audience, status_code=201 if is_new else 200, headers=warning_headers(warnings))
@@ -238,6 +246,13 @@ async def preview_filter(
     """
     node = read_filter(data.filter)
     return await audience_members.preview(node, await audience_store.named_by(node))
+
+
+def advise_own_category(audience_id: str, category: str) -> str:
+    """The remedy for lists that share a category."""
+    if category == audience_id:
+        return "Give the other list its own id as `category`"
+    return f"Give this list its own id, {audience_id}, as `category`"
 
 
 def checked_audience_id(audience_id: str) -> str:

@@ -15,10 +15,13 @@ from tidings.kit.errors import Conflict, NotFound, invalid_field
 from tidings.kit.http.resources import Resource
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
+from tidings.users.audiences.category_changes import CategoryChanger
 from tidings.users.audiences.filters.nodes import Node, audiences_in, conditions_in, member_of
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.filters.references import check_references
 from tidings.users.audiences.filters.sql import Definition, Selection, selection_of
+from tidings.users.categories.store import PUT_SECONDS
 
 AUDIENCE = Resource("audience", code="unknown_audience")
 
@@ -34,10 +37,8 @@ _LISTS = "select number from audiences where number = any($1)"
 # Readers do not wait for this lock. A second writer waits, so that it sees the changes of the first one.
 _ONE_WRITER = "lock table audiences in share row exclusive mode"
 _PUT = """
-    insert into audiences (id, name, filter, category) values ($1, $2, $3, $4)
-    on conflict (id) do update set name = excluded.name, filter = excluded.filter,
-        category = case when $5 then audiences.category else excluded.category end
-    returning id, name, filter, category
+    insert into audiences (id, name, filter) values ($1, $2, $3)
+    on conflict (id) do update set name = excluded.name, filter = excluded.filter
 """
 _SHARING_CATEGORY = """
     select id from audiences where category = $2 and id <> $1 and filter is null
@@ -47,7 +48,6 @@ _SHARING_CATEGORY = """
         ))
     order by id
 """
-_CATEGORY_EXISTS = "select true from categories where id = $1"
 _REMOVE = "delete from audiences where id = $1 returning number, filter"
 _EMPTY_LATER = "insert into deleted_audiences (number) values ($1)"
 
@@ -69,6 +69,10 @@ log = structlog.get_logger(__name__)
 class AudienceStore(SqlStore):
     """Audiences, and the users that they select."""
 
+    def __init__(self, database: Database, category_changer: CategoryChanger) -> None:
+        super().__init__(database)
+        self._category_changer = category_changer
+
     async def page(self, *, after: str | None, limit: int) -> list[Audience]:
         """Audiences by id, from the one that follows `after`."""
         return [_to_audience(row) for row in await self._database.fetch(_PAGE, after, limit)]
@@ -81,6 +85,11 @@ class AudienceStore(SqlStore):
         """
         return _to_audience(AUDIENCE.found(await self._database.fetchrow(_READ, audience_id), audience_id))
 
+    async def find(self, audience_id: str) -> Audience | None:
+        """One audience, if it exists."""
+        row = await self._database.fetchrow(_READ, audience_id)
+        return None if row is None else _to_audience(row)
+
     async def find_other_lists(
         self, audience_id: str, category: str, member: UUID | None = None
     ) -> list[str]:
@@ -89,17 +98,19 @@ class AudienceStore(SqlStore):
             row["id"] for row in await self._database.fetch(_SHARING_CATEGORY, audience_id, category, member)
         ]
 
-    async def put(self, audience_id: str, new: NewAudience, *, actor: str) -> tuple[Audience, bool]:
+    async def put(self, audience_id: str, new: NewAudience, caller: Principal) -> tuple[Audience, bool]:
         """Add or replace an audience; returns whether it is new.
 
         Raises:
-            Conflict: `too_many_audiences`, `other_kind_of_audience` or `built_in_audience`.
+            Conflict: `too_many_audiences`, `too_many_categories`, `other_kind_of_audience` or
+                `built_in_audience`.
+            Forbidden: `live_key_required` or `sender_not_allowed`, if the category changes.
             Unprocessable: the filter is not valid, or `unknown_category`.
         """
         node = _parse_filter(new.filter)
         if audience_id == EVERYONE and new.filter != _ALL_USERS:
             raise _built_in()
-        async with self._database.transaction() as connection:
+        async with self._database.transaction(timeout=PUT_SECONDS) as connection:
             await connection.execute(_ONE_WRITER)
             known = {row["id"]: _parse_filter(row["filter"]) for row in await connection.fetch(_READ_ALL)}
             is_new = audience_id not in known
@@ -111,17 +122,19 @@ class AudienceStore(SqlStore):
             if node is not None:
                 check_references(audience_id, node, known)
                 await _check_broadcasts(connection, node)
-            category = new.category or None
-            await _check_category(connection, category)
-            keeps_category = new.category is msgspec.UNSET
-            (row,) = await connection.fetch(_PUT, audience_id, new.name, new.filter, category, keeps_category)
+            await connection.execute(_PUT, audience_id, new.name, new.filter)
             action = "audience.created" if is_new else "audience.replaced"
             # Only the fields, because the values in a filter may be about people.
             fields = [] if node is None else sorted({one.written["field"] for one in conditions_in(node)})
             detail: dict[str, object] = {"name": new.name, "fields": fields}
-            if not keeps_category:
-                detail["category"] = category
-            await record(connection, actor, action, audience_id, detail)
+            if new.category is not msgspec.UNSET:
+                detail["category"] = new.category
+                if opt_outs := await self._category_changer.change(
+                    connection, audience_id, new.category, caller
+                ):
+                    detail["opt_outs"] = opt_outs
+            await record(connection, caller.owner, action, audience_id, detail)
+            (row,) = await connection.fetch(_READ, audience_id)
         return _to_audience(row), is_new
 
     async def remove(self, audience_id: str, *, actor: str) -> None:
@@ -216,12 +229,6 @@ async def _fetch_snapshot(connection: Connection, names: Collection[str]) -> dic
             name for one in _parse_snapshot(new).values() for name in audiences_in(one.node)
         } - found.keys()
     return found
-
-
-async def _check_category(connection: Connection, category: str | None) -> None:
-    if category and not await connection.fetchval(_CATEGORY_EXISTS, category):
-        message = f"There is no category {category}. Add it with PUT /v1/categories/{category}"
-        raise invalid_field("$.category", message, code="unknown_category")
 
 
 async def _check_broadcasts(connection: Connection, node: Node) -> None:

@@ -85,27 +85,42 @@ class CategoryStore(SqlStore):
         """
         if category_id in BUILT_IN and not new.required:
             raise _built_in(category_id)
+        async with self._database.transaction(timeout=PUT_SECONDS) as connection:
+            await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
+            return await self._put_locked(connection, category_id, new, caller)
+
+    async def add_missing(
+        self, connection: Connection, category_id: str, new: NewCategory, caller: Principal
+    ) -> Category:
+        """Add a category in the caller's transaction, unless it exists. Raises the errors of `put`."""
+        await connection.execute(_ONE_WRITER)
+        if row := await connection.fetchrow(_READ, category_id):
+            return _to_category(row)
+        category, _ = await self._put_locked(connection, category_id, new, caller)
+        return category
+
+    async def _put_locked(
+        self, connection: Connection, category_id: str, new: NewCategory, caller: Principal
+    ) -> tuple[Category, bool]:
         translations = msgspec.to_builtins(new.translations)
         digest = msgspec.to_builtins(new.digest)
         others = {channel: getattr(new, channel) for channel in Channel if channel not in _OWN_COLUMNS}
         fields = (new.name, new.description, new.required, new.email, new.push, others, translations)
-        async with self._database.transaction(timeout=PUT_SECONDS) as connection:
-            await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
-            await _check_caller(connection, caller, category_id, new)
-            await _check_sender(connection, new.sender)
-            (counts,) = await connection.fetch(_COUNT, category_id)
-            if not counts["known"] and counts["count"] >= MAX_CATEGORIES:
-                raise Conflict(
-                    f"There are {MAX_CATEGORIES} categories, which is the limit. Delete one first",
-                    code="too_many_categories",
-                )
-            was_optional = await connection.fetchval(_IS_OPTIONAL, category_id)
-            (row,) = await connection.fetch(_PUT, category_id, *fields, new.sender, digest)
-            action = "category.replaced" if counts["known"] else "category.created"
-            await record(connection, caller.owner, action, category_id, msgspec.to_builtins(new))
-            if not (was_optional or new.required) and await extend_opt_outs(connection, _to_category(row)):
-                # The digest of an address does not lead back to its users.
-                await self._forget_contacts(connection)
+        await _check_caller(connection, caller, category_id, new)
+        await _check_sender(connection, new.sender)
+        (counts,) = await connection.fetch(_COUNT, category_id)
+        if not counts["known"] and counts["count"] >= MAX_CATEGORIES:
+            raise Conflict(
+                f"There are {MAX_CATEGORIES} categories, which is the limit. Delete one first",
+                code="too_many_categories",
+            )
+        was_optional = await connection.fetchval(_IS_OPTIONAL, category_id)
+        (row,) = await connection.fetch(_PUT, category_id, *fields, new.sender, digest)
+        action = "category.replaced" if counts["known"] else "category.created"
+        await record(connection, caller.owner, action, category_id, msgspec.to_builtins(new))
+        if not (was_optional or new.required) and await extend_opt_outs(connection, _to_category(row)):
+            # The digest of an address does not lead back to its users.
+            await self._forget_contacts(connection)
         return _to_category(row), not counts["known"]
 
     async def remove(self, category_id: str, caller: Principal) -> None:

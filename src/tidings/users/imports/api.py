@@ -8,6 +8,7 @@ from uuid import UUID
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
+from tidings.contracts.base import is_slug
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportMeaning, ImportOutline, SuppressionReason
 from tidings.kit.concurrency.fair_queuing import time_sliced
@@ -48,7 +49,7 @@ from tidings.users.imports.responses import (
 )
 from tidings.users.imports.storing.effects import Effects
 from tidings.users.imports.storing.leaver_store import LeaverStore
-from tidings.users.imports.storing.list_categories import ListCategory
+from tidings.users.imports.storing.list_categories import ListCategory, add_own_category
 from tidings.users.imports.storing.overlaps import ImportForecast, Overlaps
 from tidings.users.imports.storing.store import ImportStore
 from tidings.users.opt_outs.rules import refuse_test_key
@@ -67,8 +68,9 @@ AboutCategory = Annotated[
     str | None,
     QueryParameter(
         description="Id of the optional category that the unsubscribes, the complaints or the columns of "
-        "consent are about. An `audience` without a category gets this one. With a category, a line without "
-        "`confirmed` does not replace an account's address"
+        "consent are about. An `audience` without a category gets this one. If both have the same id, a "
+        "missing list and a missing category are created. With a category, a line without `confirmed` "
+        "does not replace an account's address"
     ),
 ]
 Others = Annotated[
@@ -205,7 +207,10 @@ async def import_users(
     dry_run = dry_run or is_dry_run(request)
     upload = request.stream()
     report = Report(_max_rows(request, max_rows), {} if with_rejected else None)
-    subject = Subject(means or ImportMeaning.SUBSCRIBERS, category, await category_store.all())
+    known = await category_store.all()
+    own_list = audience if audience and audience == category and is_slug(audience) else None
+    categories = await add_own_category(audience_store, own_list, known) if own_list else known
+    subject = Subject(means or ImportMeaning.SUBSCRIBERS, category, categories)
     if request.content_type[0] == JSON and subject.adds_users:
         message = (
             f"Send users as {NDJSON} or {CSV}, or as {XLSX} for an .xlsx spreadsheet. If this JSON file is a "
@@ -216,7 +221,8 @@ async def import_users(
     corrections = read_corrections(column or ())
     subject.check(audience=audience, confirmed=confirmed, meanings=corrections.values())
     list_category = None
-    if audience is not None:
+    is_new_list = own_list and await audience_store.find(own_list) is None
+    if audience is not None and not is_new_list:
         await import_store.check_audience(audience)
         list_category = (await audience_store.read(audience)).category
     phones = _build_phone_reader(phone_country or phone_numbers.country)
@@ -238,9 +244,11 @@ async def import_users(
         report.effects = effects.sentences
         store = effects.counting(store)
         if audience and category:
-            listed = ListCategory(audience_store, audience, category, report)
+            listed = ListCategory(
+                audience_store, audience, category, report, is_missing=category not in known
+            )
             report.effects = lambda: [*effects.sentences(), *listed.sentences()]
-            store = listed.giving(store, actor=request.user.owner, dry_run=dry_run)
+            store = listed.giving(store, caller=request.user, dry_run=dry_run)
     if not dry_run:
         store = _guard_opt_outs(store, request.user)
     return await stream_events(upload, import_rows(rows, store, report, dry_run=dry_run))

@@ -12,7 +12,7 @@ import msgspec
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportSummary
 from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment, ImportProblem
 from tidings.kit.concurrency.fair_queuing import time_sliced
-from tidings.kit.errors import FieldFault, Forbidden, NotFound, Unavailable
+from tidings.kit.errors import Conflict, FieldFault, Forbidden, NotFound, Unavailable
 from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import new_id
 from tidings.users.imports.advice import advise, at_line
@@ -133,7 +133,7 @@ async def import_rows(
         kept = [row for row in batch if not row.faults or row.notes]
         try:
             stored = await store(kept, import_id) if kept else Stored(created=0, updated=0)
-        except (Unavailable, NotFound, Forbidden) as error:
+        except (Unavailable, NotFound, Forbidden, Conflict) as error:
             if isinstance(error, Forbidden) and not (has_reported or counts.lines):
                 raise
             yield _build_abort_event(batch[0].line, advise(error.detail))

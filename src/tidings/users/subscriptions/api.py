@@ -19,9 +19,9 @@ from tidings.users.opt_outs.separate_guests import warn_of_left_subscriber
 from tidings.users.preferences.effects import usual_sender_of, warn_of_obstacle
 from tidings.users.subscriptions.store import SubscriptionStore
 
-CHANGE = SubscriptionRequest(to="ada@example.com", category="marketing")
+CHANGE = SubscriptionRequest(to="ada@example.com")
 SUBSCRIBED = Subscription(
-    user_id=examples.ADA.id, audience="weekly", category="marketing", channel=Channel.EMAIL, subscribed=True
+    user_id=examples.ADA.id, audience="weekly", category="weekly", channel=Channel.EMAIL, subscribed=True
 )
 
 Store = NamedDependency[SubscriptionStore]
@@ -114,6 +114,6 @@ async def _check_other_lists(store: SubscriptionStore, ended: Subscription) -> l
         return []
     message = (
         f"This also stops the user's other lists with the category {ended.category}. "
-        "Give each list a category of its own"
+        "Give each list its own id as `category`"
     )
     return [RequestWarning(code="shared_category", field="$.category", message=message)]

@@ -1,33 +1,55 @@
 """Gives a list the category of its imported subscribers, so that its broadcasts skip those who left."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
-from tidings.contracts.audiences import NewAudience
-from tidings.contracts.users import ImportFault
+from tidings.contracts.audiences import Audience, NewAudience
+from tidings.contracts.users import Category, ImportFault
+from tidings.kit.security.auth import Principal
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.imports.batches import Report, Store, Stored
 from tidings.users.imports.reading.rows import Row
 
 
+async def add_own_category(
+    audiences: AudienceStore, audience_id: str, known: Mapping[str, Category]
+) -> Mapping[str, Category]:
+    """The `known` categories, with the one that an import creates if it names its list as the category."""
+    if audience_id in known:
+        return known
+    stored = await _read_or_plan(audiences, audience_id)
+    if stored.category and stored.category != audience_id:
+        return known
+    return {**known, audience_id: Category(id=audience_id, name=stored.name)}
+
+
+async def _read_or_plan(audiences: AudienceStore, audience_id: str) -> Audience:
+    return await audiences.find(audience_id) or Audience(id=audience_id, name=audience_id)
+
+
 @dataclass(slots=True)
 class ListCategory:
-    """The `audience` and the `category` of one import. A list that has a category keeps it."""
+    """The `audience` and the `category` of one import. A list that has a category keeps it.
+
+    If both ids are the same, a missing list and a missing category are created.
+    """
 
     audiences: AudienceStore
     audience: str
     category: str
     report: Report
+    is_missing: bool
+    """Whether the category does not exist yet."""
     has_category: bool = False
     _is_decided: bool = False
 
-    def giving(self, store: Store[Row], *, actor: str, dry_run: bool) -> Store[Row]:
+    def giving(self, store: Store[Row], *, caller: Principal, dry_run: bool) -> Store[Row]:
         """The same function, which first gives the list its category. So a rejected file changes nothing."""
 
         async def give_and_store(rows: Sequence[Row], import_id: UUID) -> Stored:
             if not self._is_decided:
-                await self._assign_category(actor, dry_run=dry_run)
+                await self._assign_category(caller, dry_run=dry_run)
                 self._is_decided = True
             return await store(rows, import_id)
 
@@ -41,8 +63,11 @@ class ListCategory:
         )
         return [sentence] if self.has_category else []
 
-    async def _assign_category(self, actor: str, *, dry_run: bool) -> None:
-        stored = await self.audiences.read(self.audience)
+    async def _assign_category(self, caller: Principal, *, dry_run: bool) -> None:
+        is_own = self.category == self.audience
+        stored = await (
+            _read_or_plan(self.audiences, self.audience) if is_own else self.audiences.read(self.audience)
+        )
         if stored.category and stored.category != self.category:
             self._add_warning(
                 f"The list {self.audience} keeps its category {stored.category}, so its broadcasts still "
@@ -50,15 +75,15 @@ class ListCategory:
             )
             return
         self.has_category = True
-        if stored.category:
+        if stored.category and not self.is_missing:
             return
         if not dry_run:
             new = NewAudience(name=stored.name, category=self.category)
-            await self.audiences.put(self.audience, new, actor=actor)
+            await self.audiences.put(self.audience, new, caller)
         if await self.audiences.find_other_lists(self.audience, self.category):
             self._add_warning(
                 f"Another list has the category {self.category}, so unsubscribing from one stops both. If "
-                "people can leave them separately, give each list a category of its own"
+                "people can leave them separately, give each list its own id as its category"
             )
 
     def _add_warning(self, message: str) -> None:

@@ -1,0 +1,157 @@
+"""A list gets its own category in one call, and users who have left it stay unsubscribed."""
+
+from uuid import uuid4
+
+import pytest
+
+from support.servers import SERVICE_SECRET
+from tidings.kit.security.auth import ServiceTokens
+from users.obstacles import choose, identify, obstacles_of
+from users.test_opt_outs import new_address
+from users.test_subscriptions import change, lists_of, warning_codes
+
+OFF = "category_switched_off"
+NO_MARKETING = {"marketing": {"email": False}}
+
+
+@pytest.fixture
+async def news(users):
+    """The id of a list in `marketing`."""
+    name = f"news-{uuid4().hex}"
+    (await put(users, name, "marketing")).raise_for_status()
+    yield name
+    await users.delete(f"/audiences/{name}")
+    await users.delete(f"/categories/{name}")
+
+
+async def put(users, audience, category, headers=None):
+    body = {"name": "News", "category": category}
+    return await users.put(f"/audiences/{audience}", json=body, headers=headers)
+
+
+async def add_members(users, audience, *user_ids):
+    (await users.post(f"/audiences/{audience}/members", json={"add": user_ids})).raise_for_status()
+
+
+async def find_stopped(users, category, *user_ids, channel="email"):
+    return [one for one in user_ids if (await obstacles_of(users, one, channel)).get(category) == OFF]
+
+
+def headers_of(**limits):
+    tokens = ServiceTokens("gateway", SERVICE_SECRET)
+    return {"Authorization": f"Bearer {tokens.sign('users', ['users:write'], on_behalf_of='key', **limits)}"}
+
+
+async def test_missing_category_with_the_id_of_the_list_is_created(users):
+    """It gets the list's name, and a repeated request does not change it. Any other id is rejected."""
+    assert (await put(users, "own", "onw")).json()["code"] == "unknown_category"
+    assert (await users.get("/audiences/own")).status_code == 404
+    created = await put(users, "own", "own")
+    assert (created.status_code, created.json()["category"], warning_codes(created)) == (201, "own", [])
+    category = (await users.get("/categories/own")).json()
+    assert (category["name"], category["required"], category["email"]) == ("News", False, True)
+    await users.put("/categories/own", json={"name": "Renamed"})
+    assert (await put(users, "own", "own")).status_code == 200
+    assert (await users.get("/categories/own")).json()["name"] == "Renamed"
+
+
+@pytest.mark.parametrize("between", [[], [None], ["transactional", None], ["general"]])
+async def test_each_kind_of_refusal_follows_the_list(users, add_user, news, between):
+    """This holds for cached contacts, and after a time without an optional category. Others get the list."""
+    addresses = [new_address() for _ in range(3)]
+    by_link, by_caller, stays, outsider = [await add_user() for _ in range(4)]
+    await choose(users, by_link, categories=NO_MARKETING)
+    await choose(users, outsider, categories=NO_MARKETING)
+    await choose(users, by_caller, by="caller", categories=NO_MARKETING)
+    await change(users, "unsubscribe", addresses[0], news)
+    at_address = await identify(users, uuid4().hex, email=addresses[0])
+    borrowing = await add_user(email=addresses[1])
+    await choose(users, await identify(users, uuid4().hex, email=addresses[1]), categories=NO_MARKETING)
+    account = await add_user(email=addresses[2], external_id=uuid4().hex)
+    paired = await add_user(email=addresses[2])
+    await choose(users, account, by="caller", categories=NO_MARKETING)
+    leavers = [by_link, by_caller, at_address, borrowing, paired]
+    await add_members(users, news, stays, *leavers)
+    assert await find_stopped(users, "marketing", stays, *leavers) == leavers
+    (await users.get(f"/users/{by_link}/contact")).raise_for_status()
+
+    for category in (*between, news):
+        (await put(users, news, category)).raise_for_status()
+
+    assert await find_stopped(users, news, stays, outsider, *leavers) == leavers
+    assert await find_stopped(users, news, *leavers, channel="push") == []
+    contact = (await users.get(f"/users/{by_link}/contact")).json()
+    assert contact["preferences"]["categories"][news]["email"] is False
+    await change(users, "subscribe", by_link, news)
+    (await put(users, news, news)).raise_for_status()
+    assert await obstacles_of(users, by_link) == dict.fromkeys(
+        {"marketing", *between} & {"marketing", "general"}, OFF
+    )
+
+
+@pytest.mark.parametrize("old", ["marketing", None])
+async def test_unsubscribed_user_can_be_added_again(users, news, old):
+    """The list stays off for a removed member. Turning the new category on restores the membership."""
+    await users.delete(f"/audiences/{news}")
+    await put(users, news, old)
+    ada, bob = [
+        (await change(users, "subscribe", new_address(), news, category="marketing"))["user_id"] for _ in "ab"
+    ]
+    for one in (ada, bob):
+        await change(users, "unsubscribe", one, news, category="marketing")
+    await put(users, news, news)
+    await add_members(users, news, ada)
+    await choose(users, bob, categories={news: {"email": True}})
+    assert await find_stopped(users, news, ada, bob) == [ada]
+    assert await lists_of(users, bob) == [news]
+
+
+async def test_own_category_reaches_the_same_members(users, add_user, news):
+    """It has the old defaults, and stays on for subscribers, even if they want no other categories."""
+    await users.put("/categories/on-request", json={"name": "On request", "push": False})
+    await put(users, news, "on-request")
+    by_push, only_this, silent = [await add_user() for _ in range(3)]
+    await choose(users, only_this, email=False)
+    await change(users, "subscribe", only_this, news)
+    await change(users, "subscribe", by_push, news, channel="push")
+    await add_members(users, news, silent)
+    (await put(users, news, news)).raise_for_status()
+    assert await find_stopped(users, news, by_push, only_this, silent) == []
+    assert await find_stopped(users, news, by_push, silent, channel="push") == [silent]
+
+
+async def test_refused_sender_and_mutes_follow_the_list(users, add_user, news):
+    """A category of another sender stays off, and a muted topic stays muted."""
+    await users.put("/senders/shop", json={"name": "Shop", "address": "shop@example.com"})
+    (await users.put(f"/categories/{news}", json={"name": "News", "sender": "shop"})).raise_for_status()
+    ada, bob = await add_user(), await add_user()
+    await choose(users, ada, categories={"sender:default": {"email": False}})
+    mute = {"topic": "trips", "category": "marketing"}
+    (await users.post(f"/users/{bob}/mutes", json={"add": [mute]})).raise_for_status()
+    await add_members(users, news, ada, bob)
+    await put(users, news, news)
+    assert await find_stopped(users, news, ada, bob) == [ada]
+    mutes = (await users.get(f"/users/{bob}/contact")).json()["mutes"]
+    assert [one["category"] for one in mutes] == ["marketing", news]
+
+
+async def test_test_key_stores_no_opt_out(users, add_user, news):
+    """It can only change the category while no member has left. A rejected request creates no category."""
+    test_key = headers_of(sandbox=True)
+    ada = await add_user()
+    await choose(users, ada, categories=NO_MARKETING)
+    await add_members(users, news, ada)
+    assert (await put(users, news, news, test_key)).json()["code"] == "live_key_required"
+    assert (await users.get(f"/categories/{news}")).status_code == 404
+    await users.post(f"/audiences/{news}/members", json={"remove": [ada]})
+    assert (await put(users, news, news, test_key)).status_code == 200
+
+
+async def test_limited_key_creates_no_category_of_another_sender(users, news):
+    """The new category would have the sender of the old one."""
+    await users.put("/senders/shop", json={"name": "Shop", "address": "shop@example.com"})
+    await users.put("/categories/of-shop", json={"name": "Shop", "sender": "shop"})
+    await put(users, news, "of-shop")
+    assert (await put(users, news, news, headers_of(senders=["blog"]))).json()["code"] == "sender_not_allowed"
+    await put(users, news, news, headers_of(senders=["shop"]))
+    assert (await users.get(f"/categories/{news}")).json()["sender"] == "shop"
