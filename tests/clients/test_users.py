@@ -33,6 +33,13 @@ async def test_erasure_after_a_notification(ask: Both, remote: Remote, addresses
     assert lost.headers["idempotency-key"] == repeated.headers["idempotency-key"]
 
 
+async def test_erasure_unsubscribes(ask: Both, remote: Remote) -> None:
+    """The option `unsubscribe` is sent if it is set."""
+    remote.replies(Reply({"erased": [ID]}))
+    await ask("erase", 7, addresses=[], unsubscribe=True)
+    assert remote.asked[0].body == {"external_id": "7", "unsubscribe": True}
+
+
 @pytest.mark.parametrize(
     ("call", "hint"),
     [
@@ -73,6 +80,15 @@ async def test_warnings_are_logged(ask: Both, remote: Remote, caplog: pytest.Log
         assert ADA not in message
 
 
+def test_double_keeps_the_category_of_a_list() -> None:
+    """A subscription has the category of its list, unless it names one."""
+    with fake_tidings():
+        assert tidings.put_audience("weekly", "Weekly news", category="weekly").id == "weekly"
+        assert tidings.subscribe("weekly", ADA).category == "weekly"
+        assert tidings.unsubscribe("weekly", ADA, category="trips").category == "trips"
+        assert tidings.subscribe("other", ADA).category == "marketing"
+
+
 def test_double_keeps_accounts() -> None:
     """The double patches, merges, exports and erases accounts."""
     with fake_tidings():
@@ -94,5 +110,5 @@ def test_double_keeps_accounts() -> None:
         for erase in (tidings.erase, tidings.erase_user):
             with pytest.raises(Refused, match="merged_user"):
                 erase(2)
-        assert tidings.erase(1).erased == [ada.id, twin.id]
+        assert tidings.erase(1, unsubscribe=True).erased == [ada.id, twin.id]
         assert (tidings.find_user(2), tidings.erase(1).erased) == (None, [])

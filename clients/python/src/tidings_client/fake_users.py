@@ -1,4 +1,4 @@
-"""The users of the test double. It stores accounts, but no guests, lists or opt-outs."""
+"""The users of the test double. It stores accounts, but no guests, members or opt-outs."""
 
 from collections.abc import Mapping
 from datetime import UTC, datetime
@@ -16,6 +16,7 @@ class FakeUsers:
     def __init__(self) -> None:
         self._by_external_id: dict[str, Json] = {}
         """The external id of a merged user leads to the same object as that of the remaining user."""
+        self._list_categories: dict[str, str | None] = {}
 
     def find(self, external_id: str) -> Json:
         user = self._by_external_id.get(external_id)
@@ -48,6 +49,9 @@ class FakeUsers:
         user.update(patched)
         return user
 
+    def set_list_category(self, audience: str, category: str | None) -> None:
+        self._list_categories[audience] = category
+
     def subscribe(self, audience: str, request: Json, *, subscribed: bool) -> Json:
         to = request["to"]
         name = str(
@@ -57,7 +61,7 @@ class FakeUsers:
         return {
             "user_id": user["id"] if user else uuid5(NAMESPACE_URL, name),
             "audience": audience,
-            "category": request.get("category", "marketing"),
+            "category": request.get("category") or self._list_categories.get(audience) or "marketing",
             "channel": request.get("channel", "sms" if name.startswith("+") else "email"),
             "subscribed": subscribed,
         }

@@ -314,7 +314,7 @@ class Tidings:
         history, the lists and the opt-outs of the guest at that address.
 
         The account's messages go to a new address immediately. So to change an address, `send` your link
-        with only the new address as `to`, and call this once it is confirmed.
+        to `{"external_id": …, "email": …, "confirmed": False}`, and call this once it is confirmed.
         """
         body = as_identification(external_id, changes)
         user = self._call_api(IdentifiedUser, "POST", "/v1/users/identify", body)
@@ -371,14 +371,18 @@ class Tidings:
         external_id: UserName | UnsetType = UNSET,
         *,
         addresses: str | Iterable[str | None] | None = None,
+        unsubscribe: bool = False,
         after: LastNotification | None = None,
     ) -> ErasureResult:
         """Erase the account with your own id, and the guests at the person's `addresses`. Either is enough.
 
+        Name only confirmed addresses. When a person deletes the account, set `unsubscribe`: it stops optional
+        messages to the guests who remain at the account's unconfirmed addresses.
+
         To say goodbye first, give the result of `send`, or of Django's `send_mail`, as `after`. Tidings then
         waits for that notification for up to an hour.
         """
-        body = as_erasure(external_id, addresses, after)
+        body = as_erasure(external_id, addresses, after, unsubscribe=unsubscribe)
         return self._call_api(ErasureResult, "POST", "/v1/users/erase", body, once=True)
 
     def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
@@ -471,7 +475,8 @@ class Tidings:
     ) -> Audience:
         """Store or replace a group of users: everyone who matches the `filter` or, without one, a list.
 
-        The `category` of a list is the one that `subscribe` turns on.
+        The `category` of a list is the one that `subscribe` turns on. For a newsletter, give the list's own
+        id: Tidings creates that category, and people can then leave each list separately.
         """
         fields = {"name": name, **({} if filter is None else {"filter": with_numbers(filter)})}
         if category is not None:

@@ -150,6 +150,9 @@ class FakeTidings:
             case ["POST", "users", "identify"]:
                 _check_identification(call.body)
                 response = self._users.identify(call.body)
+            case ["PUT", "audiences", name]:
+                self._users.set_list_category(name, call.body.get("category"))
+                response = _build_plausible_response(kind, call.body, name)
             case ["POST", "audiences", name, "subscribe" | "unsubscribe" as verb]:
                 response = self._users.subscribe(name, call.body, subscribed=verb == "subscribe")
             case ["POST", "users", name, "merge", *rest]:

@@ -55,7 +55,7 @@ def as_subscription(to: object, category: str | None, channel: str | None) -> di
 
 
 def as_erasure(
-    external_id: object, addresses: str | Iterable[str | None] | None, after: object
+    external_id: object, addresses: str | Iterable[str | None] | None, after: object, *, unsubscribe: bool
 ) -> dict[str, Any]:
     """The request of `erase`. Addresses without a value are left out.
 
@@ -75,6 +75,8 @@ def as_erasure(
         fields["addresses"] = given
     if not fields:
         raise invalid("Name the person by `external_id`, by `addresses`, or by both")
+    if unsubscribe:
+        fields["unsubscribe"] = True
     notification_id = _resolve_notification_id(after)
     if notification_id is not None:
         fields["after"] = notification_id
