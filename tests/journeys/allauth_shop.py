@@ -11,6 +11,7 @@ from unittest import TestCase
 from uuid import uuid4
 
 import httpx
+from django.conf import settings
 from django.contrib.auth import get_user_model
 from django.core.mail import send_mail
 from django.test import Client, override_settings
@@ -24,10 +25,11 @@ PASSWORD = "a long password"
 
 
 def load_code_of_manual() -> dict:
-    """Connect the manual's signal receivers, which last as long as the result."""
-    (code,) = (one.text for one in blocks(ROOT / "docs" / "python.md") if "allauth.account" in one.text)
-    names = {}
-    exec(code, names)  # noqa: S102 - our own manual
+    """Run the manual's blocks for allauth, and return their names."""
+    names = {"INSTALLED_APPS": list(settings.INSTALLED_APPS)}
+    for block in blocks(ROOT / "docs" / "python.md"):
+        if "tidings_client.django.accounts" in block.text:
+            exec(block.text, names)  # noqa: S102 - our own manual
     return names
 
 
@@ -68,15 +70,13 @@ class Shop:
             self.audience,
             subject=subject,
             text="News",
-            category="marketing",
             request_id=str(uuid4()),
             skip_one_off=True,
         )
         wait_for(lambda: tidings.read_broadcast(sent.id).status == "finished")
 
 
-def play_life(shop: Shop) -> None:
-    manual = load_code_of_manual()
+def play_life(shop: Shop, close_account: Callable) -> None:
     first, second, stranger = (f"{name}@{shop.audience}.example.com" for name in ("ada", "lovelace", "adam"))
     # Other tests share the installation, and may have an account with the id 1.
     get_user_model().objects.create(pk=int(shop.audience[-12:], 16), username="owner")
@@ -115,15 +115,16 @@ def play_life(shop: Shop) -> None:
     delay = {"provider": "smtp", "smtp_code": 451, "times": 1, "match": second}
     shop.simulator.put("/api/faults/goodbye", json=delay).raise_for_status()
     user.refresh_from_db()
-    manual["delete_account"](user)
+    for notification in export["notifications"]:
+        tidings.wait(notification["id"])
+    with TestCase().assertNoLogs("tidings_client"):
+        close_account(user)
 
-    manual["NEWSLETTER"] = f"no-{shop.audience}"
-    delete_unverified_account(shop, manual, "bo")
-    manual["NEWSLETTER"] = shop.audience
+    delete_unverified_account(shop, close_account, "bo")
     leavers = [f"{name}@{shop.audience}.example.com" for name in ("cy", "di")]
     subscribers = [tidings.subscribe(shop.audience, one) for one in leavers]
-    delete_unverified_account(shop, manual, "cy")
-    delete_moved_account(shop, manual, "di")
+    delete_unverified_account(shop, close_account, "cy")
+    delete_moved_account(shop, close_account, "di")
     shop.send_newsletter("Last issue")
     shop.read_email(stranger, "Last issue")
     for leaver, subscriber in zip(leavers, subscribers, strict=True):
@@ -132,15 +133,15 @@ def play_life(shop: Shop) -> None:
         assert not shop.find_emails(leaver, "Last issue")
 
 
-def delete_unverified_account(shop: Shop, manual: dict, name: str) -> None:
+def delete_unverified_account(shop: Shop, close_account: Callable, name: str) -> None:
     address = f"{name}@{shop.audience}.example.com"
     shop.browser = Client()
     shop.submit("/accounts/signup/", username=name, email=address, password1=PASSWORD, password2=PASSWORD)
-    manual["delete_account"](get_user_model().objects.get(username=name))
+    close_account(get_user_model().objects.get(username=name))
     shop.read_email(address, "Goodbye")
 
 
-def delete_moved_account(shop: Shop, manual: dict, name: str) -> None:
+def delete_moved_account(shop: Shop, close_account: Callable, name: str) -> None:
     """Import an unverified account, verify another address for it, and delete it."""
     address = f"{name}@{shop.audience}.example.com"
     user = get_user_model().objects.create_user(name, address, PASSWORD)
@@ -150,14 +151,19 @@ def delete_moved_account(shop: Shop, manual: dict, name: str) -> None:
     shop.browser.force_login(user)
     shop.change_address(f"new.{address}")
     user.refresh_from_db()
-    manual["delete_account"](user)
+    close_account(user)
     shop.read_email(f"new.{address}", "Goodbye")
 
 
 if __name__ == "__main__":
     set_up_site()
+    manual = load_code_of_manual()
     with (
-        override_settings(ACCOUNT_CHANGE_EMAIL=True, ACCOUNT_EMAIL_NOTIFICATIONS=True),
+        override_settings(
+            INSTALLED_APPS=manual["INSTALLED_APPS"],
+            ACCOUNT_CHANGE_EMAIL=True,
+            ACCOUNT_EMAIL_NOTIFICATIONS=True,
+        ),
         httpx.Client(base_url=sys.argv[1], timeout=TIMEOUT) as http,
     ):
-        play_life(Shop(http, sys.argv[2]))
+        play_life(Shop(http, sys.argv[2]), manual["close_account"])

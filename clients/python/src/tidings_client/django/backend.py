@@ -7,6 +7,7 @@ from functools import cache
 from typing import Any, cast
 from uuid import UUID
 
+from django.core import mail
 from django.core.mail import EmailMessage
 from django.core.mail.backends.base import BaseEmailBackend
 
@@ -120,6 +121,18 @@ class EmailBackend(TidingsBackend):
         earlier, others = earlier_form(message, email)
         accepted.append(parts.send(earlier | {"request_id": key}, self.client()))
         return parts.parts_of(parts.part_for(email, others)) if others else []
+
+
+def get_default_client() -> Tidings:
+    """The client for the gateway of the default mailer. With another backend, `TIDINGS_EMAIL` applies."""
+    return (find_backend("default") or TidingsBackend()).client()
+
+
+def find_backend(alias: str) -> TidingsBackend | None:
+    """The backend with this name in `MAILERS`, if it is one of ours."""
+    mailers = getattr(mail, "mailers", {})  # from Django 6.1
+    backend = mailers[alias] if alias in mailers else None  # noqa: SIM401 - `mailers` is not a dictionary
+    return backend if isinstance(backend, TidingsBackend) else None
 
 
 @cache

@@ -22,7 +22,7 @@ from django.utils.asyncio import async_unsafe
 
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
-from tidings_client.django.backend import TidingsBackend
+from tidings_client.django.backend import TidingsBackend, find_backend, get_default_client
 from tidings_client.django.messages import as_row, can_arrive, options_of
 from tidings_client.django.senders import MAILER
 from tidings_client.errors import Refused, TidingsError
@@ -105,11 +105,10 @@ def send_waiting(
 
 
 def _client_of(alias: str) -> Tidings | None:
-    mailers = getattr(mail, "mailers", {})  # from Django 6.1
-    if alias in mailers and isinstance(backend := mailers[alias], TidingsBackend):
-        return backend.client()
     if alias == "default":
-        return TidingsBackend().client()
+        return get_default_client()
+    if backend := find_backend(alias):
+        return backend.client()
     _log.error("Emails wait in the outbox until MAILERS has a backend of Tidings with the name %r", alias)
     return None
 

@@ -1,0 +1,5 @@
+"""The application that keeps Tidings up to date with django-allauth's accounts (docs/python.md)."""
+
+from tidings_client.django.accounts.users import delete_account, identify
+
+__all__ = ["delete_account", "identify"]

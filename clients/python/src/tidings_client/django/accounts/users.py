@@ -1,0 +1,61 @@
+"""Stores and erases the accounts of django-allauth.
+
+Django imports this module before any model can be imported, so the functions import allauth themselves.
+"""
+
+from django.db import router, transaction
+from django.db.models import Model
+
+from tidings_client.answers import ErasureResult
+from tidings_client.django.addresses import MAX_NAME_CHARS
+from tidings_client.django.backend import get_default_client
+from tidings_client.options import UserChanges
+from tidings_client.users import LastNotification
+
+
+def identify(user: Model) -> None:
+    """Store a user's name and address in Tidings, once the transaction is committed.
+
+    Django only logs an error of that call, because the site's own change is stored by then.
+    """
+    from allauth.account.utils import user_email  # noqa: PLC0415 - see the module
+
+    external_id = user.pk
+    email = user_email(user)
+    details: UserChanges = {"email": email, "confirmed": email in _list_verified_addresses(user)}
+    # An empty name would clear the stored one, which may be that of a merged guest.
+    if hasattr(user, "get_full_name") and (name := user.get_full_name()):
+        details["name"] = name[:MAX_NAME_CHARS]
+    transaction.on_commit(
+        lambda: get_default_client().identify(external_id, **details), using=_find_database(user), robust=True
+    )
+
+
+def delete_account(user: Model, *, after: LastNotification | None = None) -> ErasureResult:
+    """Delete a user, erase the account in Tidings, and stop the person's newsletters.
+
+    To say goodbye first, give the result of `send_mail` or of `tidings.send` as `after`.
+
+    Raises:
+        TidingsError: Tidings has not confirmed the erasure. The user is not deleted, and can try again.
+    """
+    external_id = user.pk
+    # An unverified address may be a stranger's, whose data must stay.
+    addresses = _list_verified_addresses(user)
+    # The erasure comes last, because only the deletion can be rolled back.
+    with transaction.atomic(using=_find_database(user)):
+        user.delete()
+        return get_default_client().erase(external_id, addresses=addresses, unsubscribe=True, after=after)
+
+
+def _list_verified_addresses(user: Model) -> list[str]:
+    from allauth.account.models import EmailAddress  # noqa: PLC0415 - see the module
+
+    verified = EmailAddress.objects.using(_find_database(user)).filter(user_id=user.pk, verified=True)
+    return [one.email.lower() for one in verified]
+
+
+def _find_database(user: Model) -> str:
+    """The database that stores the user. A replica may not have a confirmation yet."""
+    # `request.user` is a proxy, whose `type` is not the model.
+    return str(router.db_for_write(user.__class__, instance=user))
