@@ -1,4 +1,4 @@
-"""A shop with accounts and a newsletter. README.md shows how to run it."""
+"""A shop with accounts and newsletters. README.md shows how to run it."""
 
 import os
 import sys

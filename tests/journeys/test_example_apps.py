@@ -25,6 +25,13 @@ from support.timeouts import TIMEOUT
 pytestmark = pytest.mark.journey
 
 PASSWORD = "a long password"
+NEWSLETTERS = ("new-products", "special-offers")
+LOG_OF_WARNINGS = {
+    "version": 1,
+    "disable_existing_loggers": False,
+    "handlers": {"file": {"class": "logging.FileHandler", "filename": "warnings.txt"}},
+    "loggers": {"tidings_client": {"handlers": ["file"], "level": "WARNING"}},
+}
 COMMANDS = {
     "flask": ("-m", "flask", "run", "--port", "{port}"),
     "fastapi": ("-m", "uvicorn", "app:app", "--port", "{port}"),
@@ -37,10 +44,13 @@ async def running(name: str, folder: Path, stack: Stack) -> AsyncIterator[httpx.
     """A copy of an application on a free port, configured as each page says."""
     shutil.copytree(ROOT / "examples" / name, folder, dirs_exist_ok=True)
     if name == "django":
-        await (await _start(folder, stack, ("manage.py", "migrate"))).wait()
+        with (folder / "shop" / "settings.py").open("a") as settings:
+            settings.write(f"LOGGING = {LOG_OF_WARNINGS}\n")
+        await _manage(folder, stack, "migrate")
+        await _manage(folder, stack, "create_newsletters")
         # Other tests share the installation, and may have an account with the id 1.
         first = f"from django.contrib.auth.models import User; User.objects.create(pk={secrets.randbits(48)})"
-        assert await (await _start(folder, stack, ("manage.py", "shell", "-c", first))).wait() == 0
+        await _manage(folder, stack, "shell", "-c", first)
     port = free_port()
     process = await _start(folder, stack, [word.format(port=port) for word in COMMANDS[name]])
     try:
@@ -59,6 +69,11 @@ async def _start(folder: Path, stack: Stack, arguments: Sequence[str]) -> asynci
         return await asyncio.create_subprocess_exec(
             sys.executable, *arguments, cwd=folder, env=env, stdout=shown, stderr=shown
         )
+
+
+async def _manage(folder: Path, stack: Stack, *arguments: str) -> None:
+    process = await _start(folder, stack, ("manage.py", *arguments))
+    assert await process.wait() == 0, (folder / "shown.txt").read_text()
 
 
 async def _answers(process: asyncio.subprocess.Process, http: httpx.AsyncClient) -> bool:
@@ -115,6 +130,43 @@ async def _submit(http: httpx.AsyncClient, path: str, **fields: str) -> int:
     """Send a form of the Django shop, and return the status."""
     answer = await http.post(path, data=fields | {"csrfmiddlewaretoken": http.cookies["csrftoken"]})
     return answer.status_code
+
+
+async def _read_link(stack: Stack, address: str) -> str:
+    return re.search(r"http\S+/confirm\?\S+", await email_to(stack, address, "Confirm"))[0]
+
+
+async def _send_newsletters(folder: Path, stack: Stack, *addresses: str) -> list[tuple[str, str]]:
+    """Send an issue of each newsletter, and return which of the addresses got which newsletter."""
+    issue = secrets.token_hex(4)
+    for name in NEWSLETTERS:
+        await _manage(folder, stack, "send_newsletter", name, f"{name} {issue}", "News")
+        broadcast = (folder / "shown.txt").read_text().split()[-1]
+
+        async def is_finished(broadcast: str = broadcast) -> bool:
+            found = await stack.http.get(f"{stack.gateway}/v1/broadcasts/{broadcast}")
+            return found.json()["status"] == "finished"
+
+        await eventually(is_finished)
+    return [
+        (address, one["subject"].split()[0])
+        for address in addresses
+        for one in reversed(await stack.inbox(address))
+        if issue in one["subject"]
+    ]
+
+
+async def _delete_account(http: httpx.AsyncClient, stack: Stack, address: str) -> None:
+    # An erasure warns if it stops a notification, and an email arrives before its state is stored.
+    for user in (await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})).json()[
+        "users"
+    ]:
+        found = await stack.http.get(f"{stack.gateway}/v1/notifications", params={"user_id": user["id"]})
+        for notification in found.json()["notifications"]:
+            await stack.wait_settled(notification["id"])
+    assert await _submit(http, "/delete-account") == 302
+    await email_to(stack, address, "Goodbye")
+    await eventually(lambda: is_erased(stack, address))
 
 
 def _owner_of(token: str) -> str:
@@ -180,9 +232,10 @@ async def test_example_application(stack: Stack, name: str, tmp_path: Path) -> N
 
 
 async def test_django_example(stack: Stack, tmp_path: Path) -> None:
-    """A customer confirms the address, subscribes, asks for a password reset, and is erased."""
+    """A customer signs up, joins two newsletters, leaves one, moves, is erased and returns."""
     address = f"{secrets.token_hex(6)}@example.com"
-    await put_newsletter(stack)
+    new_address = f"new-{address}"
+    products, offers = NEWSLETTERS
     await _leave_private_message(stack, address)
     async with running("django", tmp_path, stack) as http:
         assert (await http.get("/inbox-token")).status_code == 401
@@ -190,9 +243,9 @@ async def test_django_example(stack: Stack, tmp_path: Path) -> None:
         assert "/inbox/tidings-inbox.js" in (await http.get("/")).text
         token = (await http.get("/inbox-token")).json()["access_token"]
         assert await _titles_at_bell(stack, token) == []
-        assert await _submit(http, "/subscribe") == 403
+        assert await _submit(http, f"/subscribe/{products}") == 403
 
-        link = re.search(r"http\S+/confirm\?\S+", await email_to(stack, address, "Confirm"))[0]
+        link = await _read_link(stack, address)
         async with httpx.AsyncClient(timeout=TIMEOUT) as scanner:
             assert (await scanner.get(link)).headers["location"].startswith("/accounts/login/")
         assert (await http.get(link)).headers["location"] == "/"
@@ -202,27 +255,39 @@ async def test_django_example(stack: Stack, tmp_path: Path) -> None:
             return sorted(await _titles_at_bell(stack, token)) == ["Private", "Welcome, Ada"]
 
         await eventually(has_both_messages)
-        [user] = (await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})).json()[
-            "users"
-        ]
-        assert await _submit(http, "/subscribe") == 302
-        assert await lists_of(stack, user["id"]) == ["newsletter"]
-        assert await _submit(http, "/unsubscribe") == 302
-        assert await lists_of(stack, user["id"]) == []
+        for name in NEWSLETTERS:
+            assert await _submit(http, f"/subscribe/{name}") == 302
+        assert await _send_newsletters(tmp_path, stack, address) == [(address, products), (address, offers)]
+        assert await _submit(http, f"/unsubscribe/{offers}") == 302
 
-        assert await _submit(http, "/accounts/password_reset/", email=address) == 302
-        assert "/accounts/reset/" in await email_to(stack, address, "Password reset")
+        assert await _submit(http, "/change-address", email=new_address) == 302
+        new_link = await _read_link(stack, new_address)
+        assert not await is_erased(stack, address), "the address has changed before it was confirmed"
+        assert (await http.get(new_link)).status_code == 302
+        assert (await http.get(link)).status_code == 403
+        assert await _send_newsletters(tmp_path, stack, address, new_address) == [(new_address, products)]
 
-        assert await _submit(http, "/delete-account") == 302
-        await email_to(stack, address, "Goodbye")
-        await eventually(lambda: is_erased(stack, address))
+        assert await _submit(http, "/accounts/password_reset/", email=new_address) == 302
+        assert "/accounts/reset/" in await email_to(stack, new_address, "Password reset")
+        assert await _submit(http, "/change-address", email=f"unopened-{address}") == 302
+        await _read_link(stack, f"unopened-{address}")
+
+        await _delete_account(http, stack, new_address)
+        assert await is_erased(stack, f"unopened-{address}")
         assert (await http.get("/inbox-token")).status_code == 401
-    assert "tidings.W001" not in (tmp_path / "shown.txt").read_text()
+
+        await stack.clear()
+        assert await _submit(http, "/signup", email=new_address, name="Ada", password=PASSWORD) == 302
+        assert (await http.get(await _read_link(stack, new_address))).status_code == 302
+        for name in NEWSLETTERS:
+            assert await _submit(http, f"/subscribe/{name}") == 302
+        received = await _send_newsletters(tmp_path, stack, new_address)
+        assert received == [(new_address, products), (new_address, offers)]
+    assert (tmp_path / "warnings.txt").read_text() == ""
 
 
 async def test_django_example_deletes_unconfirmed_accounts(stack: Stack, tmp_path: Path) -> None:
-    """The customer reads that the address's emails stay, also if Tidings no longer has the account."""
-    await put_newsletter(stack)
+    """Nothing is left at the address, also if Tidings no longer has the account."""
     async with running("django", tmp_path, stack) as http:
         for is_second_try in (False, True):
             address = f"{secrets.token_hex(6)}@example.com"
@@ -232,6 +297,5 @@ async def test_django_example_deletes_unconfirmed_accounts(stack: Stack, tmp_pat
                 found = await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})
                 erasure = {"external_id": found.json()["users"][0]["external_id"]}
                 (await stack.http.post(f"{stack.gateway}/v1/users/erase", json=erasure)).raise_for_status()
-            assert await _submit(http, "/delete-account") == 302
-            assert "You never confirmed your address" in (await http.get("/")).text
-            assert await is_erased(stack, address)
+            await _delete_account(http, stack, address)
+    assert (tmp_path / "warnings.txt").read_text() == ""

@@ -1,15 +1,13 @@
-"""The form for signing up."""
+"""The forms for signing up and for a new address."""
 
 from django import forms
 from django.contrib.auth.models import User
 
 
-class SignupForm(forms.Form):
-    """A new customer, whose address is also their username."""
+class AddressForm(forms.Form):
+    """A customer's address, which is also their username."""
 
     email = forms.EmailField(max_length=150)
-    name = forms.CharField(max_length=150)
-    password = forms.CharField(min_length=8, strip=False, widget=forms.PasswordInput)
 
     def clean_email(self) -> str:
         """Reject an address that has an account."""
@@ -17,6 +15,13 @@ class SignupForm(forms.Form):
         if User.objects.filter(username__iexact=email).exists():
             raise forms.ValidationError("This address already has an account.")
         return email
+
+
+class SignupForm(AddressForm):
+    """A new customer."""
+
+    name = forms.CharField(max_length=150)
+    password = forms.CharField(min_length=8, strip=False, widget=forms.PasswordInput)
 
     def save(self) -> User:
         """Create the account."""

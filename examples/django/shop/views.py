@@ -9,21 +9,17 @@ from django.contrib.auth.decorators import login_required
 from django.contrib.auth.models import Group, User
 from django.core import signing
 from django.db import transaction
-from django.http import HttpRequest, HttpResponse, HttpResponseForbidden, JsonResponse
+from django.http import Http404, HttpRequest, HttpResponse, HttpResponseForbidden, JsonResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_POST
 
-from shop.forms import SignupForm
-from tidings_client import Refused, tidings
+from shop.forms import AddressForm, SignupForm
+from shop.newsletters import NEWSLETTERS
+from tidings_client import tidings
 
-ADDRESS_STAYS = (
-    "We have deleted your account. You never confirmed your address, so we may still have emails that we "
-    "sent to it. Ask us to delete them."
-)
 CONFIRMED = "confirmed"
 """The group of the customers who have confirmed their address."""
 LINK_HOURS = 24
-NEWSLETTER = "newsletter"
 
 
 @require_GET
@@ -32,6 +28,7 @@ def shop(request: HttpRequest) -> HttpResponse:
     context = {
         "form": SignupForm(),
         "confirmed": _is_confirmed(request.user),
+        "newsletters": NEWSLETTERS,
         "tidings": settings.TIDINGS_URL,
     }
     return render(request, "shop.html", context)
@@ -67,24 +64,42 @@ def send_link(request: HttpRequest) -> HttpResponse:
     return redirect("/")
 
 
+@require_POST
+@login_required
+def change_address(request: HttpRequest) -> HttpResponse:
+    """Send a link to a new address. Until it is opened, all other emails go to the old one."""
+    if not _is_confirmed(request.user):
+        return HttpResponseForbidden("Please confirm your address first.")
+    form = AddressForm(request.POST)
+    if form.is_valid():
+        _send_link(request, form.cleaned_data["email"])
+        messages.success(request, "We are sending a link to your new address.")
+    else:
+        messages.error(request, form.errors["email"][0])
+    return redirect("/")
+
+
 @require_GET
 @login_required
 def confirm(request: HttpRequest) -> HttpResponse:
-    """Confirm the address, and welcome the customer.
+    """Confirm the first address or a new one, and welcome a new customer.
 
     The link needs the customer's session, because mail scanners also open links.
     """
     user = request.user
     try:
-        signed = signing.loads(
-            request.GET.get("token", ""), salt="confirm", max_age=timedelta(hours=LINK_HOURS)
+        address = _get_signer(user).unsign_object(
+            request.GET.get("token", ""), max_age=timedelta(hours=LINK_HOURS)
         )
     except signing.BadSignature:
-        signed = None
-    if signed != [user.pk, user.email]:
         return HttpResponseForbidden("This link has expired, or belongs to another account.")
+    if User.objects.exclude(pk=user.pk).filter(username__iexact=address).exists():
+        return HttpResponseForbidden("This address already has an account.")
+    tidings.identify(user.pk, email=address, confirmed=True)
+    user.username = address
+    user.email = address
+    user.save()
     if not _is_confirmed(user):
-        tidings.identify(user.pk, email=user.email, confirmed=True)
         to = {"external_id": user.pk}
         variables = {"name": user.first_name, "link": request.build_absolute_uri("/")}
         tidings.send(to, "welcome", variables, request_id=f"welcome-{user.pk}", also=["inbox"])
@@ -95,11 +110,13 @@ def confirm(request: HttpRequest) -> HttpResponse:
 
 @require_POST
 @login_required
-def subscribe(request: HttpRequest) -> HttpResponse:
-    """Subscribe to the newsletter. Only the owner of an address may do that."""
+def subscribe(request: HttpRequest, newsletter: str) -> HttpResponse:
+    """Subscribe to a newsletter. Only the owner of an address may do that."""
+    if newsletter not in NEWSLETTERS:
+        raise Http404
     if not _is_confirmed(request.user):
         return HttpResponseForbidden("Please confirm your address first.")
-    if tidings.subscribe(NEWSLETTER, request.user.pk).obstacle:
+    if tidings.subscribe(newsletter, request.user.pk).obstacle:
         messages.warning(request, "You have subscribed, but our emails cannot reach you. Please contact us.")
     else:
         messages.success(request, "You have subscribed.")
@@ -108,9 +125,11 @@ def subscribe(request: HttpRequest) -> HttpResponse:
 
 @require_POST
 @login_required
-def unsubscribe(request: HttpRequest) -> HttpResponse:
-    """Leave the newsletter, as the link in each of its emails does."""
-    tidings.unsubscribe(NEWSLETTER, request.user.pk)
+def unsubscribe(request: HttpRequest, newsletter: str) -> HttpResponse:
+    """Leave one newsletter, as the link in each of its emails does."""
+    if newsletter not in NEWSLETTERS:
+        raise Http404
+    tidings.unsubscribe(newsletter, request.user.pk)
     messages.success(request, "You have unsubscribed.")
     return redirect("/")
 
@@ -120,25 +139,15 @@ def unsubscribe(request: HttpRequest) -> HttpResponse:
 def delete_account(request: HttpRequest) -> HttpResponse:
     """Erase the customer in Tidings, and then here. After an outage, the customer can thus try again."""
     user = request.user
-    try:
-        # `erase` does not remove a subscriber at an unconfirmed address.
-        tidings.unsubscribe(NEWSLETTER, user.pk)
-    except Refused as refused:
-        if refused.code != "unknown_user":  # after an outage, Tidings may not have the account
-            raise
-    if _is_confirmed(user):
-        goodbye = tidings.send(
-            {"external_id": user.pk},
-            request_id=f"goodbye-{user.pk}",
-            category="transactional",
-            subject="Goodbye",
-            text="We have deleted your account.",
-        )
-        tidings.erase(user.pk, addresses=[user.email], after=goodbye)
-    else:
-        # The address may be a stranger's, so its own history stays.
-        tidings.erase(user.pk)
-        messages.warning(request, ADDRESS_STAYS)
+    goodbye = tidings.send(
+        {"external_id": user.pk, "email": user.email, "confirmed": False},
+        request_id=f"goodbye-{user.pk}",
+        category="transactional",
+        subject="Goodbye",
+        text="We have deleted your account.",
+    )
+    confirmed_addresses = [user.email] if _is_confirmed(user) else []
+    tidings.erase(user.pk, addresses=confirmed_addresses, unsubscribe=True, after=goodbye)
     user.delete()
     logout(request)
     return redirect("/")
@@ -148,11 +157,21 @@ def _is_confirmed(user: User) -> bool:
     return user.groups.filter(name=CONFIRMED).exists()
 
 
+def _get_signer(user: User) -> signing.TimestampSigner:
+    """The signer of a customer's links, which stop working when the address changes."""
+    return signing.TimestampSigner(salt=f"confirm:{user.pk}:{user.email}")
+
+
 def _ask_to_confirm(request: HttpRequest) -> None:
     user = request.user
     tidings.identify(user.pk, name=user.first_name, email=user.email)
-    token = signing.dumps([user.pk, user.email], salt="confirm")
-    link = request.build_absolute_uri(f"/confirm?token={token}")
+    _send_link(request, user.email)
+
+
+def _send_link(request: HttpRequest, address: str) -> None:
+    user = request.user
+    link = request.build_absolute_uri(f"/confirm?token={_get_signer(user).sign_object(address)}")
     variables = {"name": user.first_name, "link": link, "valid_hours": LINK_HOURS}
+    to = {"external_id": user.pk, "email": address, "confirmed": False}
     # Each call is meant to send a new link, so it has no `request_id`.
-    tidings.send({"external_id": user.pk}, "email-verification", variables, priority="critical")
+    tidings.send(to, "email-verification", variables, priority="critical")
