@@ -63,6 +63,9 @@ class Shop:
     def change_address(self, address: str) -> None:
         """Enter an address, and follow the link in the email to it."""
         self.submit("/accounts/email/", action_add="", email=address)
+        self.confirm(address)
+
+    def confirm(self, address: str) -> None:
         self.submit(re.search(r"/accounts/confirm-email/\S+", self.read_email(address, "Confirm"))[0])
 
     def send_newsletter(self, subject: str) -> None:
@@ -115,10 +118,9 @@ def play_life(shop: Shop, close_account: Callable) -> None:
     delay = {"provider": "smtp", "smtp_code": 451, "times": 1, "match": second}
     shop.simulator.put("/api/faults/goodbye", json=delay).raise_for_status()
     user.refresh_from_db()
-    for notification in export["notifications"]:
-        tidings.wait(notification["id"])
+    close_account(user)
     with TestCase().assertNoLogs("tidings_client"):
-        close_account(user)
+        return_after_deletion(shop, close_account, "eve")
 
     delete_unverified_account(shop, close_account, "bo")
     leavers = [f"{name}@{shop.audience}.example.com" for name in ("cy", "di")]
@@ -131,6 +133,27 @@ def play_life(shop: Shop, close_account: Callable) -> None:
         for notification in tidings.find(user_id=subscriber.user_id).notifications:
             tidings.wait(notification.id)
         assert not shop.find_emails(leaver, "Last issue")
+
+
+def return_after_deletion(shop: Shop, close_account: Callable, name: str) -> None:
+    """Delete a verified account, and subscribe with a new one before its address is verified."""
+    address = f"{name}@{shop.audience}.example.com"
+    signup = {"username": name, "email": address, "password1": PASSWORD, "password2": PASSWORD}
+    shop.browser = Client()
+    shop.submit("/accounts/signup/", **signup)
+    shop.confirm(address)
+    user = get_user_model().objects.get(username=name)
+    external_id = user.pk
+    tidings.subscribe(shop.audience, external_id)
+    for notification in tidings.export_user(external_id)["notifications"]:
+        tidings.wait(notification["id"])
+    close_account(user)
+    wait_for(lambda: tidings.find_user(external_id) is None)
+
+    shop.browser = Client()
+    shop.submit("/accounts/signup/", **signup)
+    returned = get_user_model().objects.get(username=name)
+    assert tidings.subscribe(shop.audience, returned.pk).obstacle is None
 
 
 def delete_unverified_account(shop: Shop, close_account: Callable, name: str) -> None:
@@ -163,6 +186,7 @@ if __name__ == "__main__":
             INSTALLED_APPS=manual["INSTALLED_APPS"],
             ACCOUNT_CHANGE_EMAIL=True,
             ACCOUNT_EMAIL_NOTIFICATIONS=True,
+            TIDINGS_EMAIL={"confidential": True},
         ),
         httpx.Client(base_url=sys.argv[1], timeout=TIMEOUT) as http,
     ):
