@@ -165,6 +165,22 @@ async def test_email_that_no_provider_took_leaves_the_try(world):
     await world.until(await send(world, address, "security"), DELIVERED)
 
 
+async def test_code_that_replaces_a_waiting_one_gets_the_try(world):
+    """The worker still has the first email, because the mail server does not respond to its envelope."""
+    address = await bounced_at_relay(world)
+    await world.stack.faults({"provider": "smtp", "match": address, "hang": True})
+    await send(world, address, "security", priority="bulk", replace_key="code")
+
+    async def is_waiting():
+        (fault,) = (await world.stack.http.get(f"{world.stack.simulator}/api/faults")).json()["faults"]
+        return fault["fired"]
+
+    await eventually(is_waiting)
+    second = await send(world, address, "security", priority="critical", replace_key="code")
+    await world.until(second, DELIVERED)
+    await world.stack.faults()
+
+
 async def test_email_that_may_have_arrived_keeps_the_try(world):
     """The connection ends before the server responds to the body."""
     address = await bounced_at_relay(world)

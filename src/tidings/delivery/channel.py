@@ -71,6 +71,9 @@ AddedValues = Mapping[str, str]
 BeforeBody = Callable[[], Awaitable[None]]
 """Awaited by a provider just before the first byte that could be delivered leaves the process."""
 
+Reservation = Callable[[], Awaitable[Suppressed | Retry | None]]
+"""Reserves something that only one send can have. Returns None if this send has it, even from before."""
+
 
 @dataclass(slots=True, eq=False)
 class Send(Generic[Content, Target]):
@@ -360,6 +363,14 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         This is the last decision before the providers. A permitted notification is counted once, unless
         `counts` is false.
         """
+
+    def reservation_for(self, _outbound: OutboundMessage[Content, Target], /) -> Reservation | None:
+        """The reservation that a send needs, if any. `after_unsent` gives it back.
+
+        It is made after the ledger has granted the claim. So a send that is cancelled, or can still be
+        cancelled, does not stop the one that replaces it.
+        """
+        return None
 
     async def forecast(self, _wanted: NewForecast, /) -> Sequence[RequestWarning]:
         """A warning for each limit of this channel that is too small for a broadcast."""

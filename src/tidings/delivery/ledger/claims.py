@@ -10,7 +10,7 @@ from msgspec import structs
 
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
 from tidings.contracts.stored_details import SENT_AGAIN
-from tidings.delivery.channel import OutboundMessage, Provider
+from tidings.delivery.channel import OutboundMessage, Provider, Reservation
 from tidings.delivery.ledger.arbiter import ClaimArbiter, SendClaimRequest
 from tidings.delivery.ledger.entries import (
     COPIES_FOLLOW,
@@ -70,7 +70,7 @@ class SendClaim:
     """Tracks a worker's exclusive right to send a message to one address or device, to prevent duplicates.
 
     `before` is an earlier send of the message that may have arrived. `check` tests consent and limits again
-    after a wait. `on_granted` is called once the right is granted, before the message's body is sent.
+    after a wait. `on_granted` and `reserve` are called once the right is granted, before the body is sent.
     """
 
     def __init__(
@@ -86,7 +86,9 @@ class SendClaim:
         check: Callable[[], Awaitable[Outcome | None]],
         checked_at: float,
         on_granted: Callable[[], None],
+        reserve: Reservation | None,
     ) -> None:
+        self._reserve = reserve
         self._on_granted = on_granted
         self._check = check
         self._checked_at = checked_at
@@ -228,15 +230,20 @@ class SendClaim:
         """Whether consent and limits must be checked again before the message is sent.
 
         They must if the last check is too old, or if any claim has had to wait for Redis after that check.
+        A send with a reservation is always checked.
         """
+        if self._reserve is not None:
+            return True
         return self._checked_at < max(monotonic() - FRESH_SECONDS, self._arbiter.ledger.waited_at)
 
     async def recheck(self) -> Outcome | None:
-        """Check the recipient, limits and expiry again after a wait.
+        """Check the recipient, limits and expiry again, and then make the reservation.
 
         Returns an outcome if the message must not be sent. The claim then needs a `release`.
         """
         stopped = await self._check()
+        if stopped is None and self._reserve is not None:
+            stopped = await self._reserve()
         if stopped and self._is_attempt_unconfirmed and self._unconfirmed:
             # This attempt may have arrived, so it counts, and the next one reads the history.
             return Retry(Reason.OUTCOME_UNKNOWN, NO_RESPONSE.format(provider=self._unconfirmed.provider))

@@ -251,6 +251,7 @@ class _Sends(Struct, Generic[Content, Target]):
             check=partial(self.pipeline.preparation.recheck, self.prepared, outbound.message, key),
             checked_at=self.trace.read_at,
             on_granted=self.trace.note_claim,
+            reserve=self.pipeline.channel.reservation_for(outbound),
         )
 
     async def _decide_outcome(
