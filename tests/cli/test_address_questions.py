@@ -12,7 +12,7 @@ pytestmark = pytest.mark.journey
 
 @pytest.mark.parametrize("way", ["repeat", "replay", "job"])
 async def test_commands_offer_the_current_address(stack, way):
-    """At a terminal, the command asks before it sends. A script gets a warning, unless it has chosen."""
+    """The command sends to the chosen address. Without a choice, it warns and uses the original one."""
     mover = Mover(stack, "email")
     await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1, "match": mover.old})
     failed = await mover.settled("notifications", mover.request(mover.old))
@@ -31,7 +31,7 @@ async def test_commands_offer_the_current_address(stack, way):
         "replay": ("dead-letters", "replay", await letter_id(), "--again"),
         "job": ("dead-letters", "replay", "--user", mover.id, "--again"),
     }[way]
-    await at_terminal(stack, "y\n", *words)
+    await at_terminal(stack, "", *words, "--to-current-address")
     await eventually(has_arrived)
     code, shown = await run_command(*words, "--home", str(stack.home))
     assert (code, "--to-current-address (outdated_address)" in shown) == (0, True), shown

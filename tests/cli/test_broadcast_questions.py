@@ -5,7 +5,7 @@ from uuid import uuid4
 
 import pytest
 
-from cli.terminal import at_terminal
+from cli.terminal import at_terminal, run_at_terminal
 from support.stack import Stack
 from tidings.client import Tidings
 from tidings.contracts.audiences import NewAudience
@@ -37,8 +37,8 @@ async def test_question_about_the_category(stack: Stack) -> None:
     assert started.notification.category == "marketing"
 
 
-async def test_question_about_the_newest_version(stack: Stack) -> None:
-    """Resuming offers the newest version of the template."""
+async def test_newest_version_needs_an_option(stack: Stack) -> None:
+    """Resuming does not ask about a newer version of the template. It warns, and names the version."""
     template_id = f"asked-{uuid4().hex[:8]}"
 
     def saying(subject: str) -> TemplateContent:
@@ -49,7 +49,11 @@ async def test_question_about_the_newest_version(stack: Stack) -> None:
         started = await start(stack, tidings, "y\n", "--template", template_id)
         await tidings.broadcasts.pause(started.id)
         await tidings.authoring.publish(template_id, saying("News"))
-        assert "(version 2)" in await at_terminal(stack, "\n", "broadcasts", "resume", str(started.id))
+        words = ("broadcasts", "resume", str(started.id))
+        code, output, screen = await run_at_terminal("\n", *words, "--home", str(stack.home))
+        assert (code, "(version 1)" in output, "(outdated_template)" in screen) == (0, True, True), screen
+        await tidings.broadcasts.pause(started.id)
+        assert "(version 2)" in await at_terminal(stack, "", *words, "--newest-template")
         await tidings.broadcasts.stop(started.id)
 
 

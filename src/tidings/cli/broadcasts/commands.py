@@ -20,7 +20,7 @@ from tidings.cli.broadcasts.options import (
     confirm_option,
     warm_up_of,
 )
-from tidings.cli.broadcasts.questions import ask_about_one_off, ask_for_category, ask_for_newest_template
+from tidings.cli.broadcasts.questions import ask_about_one_off, ask_for_category
 from tidings.cli.broadcasts.tables import plan_words, retry_words, show_broadcast, show_list, show_plan
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE
 from tidings.cli.notifications.options import parse_variables, variable_options
@@ -43,7 +43,6 @@ from tidings.contracts.broadcasts import (
     BroadcastStatus,
     NewBroadcast,
 )
-from tidings.contracts.warnings import RequestWarning
 from tidings.kit.formats.spreadsheets import as_csv
 
 POLL_SECONDS: Final = 1.0
@@ -53,8 +52,7 @@ OVER: Final = {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}
 broadcast_argument = click.argument("broadcast_id", metavar="ID", type=click.UUID)
 newest_template_option = click.option(
     "--newest-template/--same-template",
-    default=None,
-    help="Whether to change to the newest version of the template. [default: ask at a terminal, else same]",
+    help="Whether to change to the newest version of the template. [default: same]",
 )
 
 
@@ -158,26 +156,10 @@ async def pause(*, broadcast_id: UUID, client: Tidings) -> None:
 @broadcasts.command()
 @broadcast_argument
 @newest_template_option
-@target_options
-def resume(*, broadcast_id: UUID, newest_template: bool | None, target: Target) -> None:
+@with_client(Tidings)
+async def resume(*, broadcast_id: UUID, newest_template: bool, client: Tidings) -> None:
     """Resume a paused broadcast."""
-    if newest_template is None and is_at_terminal():
-        warnings = target.call(Tidings, lambda client: _warnings_if_paused(client.broadcasts, broadcast_id))
-        newest_template = ask_for_newest_template(warnings)
-    newest = bool(newest_template)
-    show_broadcast(
-        target.call(Tidings, lambda client: client.broadcasts.resume(broadcast_id, newest_template=newest))
-    )
-
-
-async def _warnings_if_paused(client: BroadcastsClient, broadcast_id: UUID) -> list[RequestWarning]:
-    try:
-        found = await client.read(broadcast_id)
-    except RemoteProblem as error:
-        if error.code != "missing_scope":
-            raise
-        return []
-    return found.warnings if found.status is BroadcastStatus.PAUSED else []
+    show_broadcast(await client.broadcasts.resume(broadcast_id, newest_template=newest_template))
 
 
 @broadcasts.command()
@@ -306,21 +288,15 @@ def _edit_notification(old: BroadcastNotification, parts: dict[str, Any]) -> Bro
 @click.option("--dry-run", is_flag=True, help="Only count who would get it again.")
 @newest_template_option
 @json_option
-@target_options
-def retry(
-    *, broadcast_id: UUID, dry_run: bool, newest_template: bool | None, as_json: bool, target: Target
+@with_client(Tidings)
+async def retry(
+    *, broadcast_id: UUID, dry_run: bool, newest_template: bool, as_json: bool, client: Tidings
 ) -> None:
     """Send a broadcast again to the users who failed.
 
     Users are left out after a hard bounce, and if their notification may have arrived.
     """
-    if newest_template is None and not dry_run and is_at_terminal():
-        counted = target.call(Tidings, lambda client: client.broadcasts.retry(broadcast_id, dry_run=True))
-        newest_template = ask_for_newest_template(counted.warnings if counted.recipients else [])
-    newest = bool(newest_template)
-    found = target.call(
-        Tidings, lambda client: client.broadcasts.retry(broadcast_id, dry_run=dry_run, newest_template=newest)
-    )
+    found = await client.broadcasts.retry(broadcast_id, dry_run=dry_run, newest_template=newest_template)
     print_result(found, lambda one: out(retry_words(one, "would" if dry_run else "will")), as_json=as_json)
     if not as_json:
         show_warnings(found.warnings)

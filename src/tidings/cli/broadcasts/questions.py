@@ -1,14 +1,11 @@
 """Questions to a person at a terminal. Scripts are not asked, and get the warning instead."""
 
-from collections.abc import Sequence
 from typing import Final
 
 import click
 from msgspec.structs import replace
 
-from tidings.contracts.broadcast_changes import OUTDATED_TEMPLATE
 from tidings.contracts.broadcasts import ONE_OFF_RECIPIENTS, BroadcastPlan, NewBroadcast
-from tidings.contracts.warnings import RequestWarning
 
 USUAL_CATEGORY: Final = "marketing"
 
@@ -33,10 +30,3 @@ def ask_about_one_off(wanted: NewBroadcast, plan: BroadcastPlan) -> NewBroadcast
         "subscribed. Leave them out?"
     )
     return replace(wanted, skip_one_off=True) if click.confirm(question, default=True, err=True) else wanted
-
-
-def ask_for_newest_template(warnings: Sequence[RequestWarning]) -> bool:
-    """Whether to send the newest version of the template, if the warnings say that there is a newer one."""
-    is_outdated = any(one.code == OUTDATED_TEMPLATE for one in warnings)
-    question = "The template has a newer version than this broadcast. Send the newest version?"
-    return is_outdated and click.confirm(question, default=True, err=True)

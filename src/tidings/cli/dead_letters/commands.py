@@ -1,7 +1,6 @@
 """`tidings dead-letters …`."""
 
 import asyncio
-from collections.abc import Sequence
 from functools import partial
 from typing import Any
 from uuid import UUID
@@ -18,11 +17,10 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.options import current_address_option
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import Option, json_option
-from tidings.cli.output import counted, is_at_terminal, out, print_result
+from tidings.cli.output import counted, out, print_result
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.dead_letters import DeadLettersClient
 from tidings.contracts.dead_letters import (
-    MAY_HAVE_ARRIVED,
     DeadLetter,
     DeadLetterFilter,
     NewReplayJob,
@@ -30,8 +28,6 @@ from tidings.contracts.dead_letters import (
     ReplayState,
     is_narrow,
 )
-from tidings.contracts.notifications import OUTDATED_ADDRESS
-from tidings.contracts.warnings import RequestWarning
 
 POLL_SECONDS = 0.5
 PAGE = 200
@@ -137,7 +133,7 @@ async def edit(*, letter_id: UUID, as_json: bool, client: DeadLettersClient, **c
 @current_address_option
 @click.option("--everything", is_flag=True, help="Replay all, if you give no ids and no filter.")
 @click.option("--no-wait", is_flag=True, help="Print the id of the replay job and exit.")
-@click.option("--yes", is_flag=True, help="Do not ask, as without a terminal.")
+@click.option("--yes", is_flag=True, expose_value=False, help="Has no effect: the command does not ask.")
 @json_option
 @target_options
 def replay(
@@ -151,15 +147,14 @@ def replay(
     to_current_address: bool | UnsetType,
     everything: bool,
     no_wait: bool,
-    yes: bool,
     as_json: bool,
     target: Target,
 ) -> None:
     """Replay dead letters as new notifications.
 
     Each new notification is linked to the original. Ctrl-C cancels the rest of the replay permanently. With a
-    single ID, this prints the id of the new notification. At a terminal, the command asks first if addresses
-    have changed, or if notifications may have arrived.
+    single ID, this prints the id of the new notification. `--dry-run` shows first if addresses have changed,
+    or if notifications may have arrived.
     """
     if not (ids or is_narrow(wanted) or everything):
         raise click.UsageError("Add ids, a filter or --everything.")
@@ -174,14 +169,10 @@ def replay(
         plan = target.call(DeadLettersClient.open, lambda client: client.plan(new_job))
         print_result(plan, tables.show_plan, as_json=as_json)
         return
-    asked: list[RequestWarning] = []
-    if not yes and is_at_terminal():
-        asked = target.call(DeadLettersClient.open, lambda client: client.plan(new_job)).warnings
-        new_job = _ask_about(asked, new_job)
     if len(ids) == 1 and not (is_narrow(wanted) or expired):
         replayed = target.call(
             DeadLettersClient.open,
-            lambda client: client.replay(ids[0], again=again, to_current_address=new_job.to_current_address),
+            lambda client: client.replay(ids[0], again=again, to_current_address=to_current_address),
         )
         print_result(replayed, lambda one: out(str(one.notification_id)), as_json=as_json)
         show_warnings(replayed.warnings)
@@ -191,24 +182,12 @@ def replay(
         started = await client.start(new_job)
         if not as_json:
             click.echo(f"replay job {started.id}", err=True)
-            show_warnings([one for one in started.warnings or () if one not in asked])
+            show_warnings(started.warnings or [])
         if no_wait:
             return started
         return replace(await _follow_replay(client, started), warnings=started.warnings)
 
     print_result(target.call(DeadLettersClient.open, run), tables.show_job, as_json=as_json)
-
-
-def _ask_about(warnings: Sequence[RequestWarning], new_job: NewReplayJob) -> NewReplayJob:
-    """Show each warning of a plan with its question; returns the job with the answers."""
-    for one in warnings:
-        show_warnings([one])
-        if one.code == MAY_HAVE_ARRIVED:
-            click.confirm("Replay anyway?", abort=True, err=True)
-        elif one.code == OUTDATED_ADDRESS:
-            to_current = click.confirm("Send to the current addresses?", default=None, err=True)
-            new_job = replace(new_job, to_current_address=to_current)
-    return new_job
 
 
 @dead_letters.command()

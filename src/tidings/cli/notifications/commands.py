@@ -1,13 +1,11 @@
 """`tidings send`, `status`, `repeat` and `explain`."""
 
 import asyncio
-from contextlib import suppress
 from time import monotonic
 from typing import Any
 from uuid import UUID
 
 import click
-from msgspec import UNSET, UnsetType
 from rich.console import Console
 from rich.text import Text
 
@@ -20,11 +18,9 @@ from tidings.cli.notifications.options import (
     variable_options,
 )
 from tidings.cli.options import json_option, with_options
-from tidings.cli.output import exit_unless, is_at_terminal, out, print_result
+from tidings.cli.output import exit_unless, out, print_result
 from tidings.cli.target import Target, target_options, with_client
-from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
-from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Status
 from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification, Notification
@@ -110,19 +106,14 @@ def repeat(
     notification_id: UUID,
     variables: tuple[str, ...],
     json_variables: str | None,
-    to_current_address: bool | UnsetType,
     target: Target,
     **options: Any,  # noqa: ANN401 - click's options
 ) -> None:
     """Send a notification again and print its new id."""
     values = parse_variables(variables, json_variables)
-    if to_current_address is UNSET and is_at_terminal():
-        to_current_address = _ask_for_address(target, notification_id)
     repeated = target.call(
         Tidings,
-        lambda client: client.notifications.repeat(
-            notification_id, variables=values, to_current_address=to_current_address, **options
-        ),
+        lambda client: client.notifications.repeat(notification_id, variables=values, **options),
     )
     out(str(repeated.id))
     tables.show_warnings(repeated.warnings)
@@ -137,28 +128,6 @@ async def explain(*, notification_id: UUID, as_json: bool, client: Tidings) -> N
     print_result(
         await client.notifications.explain(notification_id), tables.show_explanation, as_json=as_json
     )
-
-
-def _ask_for_address(target: Target, notification_id: UUID) -> bool | UnsetType:
-    """Whether to send to the user's current address; `UNSET` if there is nothing to choose."""
-    change = target.call(Tidings, lambda client: _find_address_change(client, notification_id))
-    if change is None:
-        return UNSET
-    original, current = change
-    question = f"Send to the user's current address, {current}, instead of {original}?"
-    return click.confirm(question, default=None, err=True)
-
-
-async def _find_address_change(client: Tidings, notification_id: UUID) -> tuple[str, str] | None:
-    """The address in the request and the user's current one, if they differ and the key can read both."""
-    with suppress(RemoteProblem):
-        found = await client.notifications.read(notification_id)
-        original = found.recipient and found.recipient.address
-        if original and found.fixed_address and not found.deleted_secrets:
-            current = CHANNELS[found.channel].address_of(await client.users.read(found.user_id))
-            if current and current.lower() != original.lower():
-                return original, current
-    return None
 
 
 async def _follow_notification(client: Tidings, notification_id: UUID, seconds: float) -> Notification:

@@ -28,8 +28,8 @@ current_address_option = click.option(
     "--to-current-address/--to-original-address",
     default=None,
     callback=lambda _context, _option, chosen: msgspec.UNSET if chosen is None else chosen,
-    help="Send to the user's current address, or to the one in the request. If they differ, the command asks "
-    "at a terminal. Otherwise it uses the one in the request, with a warning.",
+    help="Send to the user's current address, or to the one in the request. The default is the one in the "
+    "request, with a warning if they differ.",
 )
 
 
