@@ -230,3 +230,14 @@ async def test_dry_runs_need_a_service_token(email_service: EmailService) -> Non
     """A channel's service refuses requests without a token."""
     async with httpx.AsyncClient(base_url=email_service.url, timeout=TIMEOUT) as stranger:
         assert (await stranger.post("/rehearsals", json={})).status_code == 401
+
+
+@pytest.mark.parametrize("scopes", [[], ["notifications:read"], ["users:read"]])
+async def test_subject_needs_a_scope_to_read(
+    caller: httpx.AsyncClient, body: dict[str, Any], scopes: list[str]
+) -> None:
+    """A caller who can only send does not see the subject, which can contain the user's details."""
+    token = await caller.post("/v1/tokens", json={"scopes": ["notifications:write", *scopes]})
+    dry_run = await dry(caller, body, Authorization=f"Bearer {token.json()['access_token']}")
+    (step,) = [one for one in dry_run["channels"][0]["steps"] if one["step"] == "subject"]
+    assert (step["verdict"], bool(step.get("detail"))) == ("passed", bool(scopes))

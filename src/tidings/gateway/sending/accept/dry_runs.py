@@ -13,6 +13,7 @@ from tidings.contracts.codes import Channel, Reason, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Would
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import MAX_IN_LIST, NewNotification
+from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Contact
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
@@ -115,7 +116,7 @@ class DryRunner:
         try:
             key = idempotency_key_of(request, idempotency_key)
             with self.resolver.new_quota() as quota:
-                return await self._simulate_accept(
+                outcome = await self._simulate_accept(
                     request,
                     key,
                     caller,
@@ -127,6 +128,8 @@ class DryRunner:
                 )
         except (Unprocessable, ContentTooLarge, Forbidden) as error:
             return rejected_dry_run(steps, error)
+        may_read = caller.may(Scope.NOTIFICATIONS_READ) or caller.may(Scope.USERS_READ)
+        return outcome if may_read else _without_subjects(outcome)
 
     async def _simulate_accept(
         self,
@@ -405,6 +408,16 @@ def _with_warnings_and_recipients(outcome: DryRun, resolved: ResolvedRequest) ->
         left_out=list(resolved.left_out[:MAX_IN_LIST]),
         left_out_count=len(resolved.left_out),
     )
+
+
+def _without_subjects(outcome: DryRun) -> DryRun:
+    """The result without the rendered subjects, which can contain a user's details."""
+
+    def hide(step: ExplainedStep) -> ExplainedStep:
+        return msgspec.structs.replace(step, detail=None) if step.step == Step.SUBJECT else step
+
+    channels = [msgspec.structs.replace(one, steps=list(map(hide, one.steps))) for one in outcome.channels]
+    return msgspec.structs.replace(outcome, channels=channels)
 
 
 def _describe_recipient_counts(event: ResolvedRequest) -> str:
