@@ -241,6 +241,7 @@ class NotificationStore:
             if one.keeps_response:
                 kept[one.owner, one.key] = receipt_with_response(one, stored, holders)
         await self._insert_requests(connection, created)
+        kept |= await _mark_cancelled_duplicates(connection, kept)
         if replacing:
             kept |= await self._replace_and_insert(connection, replacing, earlier)
         if kept:
@@ -355,6 +356,17 @@ async def _read_earlier_receipts(
     whole = [one for one in own if not (one.dedupe_key or one.replacement)]
     fresh = [(one.owner, one.key) for one in (*duplicates, *whole)]
     return found | {key: replace(found[key], fresh=True) for key in fresh}
+
+
+async def _mark_cancelled_duplicates(
+    connection: Connection, receipts: Mapping[tuple[str, str], AcceptReceipt]
+) -> dict[tuple[str, str], AcceptReceipt]:
+    """The receipts that name an earlier notification that has been cancelled, with `cancelled` set."""
+    earlier = [one.notification_id for one in receipts.values() if one.deduplicated]
+    cancelled = {row["id"] for row in await connection.fetch(_CANCELLED, earlier)} if earlier else set()
+    return {
+        key: replace(one, cancelled=True) for key, one in receipts.items() if one.notification_id in cancelled
+    }
 
 
 def _receipts_by_key(rows: Sequence[asyncpg.Record]) -> dict[tuple[str, str], AcceptReceipt]:
@@ -475,6 +487,7 @@ from unnest($1::text[], $2::text[], $3::bytea[], $4::uuid[], $5::timestamptz[], 
 returning notification_id
 """
 _READ_KEYS = "select *, is_cancelled(notification_id) as cancelled from receipts_of($1, $2)"
+_CANCELLED = "select id from unnest($1::uuid[]) as id where is_cancelled(id)"
 _FREE_KEYS = """
 update idempotency_keys k set expires_at = '-infinity'
 from unnest($1::text[], $2::text[]) as used (owner, key)

@@ -675,3 +675,21 @@ async def test_repeat_of_cancelled_notification_warns(caller):
         ("repeats_cancelled", "$.request_id"),
         ("repeats_cancelled", "$.notifications[1].request_id"),
     ]
+
+
+@pytest.mark.parametrize("is_event", [False, True])
+async def test_duplicate_of_cancelled_notification_warns(caller, is_event):
+    """A new request with a used `dedupe_key` gets the warning too, and so does its retry."""
+    body = caller.new_body(send_at=in_a_while(), dedupe_key=uuid4().hex)
+    if is_event:
+        body["to"] = [body.pop("user_id")]
+    first, waiting, late, in_batch = (body | {"request_id": uuid4().hex} for _ in range(4))
+    sent = (await caller.http.post(PATH, json=first)).json()
+    assert "tidings-warning" not in (await caller.http.post(PATH, json=waiting)).headers
+    await caller.cancel(sent["id"])
+    responses = [await caller.http.post(PATH, json=late) for _ in range(2)]
+    responses.append(await caller.http.post(f"{PATH}/batch", json={"notifications": [in_batch]}))
+    warnings = [one for response in responses for one in json.loads(response.headers["tidings-warning"])]
+    assert [(one["code"], one["field"]) for one in warnings] == [
+        ("repeats_cancelled", f"{path}.dedupe_key") for path in ("$", "$", "$.notifications[0]")
+    ]

@@ -58,22 +58,25 @@ RANKS: Mapping[str, int] = {Priority.CRITICAL: URGENT, Priority.NORMAL: 0, Prior
 class Acceptance(NamedTuple):
     """The response to a request. `replayed`: it is that of an earlier request with the same key.
 
-    `cancelled`: the notification that it names has been cancelled.
+    `cancelled`: the notification that it names has been cancelled. `is_duplicate`: an earlier request has the
+    same `dedupe_key`.
     """
 
     response: Accepted
     replayed: bool
     cancelled: bool
+    is_duplicate: bool
 
     def header_warnings(self, path: str = "$") -> list[RequestWarning]:
         """The warnings that the response cannot contain, because a repeated one never changes."""
-        if not (self.replayed and self.cancelled):
+        if not (self.cancelled and (self.replayed or self.is_duplicate)):
             return []
+        key = "dedupe_key" if self.is_duplicate else "request_id"
         message = (
             f"This request repeats an earlier one, whose notification {self.response.id} has been cancelled. "
-            "Nothing new is sent. To send it again, use a new `request_id`"
+            f"Nothing new is sent. To send it again, use a new `{key}`"
         )
-        return [RequestWarning(code="repeats_cancelled", field=f"{path}.request_id", message=message)]
+        return [RequestWarning(code="repeats_cancelled", field=f"{path}.{key}", message=message)]
 
 
 Outcome = Acceptance | Exception
@@ -458,7 +461,12 @@ class RequestAcceptor:
                 else await self._resolver.warnings_for_repeat(one.request)
             )
             response = _build_response(one.request, one.receipt, warnings)
-        return Acceptance(response, replayed=not one.receipt.fresh, cancelled=one.receipt.cancelled)
+        return Acceptance(
+            response,
+            replayed=not one.receipt.fresh,
+            cancelled=one.receipt.cancelled,
+            is_duplicate=response.deduplicated and one.request.dedupe_key is not None,
+        )
 
     def dispatch_rows(self, rows: Sequence[NewRow]) -> None:
         """Pass committed notifications to the dispatcher. Scheduled ones are published when they are due."""

@@ -137,7 +137,8 @@ routes.add_dry_run(
 def accepted_headers(accepted: Acceptance) -> dict[str, str]:
     """The headers of the response to an accepted request."""
     headers = {"location": f"{PATH}/{accepted.response.id}"}
-    if accepted.replayed:
+    if accepted.cancelled:
         headers |= warning_headers(accepted.header_warnings())
+    if accepted.replayed:
         headers["idempotent-replayed"] = "true"
     return headers
