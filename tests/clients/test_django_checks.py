@@ -1,14 +1,14 @@
-"""Django names a missing `confidential`, in a system check and in the log."""
+"""Django names a missing `confidential`, in the log and in a system check that a site can register."""
 
 import subprocess
 import sys
 
 import pytest
-from django.core import checks
 from django.test import override_settings
 
 from clients.django_site import set_up_site
 from support.timeouts import TIMEOUT
+from tidings_client.django.checks import check_confidential
 
 OURS = "tidings_client.django.EmailBackend"
 SMTP = "django.core.mail.backends.smtp.EmailBackend"
@@ -62,7 +62,7 @@ def test_system_check(changed, warns):
     """The check warns if Tidings is the default mailer, until `confidential` is true or false."""
     set_up_site()
     with override_settings(**changed):
-        found = [one for one in checks.run_checks(tags=["security"]) if one.id == "tidings.W001"]
+        found = [one for one in check_confidential() if one.id == "tidings.W001"]
     assert ['"confidential": True' in one.hint for one in found] == [True] * warns
 
 

@@ -1,7 +1,7 @@
 """Warns if a site has password resets, and its settings do not say whether emails are `confidential`.
 
-Django only runs the system check if something has imported this package by then. A backend that is only
-named in the settings is imported with the first email, so the backends log the warning too.
+The backends log the warning. The system check is not registered, because it would fail
+`manage.py check --fail-level WARNING` on sites that passed it before an update of this package.
 """
 
 import logging
@@ -24,9 +24,8 @@ _REMEDY: Final = (
 _log = logging.getLogger("tidings_client")
 
 
-@checks.register(checks.Tags.security)
 def check_confidential(**_: object) -> list[checks.CheckMessage]:
-    """The system check. It ignores other mailers, because password resets use the default one."""
+    """A system check that a site can register. It reads only the default mailer, which sends resets."""
     mailers: dict[str, Any] = getattr(settings, "MAILERS", None) or {}
     only_mailer: dict[str, Any] = {"BACKEND": getattr(settings, "EMAIL_BACKEND", "")}
     mailer = mailers.get("default", {}) if mailers else only_mailer
