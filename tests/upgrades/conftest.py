@@ -20,6 +20,7 @@ from support.serving import service_process
 from support.timeouts import TIMEOUT
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
+from upgrades.installation import open_installation
 
 RELEASE = "1aa48a8"
 SECOND_FORMAT = "e590bf7"
@@ -129,6 +130,15 @@ async def simulator(tmp_path):
     """The simulator, which is not upgraded."""
     async with running(settings_in(tmp_path)) as simulator:
         yield simulator
+
+
+@pytest.fixture
+async def installation(postgres_admin_url, valkey, simulator):
+    """Services on an empty database, which are not running yet."""
+    database = await create_database(postgres_admin_url)
+    broker_url = await provision(database, "broker")
+    async with open_installation(database, broker_url, valkey, simulator, is_new=True) as installation:
+        yield installation
 
 
 @pytest.fixture

@@ -13,11 +13,11 @@ import httpx
 import pytest
 
 from support.polling import eventually
-from support.servers import PATIENCE, create_database, provision
+from support.servers import PATIENCE
 from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
 from upgrades.conftest import FIFTH_FORMAT, FOURTH_FORMAT, PACKAGE, SIXTH_FORMAT, extract_release
-from upgrades.installation import API_KEY, open_installation
+from upgrades.installation import API_KEY
 from upgrades.third_format import call
 
 HELLO = {
@@ -97,15 +97,6 @@ CORRECTED = {
 """The wrong results of each release, as they are now. The changelog must name each correction."""
 
 pytestmark = pytest.mark.parametrize("release", RELEASED)
-
-
-@pytest.fixture
-async def installation(postgres_admin_url, valkey, simulator):
-    """Services on an empty database, which are not running yet."""
-    database = await create_database(postgres_admin_url)
-    broker_url = await provision(database, "broker")
-    async with open_installation(database, broker_url, valkey, simulator, is_new=True) as installation:
-        yield installation
 
 
 @pytest.fixture
