@@ -220,8 +220,8 @@ export class Tidings {
    * Once the owner has confirmed an address, give it with `confirmed: true`. The account then gets the history, the
    * lists and the opt-outs of the guest at that address.
    *
-   * The account's messages go to a new address immediately. So to change an address, `send` your link with only the new
-   * address as `to`, and call this once it is confirmed.
+   * The account's messages go to a new address immediately. So to change an address, `send` your link to
+   * `{ external_id, email, confirmed: false }`, and call this once the new address is confirmed.
    */
   async identify(externalId: UserName, changes: UserChanges = {}): Promise<Result<"POST /v1/users/identify">> {
     const user = await this.#ask("POST /v1/users/identify", { body: asIdentification(externalId, changes) });
@@ -237,7 +237,7 @@ export class Tidings {
   /**
    * Add a person to a list, by address or id, and turn its category on, even after an opt-out.
    * This counts as the person's own choice. Any remaining `obstacle` is returned and logged.
-   * Create the list first, with a `name` and a `category`: `call("PUT /v1/audiences/{audience_id}", …)`.
+   * Create the list first, with a `name` and its id as the `category`: `call("PUT /v1/audiences/{audience_id}", …)`.
    */
   async subscribe(audience: string, to: To | UserName, options: SubscriptionOptions = {}): Promise<Subscription> {
     const parts = { path: { audience_id: audience }, body: asSubscription(to, options) };
@@ -277,7 +277,7 @@ export class Tidings {
 
   /**
    * Erase the account with your own id, and the guests at the person's `addresses`. Either is enough.
-   * To say goodbye first, give the result of `send` as `after`.
+   * If the person deletes the account, set `unsubscribe`. To say goodbye first, give the result of `send` as `after`.
    */
   async erase(person: Erasure): Promise<Result<"POST /v1/users/erase">> {
     return await this.#ask("POST /v1/users/erase", { body: asErasure(person) }, ONCE);

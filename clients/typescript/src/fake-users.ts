@@ -1,4 +1,4 @@
-// The users of the test double. It stores accounts, but no guests, lists or opt-outs.
+// The users of the test double. It stores accounts, but no guests, members or opt-outs.
 import { Refused } from "./errors.js";
 import { type Json, kindOf } from "./values.js";
 
@@ -9,6 +9,7 @@ export class FakeUsers {
   readonly #users = new Map<string, User>();
   /** The external ids of merged users, each with the user's former `id`. */
   readonly #mergedIds = new Map<unknown, string>();
+  readonly #listCategories = new Map<string, unknown>();
 
   findOwn(externalId: unknown): User | undefined {
     const mergedId = this.#mergedIds.get(externalId);
@@ -36,12 +37,17 @@ export class FakeUsers {
     return this.#change({ confirmed: {}, ...user }, changes, external_id);
   }
 
+  putAudience(id: string, audience: Json): Json {
+    this.#listCategories.set(id, audience.category);
+    return { id, filter: null, ...audience };
+  }
+
   subscribe(audience: string, { to, category, channel }: Json, subscribed: boolean): Json {
     const name = `${Object(to).external_id ?? Object(to).email ?? Object(to).phone ?? to}`;
     return {
       user_id: this.find(name)?.id ?? crypto.randomUUID(),
       audience,
-      category: category ?? "marketing",
+      category: category ?? this.#listCategories.get(audience) ?? "marketing",
       channel: channel ?? (name.startsWith("+") ? "sms" : "email"),
       subscribed,
       obstacle: null,

@@ -139,6 +139,7 @@ class FakeTidings {
     if (is("POST /v1/broadcasts/{broadcast_id}/resume")) return this.#find(name, "broadcast", "running");
     if (is("DELETE /v1/broadcasts/{broadcast_id}")) return this.#find(name, "broadcast", "stopped");
     if (is("POST /v1/users/identify")) return this.#users.identify(body);
+    if (is("PUT /v1/audiences/{audience_id}")) return this.#users.putAudience(name, body);
     if (is("POST /v1/audiences/{audience_id}/subscribe")) return this.#users.subscribe(name, body, true);
     if (is("POST /v1/audiences/{audience_id}/unsubscribe")) return this.#users.subscribe(name, body, false);
     if (is("POST /v1/users/{user_id}/merge")) return this.#users.merge(name, `${body.from}`);

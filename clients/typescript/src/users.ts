@@ -11,8 +11,10 @@ export type SubscriptionOptions = Omit<Body<"POST /v1/audiences/{audience_id}/su
 /** The person to erase: an account, the guests at some addresses, or both. */
 export interface Erasure extends Abortable {
   external_id?: Id;
-  /** Entries without a value are left out. */
+  /** Only addresses that the person has confirmed. Entries without a value are left out. */
   addresses?: string | Iterable<string | null | undefined> | null | undefined;
+  /** Also stop optional messages to the guests who remain at the account's unconfirmed addresses. Needs a live key. */
+  unsubscribe?: boolean | undefined;
   /** The result of `send`, or its `id`. Tidings waits for that notification for up to an hour. */
   after?: string | { id: string } | null | undefined;
 }
@@ -41,5 +43,11 @@ export function asErasure(erasure: Erasure): Json {
   if (erasure.external_id === undefined && !addresses.length) {
     throw invalid("Name the person by `external_id`, by `addresses`, or by both");
   }
-  return { ...erasure, external_id: erasure.external_id, addresses, after: Object(erasure.after).id ?? erasure.after };
+  return {
+    ...erasure,
+    external_id: erasure.external_id,
+    addresses,
+    unsubscribe: erasure.unsubscribe || undefined,
+    after: Object(erasure.after).id ?? erasure.after,
+  };
 }

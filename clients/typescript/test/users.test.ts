@@ -12,14 +12,14 @@ test("operations on users take numbers, empty fields, one address and the result
   await client.subscribe("news", 7n, { category: "offers" });
   await client.unsubscribe("news", ADA);
   await client.merge(7, { from: { external_id: 8 }, dry_run: true });
-  await client.erase({ external_id: 7, addresses: ADA, after: { id: ID } });
-  await client.erase({ addresses: new Set([ADA, "", null]) });
+  await client.erase({ external_id: 7, addresses: ADA, unsubscribe: true, after: { id: ID } });
+  await client.erase({ addresses: new Set([ADA, "", null]), unsubscribe: false });
   assert.deepEqual(asked.map(({ line, body }) => [line, body]), [
     ["POST /v1/users/identify", { external_id: "0", phone: null, email: ADA, confirmed: true }],
     ["POST /v1/audiences/news/subscribe", { to: { external_id: "7" }, category: "offers" }],
     ["POST /v1/audiences/news/unsubscribe", { to: ADA }],
     ["POST /v1/users/7/merge/dry-run", { from: "8" }],
-    ["POST /v1/users/erase", { external_id: "7", addresses: [ADA], after: ID }],
+    ["POST /v1/users/erase", { external_id: "7", addresses: [ADA], unsubscribe: true, after: ID }],
     ["POST /v1/users/erase", { addresses: [ADA] }],
   ]);
 });
@@ -91,10 +91,14 @@ test("the double patches, merges, exports and erases accounts", async () => {
     assert.equal((await tidings.exportUser(2)).user.email, ADA);
     assert.equal((await tidings.subscribe("news", 2)).user_id, ada.id);
     assert.equal((await tidings.unsubscribe("news", ADA)).subscribed, false);
+    const weekly = { path: { audience_id: "weekly" }, body: { name: "Weekly news", category: "weekly" } };
+    await tidings.call("PUT /v1/audiences/{audience_id}", weekly);
+    assert.equal((await tidings.subscribe("weekly", 1)).category, "weekly");
     await assert.rejects(tidings.merge(1, { from: ada.id }), { code: "same_user" });
     await assert.rejects(tidings.erase({ external_id: 2 }), { code: "merged_user" });
     await assert.rejects(tidings.eraseUser(twin.id), { code: "merged_user" });
-    assert.deepEqual(await tidings.erase({ external_id: 1 }), { erased: [ada.id, twin.id] });
+    await assert.rejects(tidings.erase({ external_id: 1, unsubscribe: "yes" as never }), { code: "invalid_request" });
+    assert.deepEqual(await tidings.erase({ external_id: 1, unsubscribe: true }), { erased: [ada.id, twin.id] });
     assert.equal(await tidings.findUser(2), undefined);
   } finally {
     fake.restore();

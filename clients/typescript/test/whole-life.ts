@@ -21,7 +21,7 @@ async function deliverEmail(to: Recipients, subject: string) {
 }
 
 async function sendNewsletter(subject: string): Promise<void> {
-  const options = { category: "marketing", request_id: crypto.randomUUID(), skip_one_off: true };
+  const options = { request_id: crypto.randomUUID(), skip_one_off: true };
   const { id } = await tidings.sendBroadcast(audience, { subject, text: "News" }, options);
   const signal = AbortSignal.timeout(seconds * 1000);
   while ((await tidings.readBroadcast(id)).status !== "finished") await sleep(50, undefined, { signal });
@@ -41,7 +41,7 @@ await deliverEmail({ external_id: customer }, "Confirm your address");
 await tidings.identify(customer, { email: first, confirmed: true });
 await sendNewsletter("News for an account");
 
-await deliverEmail(second, "Confirm your address");
+await deliverEmail({ external_id: customer, email: second, confirmed: false }, "Confirm your address");
 await tidings.identify(customer, { email: second, confirmed: true });
 await deliverEmail(first, "Your address has changed");
 await sendNewsletter("News at the new address");
@@ -59,5 +59,5 @@ const delay = JSON.stringify({ provider: "smtp", smtp_code: 451, times: 1, match
 const headers = { "content-type": "application/json" };
 assert.ok((await fetch(`${simulator}/api/faults/goodbye`, { method: "PUT", headers, body: delay })).ok);
 const goodbye = await sendEmail({ external_id: customer }, "Goodbye");
-const { erased } = await tidings.erase({ external_id: customer, addresses: second, after: goodbye });
+const { erased } = await tidings.erase({ external_id: customer, addresses: second, unsubscribe: true, after: goodbye });
 assert.ok(erased.includes(user.id));
