@@ -16,23 +16,40 @@ export function SignUp() {
   );
 }
 
-export function Account({ email, confirmed }: { email: string; confirmed: boolean }) {
+interface AccountProps {
+  email: string;
+  confirmed: boolean;
+  newsletters: Record<string, string>;
+}
+
+export function Account({ email, confirmed, newsletters }: AccountProps) {
   const [notice, action, pending] = useActionState(changeAccount, "");
   return (
-    <form action={action} style={COLUMN}>
+    <div style={COLUMN}>
       {confirmed ? (
         <>
-          <button name="button" value="subscribe" disabled={pending}>Subscribe</button>
-          <button name="button" value="unsubscribe" disabled={pending}>Unsubscribe</button>
+          {Object.entries(newsletters).map(([id, name]) => (
+            <form key={id} action={action}>
+              <input type="hidden" name="newsletter" value={id} />
+              <button name="button" value="subscribe" disabled={pending}>Subscribe to {name}</button>{" "}
+              <button name="button" value="unsubscribe" disabled={pending}>Unsubscribe from {name}</button>
+            </form>
+          ))}
+          <form action={action}>
+            <label>Email <input name="email" type="email" defaultValue={email} required /></label>{" "}
+            <button name="button" value="change-address" disabled={pending}>Change address</button>
+          </form>
         </>
       ) : (
-        <>
+        <form action={action}>
           <p>Please confirm {email} with the link in our email.</p>
           <button name="button" value="send-link" disabled={pending}>Send a new link</button>
-        </>
+        </form>
       )}
-      <button name="button" value="delete" disabled={pending}>Delete account</button>
+      <form action={action}>
+        <button name="button" value="delete" disabled={pending}>Delete account</button>
+      </form>
       <output>{notice}</output>
-    </form>
+    </div>
   );
 }

@@ -1,30 +1,31 @@
 // The calls to Tidings in a customer's life. Each function is safe to call again after an outage.
 import { randomUUID } from "node:crypto";
 import { render } from "react-email";
-import { Refused, tidings } from "tidings-client";
+import { tidings } from "tidings-client";
 import Welcome from "../emails/welcome";
 import type { Customer } from "./session";
 
 export const SHOP_URL = process.env.SHOP_URL ?? "http://localhost:3000";
 const LINK_HOURS = 24;
-const NEWSLETTER = "newsletter";
+/** The names of the lists, by their ids. */
+export const NEWSLETTERS: Record<string, string> = { weekly: "Weekly news", offers: "Offers" };
 
-/** Stores the customer in Tidings, and sends a new link to confirm the address. */
-export async function askToConfirm(customer: Customer) {
-  const { id, name, email } = customer;
-  await tidings.identify(id, { name, email });
-  customer.link = { token: randomUUID(), expires: Date.now() + LINK_HOURS * 3_600_000 };
+/** Stores the customer, and sends a link to confirm `email`. A confirmed address stays until the link is opened. */
+export async function askToConfirm(customer: Customer, email: string) {
+  const { id, name } = customer;
+  customer.link = { email, token: randomUUID(), expires: Date.now() + LINK_HOURS * 3_600_000 };
   const variables = { name, link: `${SHOP_URL}/confirm?token=${customer.link.token}`, valid_hours: LINK_HOURS };
   // Each call is meant to send a new link, so it has no `request_id`.
-  await tidings.send({ external_id: id }, "email-verification", variables, {
+  await tidings.send({ external_id: id, name, email, confirmed: false }, "email-verification", variables, {
     priority: "critical",
     metadata: { customer: id },
   });
 }
 
-/** Confirms the address, and welcomes the customer by email and at the bell. */
-export async function confirm({ id, name, email }: Customer) {
+/** Confirms an address, and welcomes a new customer by email and at the bell. */
+export async function confirm({ id, name, confirmed }: Customer, email: string) {
   await tidings.identify(id, { email, confirmed: true });
+  if (confirmed) return;
   const subject = `Welcome, ${name}`;
   await tidings.send({ external_id: id }, {
     request_id: `welcome-${id}`,
@@ -36,34 +37,24 @@ export async function confirm({ id, name, email }: Customer) {
   });
 }
 
-/** Subscribes to the newsletter. Returns whether it can reach the customer. */
-export async function subscribe({ id }: Customer): Promise<boolean> {
-  const { obstacle } = await tidings.subscribe(NEWSLETTER, { external_id: id });
+/** Subscribes to a newsletter. Returns whether it can reach the customer. */
+export async function subscribe({ id }: Customer, newsletter: string): Promise<boolean> {
+  const { obstacle } = await tidings.subscribe(newsletter, { external_id: id });
   return !obstacle;
 }
 
-/** Leaves the newsletter, as the link in each of its emails does. */
-export async function unsubscribe({ id }: Customer) {
-  await tidings.unsubscribe(NEWSLETTER, { external_id: id });
+/** Leaves a newsletter, as the link in each of its emails does. */
+export async function unsubscribe({ id }: Customer, newsletter: string) {
+  await tidings.unsubscribe(newsletter, { external_id: id });
 }
 
 /** Says goodbye, and erases the customer once that email is sent. */
 export async function erase({ id, email, confirmed }: Customer) {
-  // `erase` does not remove a subscriber at an unconfirmed address.
-  await tidings.unsubscribe(NEWSLETTER, { external_id: id }).catch((error) => {
-    // After an outage, Tidings may not have the account.
-    if (!(error instanceof Refused && error.code === "unknown_user")) throw error;
-  });
-  if (!confirmed) {
-    // The address may be a stranger's, so its own history stays.
-    await tidings.erase({ external_id: id });
-    return;
-  }
-  const goodbye = await tidings.send({ external_id: id }, {
+  const goodbye = await tidings.send({ external_id: id, email, confirmed }, {
     request_id: `goodbye-${id}`,
     category: "transactional",
     subject: "Goodbye",
     text: "We have deleted your account.",
   });
-  await tidings.erase({ external_id: id, addresses: [email], after: goodbye });
+  await tidings.erase({ external_id: id, addresses: confirmed ? [email] : [], unsubscribe: true, after: goodbye });
 }

@@ -1,18 +1,9 @@
 import { Account, SignUp } from "./forms";
+import { NEWSLETTERS } from "./notifications";
 import { currentCustomer } from "./session";
 
-export default async function Shop({ searchParams }: { searchParams: Promise<{ deleted?: string }> }) {
+export default async function Shop() {
   const customer = await currentCustomer();
-  if (customer) return <Account email={customer.email} confirmed={customer.confirmed} />;
-  return (
-    <>
-      {(await searchParams).deleted === "unconfirmed" && (
-        <p role="status">
-          We have deleted your account. You never confirmed your address, so we may still have emails that we
-          sent to it. Ask us to delete them.
-        </p>
-      )}
-      <SignUp />
-    </>
-  );
+  if (!customer) return <SignUp />;
+  return <Account email={customer.email} confirmed={customer.confirmed} newsletters={NEWSLETTERS} />;
 }

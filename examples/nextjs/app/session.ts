@@ -7,8 +7,8 @@ export interface Customer {
   name: string;
   email: string;
   confirmed: boolean;
-  /** The latest link to confirm the address. */
-  link?: { token: string; expires: number };
+  /** The latest link to confirm an address, which may be a new one. */
+  link?: { email: string; token: string; expires: number };
 }
 
 // Next.js can load a module once for each route, so they share the customers through a global.

@@ -13,14 +13,13 @@ export async function POST(request: Request) {
   if (event.type === "notification.bounced") {
     const customer = customers.get(event.data.metadata.customer ?? "");
     if (customer) {
+      const address = event.data.recipient?.address ?? "you";
       await tidings.send({ external_id: customer.id }, {
         // A callback can arrive twice. With the same request id, the message is only sent once.
         request_id: event.id,
         channel: "inbox",
         category: "transactional",
-        content: {
-          inbox: { title: "Please check your email address", body: `Our email to ${customer.email} was returned.` },
-        },
+        content: { inbox: { title: "Please check your email address", body: `Our email to ${address} was returned.` } },
       });
     }
   }

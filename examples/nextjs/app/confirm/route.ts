@@ -9,12 +9,14 @@ export async function GET(request: Request) {
   if (!customer?.link || customer.link.token !== token || customer.link.expires < Date.now()) {
     return new Response("Open your latest link, in the browser in which you signed up.", { status: 403 });
   }
+  const { email } = customer.link;
   try {
-    if (!customer.confirmed) await confirm(customer);
+    await confirm(customer, email);
   } catch (error) {
     if (error instanceof Unavailable) return new Response("Please try again in a minute.", { status: 503 });
     throw error;
   }
+  customer.email = email;
   customer.confirmed = true;
   return Response.redirect(SHOP_URL, 303);
 }
