@@ -96,12 +96,6 @@ async def email_to(stack: Stack, address: str, subject: str) -> str:
     return found[0]
 
 
-async def put_newsletter(stack: Stack) -> None:
-    """Create the list to which the customers of the shops subscribe."""
-    newsletter = {"name": "Newsletter", "category": "marketing"}
-    (await stack.http.put(f"{stack.gateway}/v1/audiences/newsletter", json=newsletter)).raise_for_status()
-
-
 async def lists_of(stack: Stack, user_id: str) -> list[str]:
     return (await stack.http.get(f"{stack.gateway}/v1/users/{user_id}/export")).json()["audiences"]
 
