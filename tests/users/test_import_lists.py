@@ -28,6 +28,7 @@ async def test_list_gets_the_category(users: httpx.AsyncClient) -> None:
     assert f"The list {name} has the category general" in result["effects"][-1]
     other = await imported(users, file, audience=name, category="marketing")
     assert "keeps its category general" in other["warnings"]
+    assert "has the category general" in (await send(users, file, audience=name, category=name)).text
     assert await read() == ("Trips", "general")
     await users.delete(f"/audiences/{name}")
 

@@ -1,17 +1,45 @@
 """A list gets its own category in one call, and users who have left it stay unsubscribed."""
 
+import asyncio
+import signal
 from uuid import uuid4
 
+import httpx
+import msgspec
 import pytest
 
+from support.connections import http_client
+from support.locks import until_waiting
+from support.ports import free_port
 from support.servers import SERVICE_SECRET
+from support.serving import service_process
+from support.timeouts import TIMEOUT
 from tidings.kit.security.auth import ServiceTokens
+from tidings.users.opt_outs.rules import padded_keys
 from users.obstacles import choose, identify, obstacles_of
 from users.test_opt_outs import new_address
 from users.test_subscriptions import change, lists_of, warning_codes
 
 OFF = "category_switched_off"
 NO_MARKETING = {"marketing": {"email": False}}
+ADD_MEMBERS = """
+    with added as (
+        insert into users (id, email, created_at, updated_at, preferences)
+        select gen_random_uuid(), $1 || '-' || place || '@example.com', now(), now(),
+            case when place % 10 in (0, 1) then '{"categories": {"marketing": {"email": false}}}'
+                else '{"categories": {"marketing": {"email": true}}}' end::jsonb
+        from generate_series(1, $2::int) as place
+        returning id, email, right(split_part(email, '@', 1), 1) as digit
+    ), members as (
+        insert into audience_members select number, added.id from audiences, added where audiences.id = $1
+    )
+    insert into opt_outs (subject, channel, category, said_at, said_by)
+    select uuid_send(id), 'email', 'marketing', now() - interval '1 day', null from added where digit = '0'
+    union all
+    select address_digest(email, $3), 'email', 'marketing', now() - interval '1 day', id from added
+    where digit in ('0', '2')
+"""
+"""A tenth of the members have left by a link, a tenth through the caller, and a tenth at their address."""
 
 
 @pytest.fixture
@@ -155,3 +183,53 @@ async def test_limited_key_creates_no_category_of_another_sender(users, news):
     assert (await put(users, news, news, headers_of(senders=["blog"]))).json()["code"] == "sender_not_allowed"
     await put(users, news, news, headers_of(senders=["shop"]))
     assert (await users.get(f"/categories/{news}")).json()["sender"] == "shop"
+
+
+async def count_opted_out(users, audience, category):
+    """The members who refuse a category, as a broadcast's dry run counts them."""
+    query = {"category": category, "channel": "email"}
+    count = 0
+    while True:
+        part = (await users.post(f"/audience-reach/{audience}", json=query)).raise_for_status().json()
+        count += part["opted_out"]
+        if not part.get("next"):
+            return count
+        query |= {"after": part["next"], "up_to": part["up_to"]}
+
+
+async def test_member_who_leaves_during_the_change(users, add_user, connection, news):
+    """An opt-out that is stored while the others are copied is copied too."""
+    ada, bob = await add_user(), await add_user()
+    await choose(users, ada, categories=NO_MARKETING)
+    await add_members(users, news, ada, bob)
+    async with connection.transaction():
+        await connection.execute("insert into opt_outs values (uuid_send($1), 'email', $2)", ada, news)
+        changing = asyncio.create_task(put(users, news, news))
+        await until_waiting(connection, "insert into opt_outs")
+        await choose(users, bob, categories=NO_MARKETING)
+    (await changing).raise_for_status()
+    assert await find_stopped(users, news, ada, bob) == [ada, bob]
+
+
+@pytest.mark.parametrize("members", [100, pytest.param(250_000, marks=pytest.mark.long)])
+async def test_killed_service_loses_no_opt_out(
+    *, users, users_settings, service_token, connection, news, members
+):
+    """A change that is killed after it has copied the opt-outs leaves nothing, and can be sent again."""
+    await connection.execute(ADD_MEMBERS, news, members, padded_keys(SERVICE_SECRET))
+    settings = msgspec.structs.replace(users_settings, port=free_port())
+    headers = {"Authorization": f"Bearer {service_token('users')}"}
+    async with http_client(f"http://127.0.0.1:{settings.port}") as http:
+        http.timeout = TIMEOUT
+        async with service_process("users", settings) as process, connection.transaction():
+            await connection.execute("lock table left_lists")
+            changing = asyncio.create_task(put(http, news, news, headers))
+            await until_waiting(connection, "delete from left_lists")
+            await process.end(signal.SIGKILL)
+            with pytest.raises(httpx.TransportError):
+                await changing
+        assert (await users.get(f"/audiences/{news}")).json()["category"] == "marketing"
+        assert (await users.get(f"/categories/{news}")).status_code == 404
+        async with service_process("users", settings):
+            (await put(http, news, news, headers)).raise_for_status()
+    assert await count_opted_out(users, news, news) == members * 3 // 10

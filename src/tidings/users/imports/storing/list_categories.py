@@ -6,6 +6,7 @@ from uuid import UUID
 
 from tidings.contracts.audiences import Audience, NewAudience
 from tidings.contracts.users import Category, ImportFault
+from tidings.kit.errors import invalid_field
 from tidings.kit.security.auth import Principal
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.imports.batches import Report, Store, Stored
@@ -15,12 +16,20 @@ from tidings.users.imports.reading.rows import Row
 async def add_own_category(
     audiences: AudienceStore, audience_id: str, known: Mapping[str, Category]
 ) -> Mapping[str, Category]:
-    """The `known` categories, with the one that an import creates if it names its list as the category."""
+    """The `known` categories, with the one that an import creates if it names its list as the category.
+
+    Raises:
+        Unprocessable: the list has another category.
+    """
     if audience_id in known:
         return known
     stored = await _read_or_plan(audiences, audience_id)
     if stored.category and stored.category != audience_id:
-        return known
+        message = (
+            f"The list {audience_id} has the category {stored.category}, and an import does not change that. "
+            "Use this category, or first give the list its own"
+        )
+        raise invalid_field("$.category", message, code="unreadable_import")
     return {**known, audience_id: Category(id=audience_id, name=stored.name)}
 
 
