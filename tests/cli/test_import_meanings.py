@@ -67,7 +67,9 @@ async def test_new_list_without_a_category(stack: Stack, tmp_path: Path) -> None
         return " ".join(shown.split())
 
     assert "has no category" not in await run("--category", "marketing", "--dry-run")
+    assert f"has the category {name}" in await run("--category", name, "--dry-run")
     assert f"The new list {name} has no category" in await run("--dry-run")
     assert f"The new list {name} has no category" in await run()
     assert "has no category" not in await run()
-    assert "has the category marketing" in await run("--category", "marketing")
+    assert f"has the category {name}" in await run("--category", name)
+    (await stack.http.delete(f"{stack.gateway}/v1/categories/{name}")).raise_for_status()

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.journey
 
 EXPORTS = Path(__file__).with_name("exports")
 GETS = {
-    "stays": {"marketing", "general", "security"},
+    "stays": {"newsletter", "marketing", "general", "security"},
     "left-list": {"general", "security"},
     "never-agreed": {"general", "security"},
     "left-all": {"security"},
@@ -29,6 +29,8 @@ GETS = {
     "blocked": set(),
 }
 """The categories that reach each person after the move."""
+LEFT_ONLY_THE_LIST = {"SendGrid": ["left-list"], "listmonk": ["left-list", "never-agreed"]}
+"""The people who still get other marketing, because these products store consent for each list."""
 PEOPLE = {
     "SendGrid": ["stays", "left-list", "left-all", "complained", "bounced"],
     "Postmark": ["stays", "left-list", "complained", "bounced", "blocked"],
@@ -112,7 +114,13 @@ class Move:
         assert code == exit_code, shown
         return shown
 
+    async def create_list(self) -> None:
+        page = (ROOT / "docs" / "moving-in.md").read_text("utf-8")
+        (first_step,) = (one for one in page.splitlines() if one.startswith("tidings audiences put "))
+        await self.run(*shlex.split(first_step)[1:])
+
     async def import_files(self, *, backwards: bool = False) -> None:
+        await self.create_list()
         for step in self.steps("users import")[:: -1 if backwards else 1]:
             await self.run(*step)
 
@@ -134,7 +142,7 @@ class Move:
     async def categories_that_reach(self, person: str) -> set[str]:
         own = {"template_id": None, "variables": {}, "content": {"email": {"subject": "Hi", "text": "Hi"}}}
         # A delivered security email ends a bounce's entry, so it comes last.
-        tried = ("marketing", "general", "security")
+        tried = ("newsletter", "marketing", "general", "security")
         return {one for one in tried if await self.arrives(person, category=one, **own)}
 
 
@@ -144,12 +152,13 @@ class Move:
     [(as_exported, False), (as_exported, True), (as_saved_on_windows, False), (as_edited, True)],
 )
 async def test_consent_survives_the_move(stack, tmp_path, product, save, backwards):
-    """No one who left gets marketing, and all who only unsubscribed get resets, in any order of the files."""
+    """No one who left gets the newsletter, and all who only unsubscribed get resets, in any order of files."""
     move = Move.prepare(stack, product, tmp_path, save)
     await move.import_files(backwards=backwards)
     people = PEOPLE[product]
     reached = await asyncio.gather(*map(move.categories_that_reach, people))
-    assert dict(zip(people, reached, strict=True)) == {person: GETS[person] for person in people}
+    expected = GETS | {one: GETS[one] | {"marketing"} for one in LEFT_ONLY_THE_LIST.get(product, ())}
+    assert dict(zip(people, reached, strict=True)) == {person: expected[person] for person in people}
 
 
 @pytest.mark.parametrize("product", PEOPLE)
@@ -211,14 +220,12 @@ async def test_one_of_several_lists(stack, tmp_path):
     move = Move.prepare(stack, "listmonk", tmp_path)
     await move.publish_templates()
     move.section = "Several lists"
-    category = await stack.http.put(f"{stack.gateway}/v1/categories/{move.tag}", json={"name": move.tag})
-    category.raise_for_status()
     await move.import_files()
     start = ("broadcasts", "start", "--audience", move.tag, "--template", f"newsletter-{move.tag}", "--yes")
     assert "category" in await move.run(*start, exit_code=1)
     assert not await stack.inbox(move.address("stays"))
 
-    (tmp_path / "converted").rename(tmp_path / "as-marketing")
+    (tmp_path / "converted").rename(tmp_path / "as-newsletter")
     await move.publish_templates()
     await move.run(*start)
     await eventually(lambda: stack.inbox(move.address("stays")))
@@ -260,6 +267,7 @@ async def test_outdated_sendgrid_contact(stack, tmp_path, confirmed):
     account = {"external_id": move.tag, "email": move.address("new"), "confirmed": confirmed}
     (await stack.http.post(f"{stack.gateway}/v1/users/identify", json=account)).raise_for_status()
     (tmp_path / "contacts.csv").write_text(f"EMAIL,EXTERNAL_ID\n{move.address('old')},{move.tag}\n")
+    await move.create_list()
     await move.run(*move.steps("users import")[0])
     found = await stack.http.get(f"{stack.gateway}/v1/users/{move.tag}")
     assert found.json()["email"] == move.address("new")

@@ -124,7 +124,7 @@ async def test_category_of_a_list_is_set_and_removed(page, stack):
     """Each save sends the category that the form shows."""
     name = f"list-{uuid4().hex[:8]}"
     (await stack.http.put(f"{stack.gateway}/v1/audiences/{name}", json={"name": name})).raise_for_status()
-    for category in ("", "marketing", ""):
+    for category in ("", "marketing", "+", ""):
         await page.goto(f"/audiences/{name}")
         await page.get_by_label("Category").select_option(value=[category])
         await page.get_by_role("button", name="Save").click()
@@ -132,4 +132,5 @@ async def test_category_of_a_list_is_set_and_removed(page, stack):
     query = {"service": "users", "subject": name, "action": "audience.replaced"}
     log = (await stack.http.get(f"{stack.gateway}/v1/audit-log", params=query)).json()
     sent = [one["detail"]["category"] for one in reversed(log["entries"])]
-    assert sent == [None, "marketing", None]
+    assert sent == [None, "marketing", name, None]
+    await stack.http.delete(f"{stack.gateway}/v1/categories/{name}")

@@ -297,6 +297,23 @@ async def test_new_list_gets_the_category(page):
     await page.get_by_text("has the category general. Broadcasts to it").wait_for()
 
 
+async def test_new_list_gets_its_own_category(page, stack):
+    """The category has the name of the list, and the file's opt-outs. The check creates neither."""
+    tag = uuid4().hex[:8]
+    category = f"{stack.gateway}/v1/categories/{tag}"
+    await page.goto("/import-people")
+    await choose(page, "readers.csv", f"email,subscribed\n{tag}@example.com,no".encode())
+    await page.get_by_label("Name of the list").fill(tag.upper())
+    await page.get_by_label("Category").select_option("The list's own category")
+    await page.get_by_text(f"has the category {tag}. Broadcasts to it").wait_for()
+    assert (await stack.http.get(category)).status_code == 404
+    await page.get_by_role("button", name="Import 1 user").click()
+    await page.get_by_role("heading", name="Import finished").wait_for()
+    assert (await stack.http.get(category)).json()["name"] == tag.upper()
+    assert await opt_outs_at(stack, f"{tag}@example.com") == [tag]
+    await stack.http.delete(category)
+
+
 async def test_check_knows_the_category_of_the_list(page, stack):
     """The check shows that an account keeps its address, as the import will. A missing list is ignored."""
     tag = uuid4().hex

@@ -56,7 +56,8 @@ async def show(*, audience_id: str, as_json: bool, client: Tidings) -> None:
 @click.option(
     "--category",
     metavar="ID",
-    help="Category that members subscribe to. An empty text clears it. [default: no change]",
+    help="Category that members subscribe to. For a newsletter, use the id of its list, which creates the "
+    "category. An empty text clears it. [default: no change]",
 )
 @with_client(Tidings)
 async def put(

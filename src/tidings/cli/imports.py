@@ -37,7 +37,7 @@ PROGRESS_SECONDS = 1.0
 MAX_SHOWN = 20
 MAX_SHOWN_OF_KIND = 3
 WITHOUT_CATEGORY = (
-    "The new list {} has no category. If it is a newsletter, import the file with --category <id>, so that "
+    "The new list {0} has no category. If it is a newsletter, import the file with --category {0}, so that "
     "its broadcasts skip the people who have left it."
 )
 
@@ -61,8 +61,8 @@ def users() -> None:
     "--category",
     metavar="ID",
     help="The category that the unsubscribes, the complaints or the columns of consent are about. "
-    "A list without a category gets this one. With a category, a line without `confirmed` does not "
-    "replace an account's address.",
+    "A list without a category gets this one. For a newsletter, use the id of its list, which creates the "
+    "category. With a category, a line without `confirmed` does not replace an account's address.",
 )
 @click.option("--audience", metavar="ID", help="Add the users to this list. A missing list is created.")
 @click.option(
@@ -133,7 +133,13 @@ async def import_(
     means = options.get("means")
     adds_users = means in {None, ImportMeaning.SUBSCRIBERS}
     advice = []
-    if audience and adds_users and await _is_missing(client, audience):
+    # The import itself creates a list that has its own category.
+    if (
+        audience
+        and adds_users
+        and audience != options.get("category")
+        and await _is_missing(client, audience)
+    ):
         if not options.get("category"):
             advice.append(WITHOUT_CATEGORY.format(audience))
         if dry_run:

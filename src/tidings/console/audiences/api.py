@@ -18,7 +18,7 @@ from tidings.console.audiences.conditions import (
     in_words,
     typed_draft,
 )
-from tidings.console.layout.choices import categories_of
+from tidings.console.layout.choices import OWN_CATEGORY, categories_of
 from tidings.console.layout.forms import without_id
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import SEVERAL, people_known_as
@@ -80,6 +80,9 @@ async def add_audience(context: SignedIn) -> Response[Any]:
         return await page.show(
             draft, faults={"id": f"There is already an audience with the ID {audience_id}"}
         )
+    if draft.category == OWN_CATEGORY and audience_id in {one.id for one in await categories_of(context)}:
+        fault = f"There is already a category with the ID {audience_id}. Enter another ID"
+        return await page.show(draft, faults={"id": fault})
     return await page.save(audience_id, draft)
 
 
@@ -170,6 +173,7 @@ class _AudiencePage:
                 self._context, [{"field": KINDS[row.kind].field} for row in draft.rows if row.kind in KINDS]
             ),
             categories=await categories_of(self._context) if draft.is_list else [],
+            own_category=OWN_CATEGORY,
             why=why,
             **values,
         )
@@ -178,8 +182,9 @@ class _AudiencePage:
         """Store the audience, or show what is wrong with it."""
         if not all(row.is_complete for row in draft.rows):
             return await self.show(draft, faults={"filter": "Complete each condition, or remove it"})
+        category = audience_id if draft.category == OWN_CATEGORY else draft.category
         try:
-            new = NewAudience(name=draft.name, filter=draft.filter, category=draft.category or None)
+            new = NewAudience(name=draft.name, filter=draft.filter, category=category or None)
             saved = await submit(self._context.tidings.audiences.put(audience_id, new), only=INVALID)
         except ValueError as error:
             return await self.show(draft, faults={"filter": str(error)})

@@ -19,7 +19,7 @@ from tidings.console.imports.advice import USERS_IN_JSON, Advice, advise, find_k
 from tidings.console.imports.meanings import MEANINGS
 from tidings.console.imports.upload import ENCODINGS, Upload, phone_countries
 from tidings.console.imports.words import corrections_of_keys, offered_corrections, shown_columns
-from tidings.console.layout.choices import categories_of
+from tidings.console.layout.choices import OWN_CATEGORY, categories_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import HEADERS
 from tidings.console.layout.request_context import AnyRequest, RequestContext, SignedIn
@@ -44,6 +44,7 @@ INTERRUPTED: Final = (
     "The import was interrupted, because Tidings is not responding. Some users may be stored. Import the "
     "file again: no user is stored twice"
 )
+NEEDS_LIST: Final = "These users are added to no list, so choose another category"
 TOO_SLOW: Final = "Tidings did not respond in time. Try again. If this is a large .xlsx file, save it as CSV"
 
 routes = Routes("/import-people")
@@ -123,6 +124,11 @@ class _ImportPage:
             options["dry_run"] = not self._storing
             options["max_rows"] = SAMPLE if self._is_sampling else None
             options["audience"] = await self._find_or_create_list() if self._upload.adds_users else None
+            if options["category"] == OWN_CATEGORY:
+                if self._upload.adds_users and not options["audience"]:
+                    yield self._render_import_page(fault=[NEEDS_LIST])
+                    return
+                options["category"] = options["audience"]
             shown_at = 0.0
             steps = self._context.tidings.users.follow_import(self._upload.content, **options)
             async with aclosing(steps):
@@ -160,14 +166,18 @@ class _ImportPage:
     async def _find_or_create_list(self) -> str | None:
         """The id of the chosen list. A new list never replaces an audience, and a check creates none."""
         if self._list == NEW_LIST:
-            if not self._storing:
+            has_own_category = self._form.text("category") == OWN_CATEGORY
+            if not (self._storing or has_own_category):
                 return None
             audiences = self._context.tidings.audiences
             name = self._list_name()
             slug = (slug_of(name) or "import")[:50].rstrip("-")
             found = await submit(audiences.read(slug))
-            if not isinstance(found, Rejection) or found.code != "unknown_audience":
+            is_free = isinstance(found, Rejection) and found.code == "unknown_audience"
+            if not is_free or (has_own_category and slug in self._categories):
                 slug = f"{slug}-{new_id().hex[-6:]}"
+            if not self._storing:
+                return slug
             await audiences.put(slug, NewAudience(name=name))
             self._list, self._lists[slug] = slug, name
         return self._list or None
@@ -205,7 +215,8 @@ class _ImportPage:
                 "means": upload.means,
             },
             adds_users=upload.adds_users,
-            categories=self._categories,
+            categories=({OWN_CATEGORY: "The list's own category"} if upload.adds_users else {})
+            | self._categories,
             lists=self._lists,
             sheets=self._outline.sheets or self._form.texts("sheets"),
             encodings=None if is_workbook(upload.content) else ENCODINGS,

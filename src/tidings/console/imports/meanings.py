@@ -21,7 +21,8 @@ MEANINGS: Final[Mapping[ImportMeaning, MeaningWords]] = {
     ImportMeaning.SUBSCRIBERS: MeaningWords(
         "Users or subscribers",
         "They are added, and can get your messages.",
-        category_hint="Needed for a newsletter. It applies to the list, and to columns such as “Subscribed”",
+        category_hint="A newsletter needs its own, whose name recipients see. It also applies to columns "
+        "such as “Subscribed”",
         no_category="Automatic",
     ),
     ImportMeaning.UNSUBSCRIBES: MeaningWords(

@@ -11,6 +11,8 @@ from tidings.contracts.users import Categories, Category
 
 MAX_CATEGORIES: Final = 200
 MAX_TEMPLATES: Final = 200
+OWN_CATEGORY: Final = "+"
+"""The choice for the category with the id of a list, which is created if it is missing."""
 
 
 async def senders_of(context: RequestContext) -> dict[str, str]:
