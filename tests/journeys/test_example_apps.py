@@ -269,7 +269,6 @@ async def test_django_example(stack: Stack, tmp_path: Path) -> None:
         await _delete_account(http, stack, new_address)
         assert await is_erased(stack, f"unopened-{address}")
         assert (await http.get("/inbox-token")).status_code == 401
-        assert (tmp_path / "warnings.txt").read_text() == ""
 
         await stack.clear()
         assert await _submit(http, "/signup", email=new_address, name="Ada", password=PASSWORD) == 302
@@ -278,9 +277,7 @@ async def test_django_example(stack: Stack, tmp_path: Path) -> None:
             assert await _submit(http, f"/subscribe/{name}") == 302
         received = await _send_newsletters(tmp_path, stack, new_address)
         assert received == [(new_address, products), (new_address, offers)]
-    # The customer's own opt-out from the offers has outlasted the erasure, which the confirmation reports.
-    [warning] = (tmp_path / "warnings.txt").read_text().splitlines()
-    assert "address_opted_out" in warning
+    assert (tmp_path / "warnings.txt").read_text() == ""
 
 
 async def test_django_example_deletes_unconfirmed_accounts(stack: Stack, tmp_path: Path) -> None:

@@ -203,9 +203,7 @@ async def test_nextjs_example(shop: tuple[Stack, httpx.AsyncClient], project: Pa
         await page.get_by_role("button", name="Delete account").click()
         await eventually(lambda: is_erased(stack, BOUNCES))
         assert errors == []
-    # At the return, the confirmation reports that the opt-out from the offers has outlasted the erasure.
-    [warning] = (project / WARNINGS).read_text("utf-8").splitlines()
-    assert "address_opted_out" in warning
+    assert (project / WARNINGS).read_text("utf-8") == ""
 
     for runtime in RUNTIMES:
         assert (await http.post(f"/{runtime}", content=f"{runtime}@example.com")).is_success

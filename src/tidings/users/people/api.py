@@ -318,8 +318,9 @@ def _write_warnings(caller: Principal, written: WrittenUser, sent: NewUser | Use
 def _warn_of_unconfirmed_change(field: str) -> RequestWarning:
     message = (
         "The account's messages, such as password resets, now go to a new address that is not confirmed. To "
-        "keep the old address until the new one is confirmed, send your link or code with only the new one "
-        "in `to`, and store it afterwards. If you want the change immediately, add `confirmed: false`"
+        "keep the old address until the new one is confirmed, send your link or code to the account with "
+        "the new address and `confirmed: false` in `to`, and store the address afterwards. If you want the "
+        "change immediately, add `confirmed: false` to this request"
     )
     return RequestWarning(code="new_address_unconfirmed", field=f"$.{field}", message=message)
 
