@@ -137,12 +137,22 @@ def test_deletion_names_only_verified_addresses(fake: FakeTidings, address: str)
 
 def test_failed_erasure_keeps_the_user(fake: FakeTidings, address: str) -> None:
     """After an outage, the user and the verified address remain for another try."""
+    user = create_user(address)
     fake.be_unavailable()
     with pytest.raises(Unavailable):
-        delete_account(create_user(address))
+        delete_account(user)
     fake.recover()
-    delete_account(get_user_model().objects.get(username=address))
+    delete_account(user)
     assert fake.calls[-1].body["addresses"] == [address]
+
+
+def test_account_is_not_stored_again_after_its_deletion(fake: FakeTidings, address: str) -> None:
+    """`identify` waits for the commit, which comes after the erasure."""
+    user = create_user(address)
+    with transaction.atomic():
+        identify(user)
+        delete_account(user)
+    assert [call.body["addresses"] for call in fake.calls] == [[address]]
 
 
 async def test_gateway_of_the_emails_is_used(remote: Remote, address: str) -> None:

@@ -118,7 +118,12 @@ def play_life(shop: Shop, close_account: Callable) -> None:
     delay = {"provider": "smtp", "smtp_code": 451, "times": 1, "match": second}
     shop.simulator.put("/api/faults/goodbye", json=delay).raise_for_status()
     user.refresh_from_db()
-    close_account(user)
+    for notification in export["notifications"]:
+        tidings.wait(notification["id"])
+    with TestCase().assertLogs("tidings_client") as logs:
+        close_account(user)
+    [warning] = logs.output
+    assert "guest_not_erased" in warning, "the stranger at the mistyped address stays"
     with TestCase().assertNoLogs("tidings_client"):
         return_after_deletion(shop, close_account, "eve")
 

@@ -4,7 +4,7 @@ Django imports this module before any model can be imported, so the functions im
 """
 
 from django.db import router, transaction
-from django.db.models import Model
+from django.db.models import Model, QuerySet
 
 from tidings_client.answers import ErasureResult
 from tidings_client.django.addresses import MAX_NAME_CHARS
@@ -26,9 +26,14 @@ def identify(user: Model) -> None:
     # An empty name would clear the stored one, which may be that of a merged guest.
     if hasattr(user, "get_full_name") and (name := user.get_full_name()):
         details["name"] = name[:MAX_NAME_CHARS]
-    transaction.on_commit(
-        lambda: get_default_client().identify(external_id, **details), using=_find_database(user), robust=True
-    )
+    database = _find_database(user)
+
+    def store_unless_deleted() -> None:
+        # The same transaction may have erased the account since.
+        if QuerySet(user.__class__, using=database).filter(pk=external_id).exists():
+            get_default_client().identify(external_id, **details)
+
+    transaction.on_commit(store_unless_deleted, using=database, robust=True)
 
 
 def delete_account(user: Model, *, after: LastNotification | None = None) -> ErasureResult:
@@ -45,7 +50,11 @@ def delete_account(user: Model, *, after: LastNotification | None = None) -> Era
     # The erasure comes last, because only the deletion can be rolled back.
     with transaction.atomic(using=_find_database(user)):
         user.delete()
-        return get_default_client().erase(external_id, addresses=addresses, unsubscribe=True, after=after)
+        try:
+            return get_default_client().erase(external_id, addresses=addresses, unsubscribe=True, after=after)
+        except BaseException:
+            user.pk = external_id  # a rollback restores only the row
+            raise
 
 
 def _list_verified_addresses(user: Model) -> list[str]:
