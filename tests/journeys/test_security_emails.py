@@ -165,19 +165,35 @@ async def test_email_that_no_provider_took_leaves_the_try(world):
     await world.until(await send(world, address, "security"), DELIVERED)
 
 
+async def has_fault_fired(world):
+    (fault,) = (await world.stack.http.get(f"{world.stack.simulator}/api/faults")).json()["faults"]
+    return fault["fired"] > 0
+
+
 async def test_code_that_replaces_a_waiting_one_gets_the_try(world):
     """The worker still has the first email, because the mail server does not respond to its envelope."""
     address = await bounced_at_relay(world)
     await world.stack.faults({"provider": "smtp", "match": address, "hang": True})
     await send(world, address, "security", priority="bulk", replace_key="code")
-
-    async def is_waiting():
-        (fault,) = (await world.stack.http.get(f"{world.stack.simulator}/api/faults")).json()["faults"]
-        return fault["fired"]
-
-    await eventually(is_waiting)
+    await eventually(lambda: has_fault_fired(world))
     second = await send(world, address, "security", priority="critical", replace_key="code")
     await world.until(second, DELIVERED)
+    await world.stack.faults()
+
+
+async def test_email_that_waits_after_a_throttle_leaves_the_try(world):
+    """It can be cancelled while the worker waits for the provider, and the next one is sent at once."""
+    address = await bounced_at_relay(world)
+    await world.stack.faults({"provider": "sendgrid", "match": address, "status": 429, "retry_after": 20})
+    first = await send(world, address, "security", priority="critical")
+
+    async def is_cancelled():
+        await world.stack.http.post(f"{world.stack.gateway}/v1/notifications/{first}/cancel")
+        return (await world.stack.notification(first))["status"] == "cancelled"
+
+    await eventually(lambda: has_fault_fired(world))
+    await eventually(is_cancelled)
+    await world.until(await send(world, address, "security"), DELIVERED)
     await world.stack.faults()
 
 

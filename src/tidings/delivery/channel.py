@@ -71,8 +71,19 @@ AddedValues = Mapping[str, str]
 BeforeBody = Callable[[], Awaitable[None]]
 """Awaited by a provider just before the first byte that could be delivered leaves the process."""
 
-Reservation = Callable[[], Awaitable[Suppressed | Retry | None]]
-"""Reserves something that only one send can have. Returns None if this send has it, even from before."""
+
+class Reservation(Protocol):
+    """Something that only one send can have at a time.
+
+    A send has it only while it has its claim in the ledger. So a send that is cancelled, or can still be
+    cancelled, never stops the one that replaces it. It stays with a send that has or may have arrived.
+    """
+
+    async def make(self) -> Suppressed | Retry | None:
+        """Reserve it for this send. Returns None if the send may continue, also when called again."""
+
+    async def give_back(self) -> None:
+        """Free it, if this send has it."""
 
 
 @dataclass(slots=True, eq=False)
@@ -365,11 +376,7 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         """
 
     def reservation_for(self, _outbound: OutboundMessage[Content, Target], /) -> Reservation | None:
-        """The reservation that a send needs, if any. `after_unsent` gives it back.
-
-        It is made after the ledger has granted the claim. So a send that is cancelled, or can still be
-        cancelled, does not stop the one that replaces it.
-        """
+        """The reservation that a send needs, if any."""
         return None
 
     async def forecast(self, _wanted: NewForecast, /) -> Sequence[RequestWarning]:
@@ -385,9 +392,6 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
 
         It must be idempotent, because the broker may deliver the same message twice.
         """
-
-    async def after_unsent(self, _outbound: OutboundMessage[Content, Target], _outcome: Outcome, /) -> None:
-        """A hook for a send that neither this attempt nor an earlier one can have delivered."""
 
     async def recipient_refused(self, outbound: OutboundMessage[Content, Target], refused: Refused) -> None:
         """Store that the address or device no longer works."""

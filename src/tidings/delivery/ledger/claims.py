@@ -70,7 +70,7 @@ class SendClaim:
     """Tracks a worker's exclusive right to send a message to one address or device, to prevent duplicates.
 
     `before` is an earlier send of the message that may have arrived. `check` tests consent and limits again
-    after a wait. `on_granted` and `reserve` are called once the right is granted, before the body is sent.
+    after a wait. `on_granted` is called once the right is granted, before the message's body is sent.
     """
 
     def __init__(
@@ -86,9 +86,9 @@ class SendClaim:
         check: Callable[[], Awaitable[Outcome | None]],
         checked_at: float,
         on_granted: Callable[[], None],
-        reserve: Reservation | None,
+        reservation: Reservation | None,
     ) -> None:
-        self._reserve = reserve
+        self._reservation = reservation
         self._on_granted = on_granted
         self._check = check
         self._checked_at = checked_at
@@ -232,7 +232,7 @@ class SendClaim:
         They must if the last check is too old, or if any claim has had to wait for Redis after that check.
         A send with a reservation is always checked.
         """
-        if self._reserve is not None:
+        if self._reservation is not None:
             return True
         return self._checked_at < max(monotonic() - FRESH_SECONDS, self._arbiter.ledger.waited_at)
 
@@ -242,8 +242,8 @@ class SendClaim:
         Returns an outcome if the message must not be sent. The claim then needs a `release`.
         """
         stopped = await self._check()
-        if stopped is None and self._reserve is not None:
-            stopped = await self._reserve()
+        if stopped is None and self._reservation is not None:
+            stopped = await self._reservation.make()
         if stopped and self._is_attempt_unconfirmed and self._unconfirmed:
             # This attempt may have arrived, so it counts, and the next one reads the history.
             return Retry(Reason.OUTCOME_UNKNOWN, NO_RESPONSE.format(provider=self._unconfirmed.provider))
@@ -288,9 +288,11 @@ class SendClaim:
         return response
 
     async def release(self) -> None:
-        """Release the claim, if there is one. An unconfirmed send stays in the ledger."""
+        """Release the claim, if there is one. An unconfirmed send keeps its entry and its reservation."""
         if self._claimed:
             self._claimed = False
+            if self._reservation is not None and not self.is_in_doubt:
+                await self._reservation.give_back()
             await self._arbiter.record_and_claim([EntryChange(self.entry_key, self._unconfirmed)])
 
     async def release_until_next_request(self) -> None:

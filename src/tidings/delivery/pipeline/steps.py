@@ -231,8 +231,6 @@ class _Sends(Struct, Generic[Content, Target]):
         if isinstance(result, (Refused, Held)):
             result = await claim.finish_unaccepted(result)
         outcome = await self._decide_outcome(outbound, result, claim.policy)
-        if is_unsent(outcome) and not claim.is_in_doubt:
-            await self.pipeline.channel.after_unsent(outbound, outcome)
         if self.waits and isinstance(outcome, Retry):
             return await self._schedule_retry(self.waits, key, outbound, outcome)
         return outcome
@@ -251,7 +249,7 @@ class _Sends(Struct, Generic[Content, Target]):
             check=partial(self.pipeline.preparation.recheck, self.prepared, outbound.message, key),
             checked_at=self.trace.read_at,
             on_granted=self.trace.note_claim,
-            reserve=self.pipeline.channel.reservation_for(outbound),
+            reservation=self.pipeline.channel.reservation_for(outbound),
         )
 
     async def _decide_outcome(

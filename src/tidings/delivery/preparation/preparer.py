@@ -367,7 +367,7 @@ def _narrow_to_target(contact: Contact, key: str) -> Contact:
 
     Comparing such copies shows whether the user has changed while the send waited. Other devices must not
     count, because other sends of the same message may have removed them. Nor does the try after a bounce,
-    which the send itself has claimed.
+    which the send's reservation checks.
     """
     # The key of a repeated push continues after the id.
     tokens = [one for one in contact.tokens if key.startswith(str(one.id))]
