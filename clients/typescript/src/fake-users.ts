@@ -38,7 +38,7 @@ export class FakeUsers {
   }
 
   putAudience(id: string, audience: Json): Json {
-    this.#listCategories.set(id, audience.category);
+    if ("category" in audience) this.#listCategories.set(id, audience.category);
     return { id, filter: null, ...audience };
   }
 

@@ -1,5 +1,5 @@
 // The calls to Tidings in a customer's life. Each function is safe to call again after an outage.
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { render } from "react-email";
 import { tidings } from "tidings-client";
 import Welcome from "../emails/welcome";
@@ -50,8 +50,9 @@ export async function unsubscribe({ id }: Customer, newsletter: string) {
 
 /** Says goodbye, and erases the customer once that email is sent. */
 export async function erase({ id, email, confirmed }: Customer) {
-  const goodbye = await tidings.send({ external_id: id, email, confirmed }, {
-    request_id: `goodbye-${id}`,
+  const to = { external_id: id, email, confirmed };
+  const goodbye = await tidings.send(to, {
+    request_id: `goodbye-${createHash("sha256").update(JSON.stringify(to)).digest("hex")}`,
     category: "transactional",
     subject: "Goodbye",
     text: "We have deleted your account.",

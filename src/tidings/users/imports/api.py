@@ -333,7 +333,8 @@ routes.add_dry_run(
     import_users,
     name="dryRunUserImport",
     summary="Try an import of users",
-    text="Responds as the import would, shows how the `columns` are read, and stores nothing.",
+    text="Responds as the import would, shows how the `columns` are read, and stores nothing. It accepts "
+    "opt-outs from a test key, which the import rejects.",
 )
 routes.add_dry_run(
     import_suppressions,

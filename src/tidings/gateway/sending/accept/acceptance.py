@@ -74,7 +74,8 @@ class Acceptance(NamedTuple):
         key = "dedupe_key" if self.is_duplicate else "request_id"
         message = (
             f"This request repeats an earlier one, whose notification {self.response.id} has been cancelled. "
-            f"Nothing new is sent. To send it again, use a new `{key}`"
+            "Nothing new is sent. To send it again, use a new `request_id`, and a new `dedupe_key` if it "
+            "has one"
         )
         return [RequestWarning(code="repeats_cancelled", field=f"{path}.{key}", message=message)]
 

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.journey
 
 
 @pytest.mark.parametrize("way", ["repeat", "replay", "job"])
-async def test_commands_offer_the_current_address(stack, way):
+async def test_commands_use_the_current_address_on_request(stack, way):
     """The command sends to the chosen address. Without a choice, it warns and uses the original one."""
     mover = Mover(stack, "email")
     await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1, "match": mover.old})
