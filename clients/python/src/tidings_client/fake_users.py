@@ -49,8 +49,9 @@ class FakeUsers:
         user.update(patched)
         return user
 
-    def set_list_category(self, audience: str, category: str | None) -> None:
-        self._list_categories[audience] = category
+    def put_audience(self, audience: str, request: Json) -> None:
+        if "category" in request:
+            self._list_categories[audience] = request["category"]
 
     def subscribe(self, audience: str, request: Json, *, subscribed: bool) -> Json:
         to = request["to"]

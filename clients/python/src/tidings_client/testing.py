@@ -151,8 +151,7 @@ class FakeTidings:
                 _check_identification(call.body)
                 response = self._users.identify(call.body)
             case ["PUT", "audiences", name]:
-                if "category" in call.body:
-                    self._users.set_list_category(name, call.body["category"])
+                self._users.put_audience(name, call.body)
                 response = _build_plausible_response(kind, call.body, name)
             case ["POST", "audiences", name, "subscribe" | "unsubscribe" as verb]:
                 response = self._users.subscribe(name, call.body, subscribed=verb == "subscribe")
