@@ -152,7 +152,7 @@ class Move:
     [(as_exported, False), (as_exported, True), (as_saved_on_windows, False), (as_edited, True)],
 )
 async def test_consent_survives_the_move(stack, tmp_path, product, save, backwards):
-    """No one who left gets the newsletter, and all who only unsubscribed get resets, in any order of files."""
+    """In any order of files, no one who left gets the newsletter, but those who unsubscribed get resets."""
     move = Move.prepare(stack, product, tmp_path, save)
     await move.import_files(backwards=backwards)
     people = PEOPLE[product]

@@ -187,13 +187,22 @@ async def test_moving_to_an_address_with_an_opt_out_warns_once(users, ada, addre
     assert [warned_fields(one) for one in responses] == [[], ["$"], []]
 
 
-async def test_confirming_the_stored_address_keeps_its_opt_out_without_a_warning(users, ada, address):
+async def test_confirming_the_first_address_keeps_its_opt_out_without_a_warning(users, ada, address):
     await choose(users, ada, categories=NEWS_OFF)
     account = {"external_id": uuid4().hex, "email": address}
     returned = await identify(users, **account)
     response = await users.post("/users/identify", json=account | {"confirmed": True})
     assert warned_fields(response) == []
     assert await obstacles_of(users, returned) == {"marketing": OFF}
+
+
+async def test_confirming_a_later_address_with_an_opt_out_warns(users, ada, address):
+    await choose(users, ada, categories=NEWS_OFF)
+    account = {"external_id": uuid4().hex, "email": address}
+    await identify(users, account["external_id"], email=new_address(), confirmed=True)
+    await identify(users, **account, confirmed=False)
+    response = await users.post("/users/identify", json=account | {"confirmed": True})
+    assert warned_fields(response) == ["$"]
 
 
 async def test_link_for_an_address_alone_leaves_the_account(users, ada, address, add_user):

@@ -291,9 +291,11 @@ class SendClaim:
         """Release the claim, if there is one. An unconfirmed send keeps its entry and its reservation."""
         if self._claimed:
             self._claimed = False
-            if self._reservation is not None and not self.is_in_doubt:
-                await self._reservation.give_back()
-            await self._arbiter.record_and_claim([EntryChange(self.entry_key, self._unconfirmed)])
+            try:
+                if self._reservation is not None and not self.is_in_doubt:
+                    await self._reservation.give_back()
+            finally:
+                await self._arbiter.record_and_claim([EntryChange(self.entry_key, self._unconfirmed)])
 
     async def release_until_next_request(self) -> None:
         """Release the claim of a rejected message before a long wait. Its next request claims it again.

@@ -197,7 +197,7 @@ class Eraser:
     async def _unsubscribe_guests(
         self, connection: Connection, account_id: UUID, person: _LockedPerson, *, actor: str
     ) -> None:
-        """Stop the guests who remain. The opt-out of an erased guest would stay with the address."""
+        """Stop the guests who remain. Skip those being erased, whose opt-outs would pass to the address."""
         stopped = await unsubscribe_guests(connection, account_id, except_for=person.user_ids)
         for guest_id, channels in stopped.items():
             detail = {"fields": [], "refused": channels}

@@ -74,7 +74,7 @@ _MERGED_INTO = "select merged_into from users where external_id = $1"
 class WrittenUser:
     """A user after a write. `is_new` says whether the user, or the external id, was unknown before.
 
-    `gained_opt_outs`: a change of address turns off switches of a known user.
+    `gained_opt_outs`: a change of address, or its confirmation, turns off switches of a known user.
     `by_merged_id`: the write has named a merged account, so it has only filled gaps.
     `unreadable`: imported attributes whose new text is not of their kind.
     `lost_name_parts`: imported first or last names that the user had, and that the new name does not contain.
@@ -401,7 +401,9 @@ def _find_lost_name_parts(before: Record, user: User) -> list[str]:
 
 
 def _gains_opt_outs(before: Record, user: User) -> bool:
-    if all(before[name] == getattr(user, name) for name in SINGLE_FIELDS):
+    has_moved = any(before[name] != getattr(user, name) for name in SINGLE_FIELDS)
+    confirms_move = before["former_addresses"] and confirmed_in(dict(before)) != (user.confirmed or {})
+    if not (has_moved or confirms_move):
         return False
     held = convert(before["preferences"], Preferences)
     return chosen(held, [Choice(channel=one.channel, category=one.category) for one in user.opt_outs]) != held

@@ -226,7 +226,7 @@ class SubscriptionStore:
         return named
 
     async def _read_subscriber(self, to: To, actor: str) -> NamedUser | UUID:
-        """Read a recipient. Beside a new id, `confirmed` defaults to false, so no guest is taken over."""
+        """Read a recipient. With a new id, `confirmed` defaults to false, so no guest is taken over."""
         named = await self._read_recipient(to, actor)
         if isinstance(to, str) or to.external_id is None or to.confirmed is not None:
             return named
