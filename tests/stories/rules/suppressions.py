@@ -3,7 +3,7 @@
 from stories.rules.parts import ACCEPT, BOTH, DEFER, FAMILY, REJECT, events, story
 from stories.steps.actions import Erase, Repeat, Replay
 from stories.steps.facts import Move, Store, Suppress, Trouble
-from stories.steps.people import Identify, Merge
+from stories.steps.people import Export, Identify, Merge
 from stories.steps.reports import LateComplaint, Report
 from stories.steps.sending import Broadcast, Outbox, Schedule, Send
 from stories.steps.step import Until
@@ -32,6 +32,10 @@ SUPPRESSIONS = [
     ),
     story("a complaint about a receipt stops everything", RECEIPT, Report("receipt", "complained"), *PROBES),
     story("a complaint without its email stops everything", LateComplaint("ada"), *PROBES),
+    story(
+        "a late bounce does not count at an address that no user has",
+        *[Send("first"), Identify("ada", "new"), Report("first", "bounced"), Export("ada")],
+    ),
     story("a later complaint stops more", RECEIPT, *COMPLAINED, Report("receipt", "complained"), *PROBES),
     story(
         "a later complaint never stops less",

@@ -34,6 +34,8 @@ class Report(Step):
     def apply(self, world):
         [email] = self._emails(world)
         place, suppressions = email.arrival.place, world.consent.suppressions
+        if not any(place in user.places for user in world.stored_users):
+            return  # The relay's report lacks our id, so it only counts if a user has the address.
         email.reports.add(self.event)
         if self.event == "delivered":
             suppressions.remove(place, "hard_bounce")
