@@ -314,6 +314,16 @@ async def test_new_list_gets_its_own_category(page, stack):
     await stack.http.delete(category)
 
 
+async def test_own_category_is_rejected_for_unsubscribes(page):
+    """The choice must not silently become an opt-out from all optional emails."""
+    await page.goto("/import-people")
+    await choose(page, "readers.csv", f"email\n{uuid4().hex}@example.com".encode())
+    await page.get_by_label("Category").select_option("The list's own category")
+    await page.get_by_text("Broadcasts to it").wait_for()
+    await page.get_by_label("People who unsubscribed").check()
+    await page.get_by_text("added to no list, so choose another category").wait_for()
+
+
 async def test_check_knows_the_category_of_the_list(page, stack):
     """The check shows that an account keeps its address, as the import will. A missing list is ignored."""
     tag = uuid4().hex

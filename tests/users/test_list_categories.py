@@ -2,7 +2,7 @@
 
 import asyncio
 import signal
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import httpx
 import msgspec
@@ -14,9 +14,11 @@ from support.ports import free_port
 from support.servers import SERVICE_SECRET
 from support.serving import service_process
 from support.timeouts import TIMEOUT
+from tidings.client.internal.links import unsubscribe_path
 from tidings.kit.security.auth import ServiceTokens
 from tidings.users.opt_outs.rules import padded_keys
 from users.obstacles import choose, identify, obstacles_of
+from users.pages import page_of
 from users.test_opt_outs import new_address
 from users.test_subscriptions import change, lists_of, warning_codes
 
@@ -148,6 +150,63 @@ async def test_own_category_reaches_the_same_members(users, add_user, news):
     assert await find_stopped(users, news, by_push, silent, channel="push") == [silent]
 
 
+async def test_own_category_reaches_a_subscriber_who_was_erased(users, add_user, news):
+    """Only the address has the opt-outs from future categories. They still apply to another member."""
+    await users.put("/categories/other-news", json={"name": "Other news"})
+    addresses = [new_address(), new_address()]
+    for address in addresses:
+        erased = await add_user(email=address)
+        await choose(users, erased, email=False)
+        (await users.delete(f"/users/{erased}")).raise_for_status()
+    ada = (await change(users, "subscribe", addresses[0], news))["user_id"]
+    bob = (await change(users, "subscribe", addresses[1], news, category="other-news"))["user_id"]
+    assert await find_stopped(users, "marketing", ada, bob) == [bob]
+    (await put(users, news, news)).raise_for_status()
+    assert await find_stopped(users, news, ada, bob) == [bob]
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+async def test_list_without_a_category_counts_as_marketing(users, add_user, news, is_own):
+    """Its members stay unsubscribed if its own category is created. An existing one gets no opt-outs."""
+    await users.delete(f"/audiences/{news}")
+    await put(users, news, None)
+    ada, bob = await add_user(), await add_user()
+    await add_members(users, news, ada, bob)
+    await choose(users, ada, categories=NO_MARKETING)
+    category = news if is_own else "general"
+    (await put(users, news, category)).raise_for_status()
+    assert await find_stopped(users, category, ada, bob) == ([ada] if is_own else [])
+
+
+async def test_filter_gets_no_category_of_its_own(users):
+    """A filter has no members whose opt-outs could be copied."""
+    body = {"name": "Pro", "filter": {"field": "attributes.plan", "is": "pro"}, "category": "pro-plan"}
+    assert (await users.put("/audiences/pro-plan", json=body)).json().get("code") == "unknown_category"
+
+
+async def test_subscribing_to_the_old_category_reports_the_obstacle(users, news):
+    """The call turns on only the category that it names, but broadcasts have that of the list."""
+    ada = (await change(users, "subscribe", new_address(), news))["user_id"]
+    await change(users, "unsubscribe", ada, news)
+    await put(users, news, news)
+    returned = await change(users, "subscribe", ada, news, category="marketing")
+    assert (returned["category"], returned["obstacle"]["reason"]) == ("marketing", OFF)
+    assert news in returned["obstacle"]["message"]
+    assert await obstacles_of(users, ada) == {news: OFF}
+    assert (await change(users, "subscribe", ada, news))["obstacle"] is None
+
+
+async def test_earlier_link_leads_to_the_new_category(users, add_user, news):
+    """It turns off only the old category. Its page links to the preference centre, which has the new one."""
+    ada = await add_user()
+    await add_members(users, news, ada)
+    await put(users, news, news)
+    page = await users.post(unsubscribe_path(SERVICE_SECRET, UUID(ada), "marketing"))
+    assert await obstacles_of(users, ada) == {"marketing": OFF}
+    (link,) = page_of(page).links
+    assert news in (await users.get(link.removeprefix(".."))).text
+
+
 async def test_refused_sender_and_mutes_follow_the_list(users, add_user, news):
     """A category of another sender stays off, and a muted topic stays muted."""
     await users.put("/senders/shop", json={"name": "Shop", "address": "shop@example.com"})
@@ -173,6 +232,14 @@ async def test_test_key_stores_no_opt_out(users, add_user, news):
     assert (await users.get(f"/categories/{news}")).status_code == 404
     await users.post(f"/audiences/{news}/members", json={"remove": [ada]})
     assert (await put(users, news, news, test_key)).status_code == 200
+
+
+async def test_test_key_copies_no_mute(users, add_user, news):
+    """A mute stops live notifications, as an opt-out does."""
+    ada = await add_user()
+    await users.post(f"/users/{ada}/mutes", json={"add": [{"topic": "trips", "category": "marketing"}]})
+    await add_members(users, news, ada)
+    assert (await put(users, news, news, headers_of(sandbox=True))).json().get("code") == "live_key_required"
 
 
 async def test_limited_key_creates_no_category_of_another_sender(users, news):

@@ -44,7 +44,7 @@ INTERRUPTED: Final = (
     "The import was interrupted, because Tidings is not responding. Some users may be stored. Import the "
     "file again: no user is stored twice"
 )
-NEEDS_LIST: Final = "These users are added to no list, so choose another category"
+NEEDS_LIST: Final = "These people are added to no list, so choose another category"
 TOO_SLOW: Final = "Tidings did not respond in time. Try again. If this is a large .xlsx file, save it as CSV"
 
 routes = Routes("/import-people")
@@ -125,7 +125,7 @@ class _ImportPage:
             options["max_rows"] = SAMPLE if self._is_sampling else None
             options["audience"] = await self._find_or_create_list() if self._upload.adds_users else None
             if options["category"] == OWN_CATEGORY:
-                if self._upload.adds_users and not options["audience"]:
+                if not options["audience"]:
                     yield self._render_import_page(fault=[NEEDS_LIST])
                     return
                 options["category"] = options["audience"]

@@ -18,7 +18,14 @@ from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.people.erasures import hold_erasures
 
-_READ = "select id, number, name, category, last_optional_category from audiences where id = $1"
+_USUAL_CATEGORY = "marketing"
+"""The category that the console and the command line offer for a broadcast to a list without one."""
+
+_READ = """
+    select id, number, name, category, last_optional_category, filter is null as is_list,
+        exists (select from audience_members where audience = number) as has_members
+    from audiences where id = $1
+"""
 _SET = "update audiences set category = $2, last_optional_category = $3 where id = $1"
 _MEMBERS = "select array(select user_id from audience_members where audience = $1)"
 
@@ -43,6 +50,16 @@ _COPY_SUBSCRIPTIONS = """
         )
         order by id for no key update of users
     ))
+"""
+
+# A new category is also turned off at addresses, whose digests do not lead back to their subscribers.
+_LIFT_NARROWED = """
+    delete from opt_outs
+    using audience_members, lateral (select * from users where id = user_id offset 0) as users
+    where audience = $1 and category = $3 and narrowed_from is not null
+        and preferences #> array['categories', $2, channel] = 'true'
+        and subject = any(array(select subject from subjects_of(id, email, phone, confirmations, $4)))
+        and exists (select from opt_outs where category = $3 and narrowed_from is not null)
 """
 
 # The three parts are those of a contact: opt-outs, the user's own switches, and those of a paired account.
@@ -129,11 +146,11 @@ class CategoryChanger:
     ) -> int:
         """Set the category of a stored audience; returns the number of new opt-outs.
 
-        A missing category with the audience's id is created.
+        A missing category with the id of a list is created.
 
         Raises:
             Conflict: `too_many_categories`.
-            Forbidden: `sender_not_allowed`, or `live_key_required` if a test key would store opt-outs.
+            Forbidden: `sender_not_allowed`, or `live_key_required` if a test key would store refusals.
             Unprocessable: `unknown_category`.
         """
         (audience,) = await connection.fetch(_READ, audience_id)
@@ -141,12 +158,13 @@ class CategoryChanger:
         old = _find_last_optional(audience, known)
         new = known.get(category_id or "")
         if category_id and new is None:
-            if category_id != audience_id:
-                message = (
-                    f"There is no category {category_id}. To create one for this audience, use its id, "
-                    f"{audience_id}. Or add it with PUT /v1/categories/{category_id}"
-                )
+            if category_id != audience_id or not audience["is_list"]:
+                message = f"There is no category {category_id}. Add it with PUT /v1/categories/{category_id}"
+                if audience["is_list"]:
+                    message += f". To create one for this list, use its id, {audience_id}"
                 raise invalid_field("$.category", message, code="unknown_category")
+            if old is None and audience["has_members"]:
+                old = known.get(_USUAL_CATEGORY)
             new = await self._create_category(connection, audience, old, caller)
         if new is None or new.required:
             await connection.execute(_SET, audience_id, category_id, old and old.id)
@@ -160,19 +178,20 @@ class CategoryChanger:
         self, connection: Connection, audience: Record, old: Category | None, caller: Principal
     ) -> Category:
         """Add an audience's own category, with the defaults, the sender and the subscribers of the `old`."""
+        own_id, number = audience["id"], audience["number"]
         if old is None:
             new = NewCategory(name=audience["name"])
-        else:
-            defaults = {channel.value: getattr(old, channel) for channel in Channel}
-            new = NewCategory(name=audience["name"], sender=old.sender, **defaults)
-            off = [channel for channel, is_on in defaults.items() if not is_on]
-            # This comes first, because a new category is turned off for some users who do not subscribe.
-            status = await connection.execute(
-                _COPY_SUBSCRIPTIONS, audience["number"], old.id, audience["id"], off
-            )
-            if _count_rows(status):
-                await self.forget_contacts(connection)
-        return await self.categories.add_missing(connection, audience["id"], new, caller)
+            return await self.categories.add_missing(connection, own_id, new, caller)
+        defaults = {channel.value: getattr(old, channel) for channel in Channel}
+        new = NewCategory(name=audience["name"], sender=old.sender, **defaults)
+        off = [channel for channel, is_on in defaults.items() if not is_on]
+        # This comes first, because a new category is turned off for some users who do not subscribe.
+        if _count_rows(await connection.execute(_COPY_SUBSCRIPTIONS, number, old.id, own_id, off)):
+            await self.forget_contacts(connection)
+        created = await self.categories.add_missing(connection, own_id, new, caller)
+        async with planned(connection, BY_KEY):
+            await connection.execute(_LIFT_NARROWED, number, old.id, own_id, self.keys)
+        return created
 
     async def _keep_unsubscribed(
         self, connection: Connection, number: int, old: Category | None, new: Category, caller: Principal
@@ -190,9 +209,8 @@ class CategoryChanger:
             mutes = _count_rows(await connection.execute(_COPY_MUTES, number, old.id, new.id))
         await hold_erasures(connection)
         opt_outs += _count_rows(await connection.execute(_MOVE_LEFT_LISTS, number, new.id, self.keys))
-        if opt_outs:
-            refuse_test_key(caller)
         if opt_outs or mutes:
+            refuse_test_key(caller)
             # The digest of an address does not lead back to its users.
             await self.forget_contacts(connection)
         return opt_outs

@@ -112,6 +112,11 @@ class SubscriptionStore:
             is_erasure_pending = await connection.fetchval(_IS_BEING_ERASED, row["id"])
         contact = await self.preferences.read_contact(row["id"])
         obstacle = find_obstacle(contact, category, channel, category.sender or usual_sender)
+        if change.category and not obstacle:
+            # Broadcasts have the list's category, even if the request names another.
+            audience = await self.audiences.read(audience_id)
+            if of_list := known.get(audience.category or ""):
+                obstacle = find_obstacle(contact, of_list, channel, of_list.sender or usual_sender)
         subscription = Subscription(
             user_id=contact.user_id,
             audience=audience_id,
