@@ -15,10 +15,10 @@ from support.servers import SERVICE_SECRET
 from support.serving import service_process
 from support.timeouts import TIMEOUT
 from tidings.client.internal.links import unsubscribe_path
+from tidings.kit.ids import first_id_at, new_id, now
 from tidings.kit.security.auth import ServiceTokens
 from tidings.users.opt_outs.rules import padded_keys
 from users.obstacles import choose, identify, obstacles_of
-from users.pages import page_of
 from users.test_opt_outs import new_address
 from users.test_subscriptions import change, lists_of, warning_codes
 
@@ -89,9 +89,8 @@ async def test_missing_category_with_the_id_of_the_list_is_created(users):
 async def test_each_kind_of_refusal_follows_the_list(users, add_user, news, between):
     """This holds for cached contacts, and after a time without an optional category. Others get the list."""
     addresses = [new_address() for _ in range(3)]
-    by_link, by_caller, stays, outsider = [await add_user() for _ in range(4)]
+    by_link, by_caller, stays = [await add_user() for _ in range(3)]
     await choose(users, by_link, categories=NO_MARKETING)
-    await choose(users, outsider, categories=NO_MARKETING)
     await choose(users, by_caller, by="caller", categories=NO_MARKETING)
     await change(users, "unsubscribe", addresses[0], news)
     at_address = await identify(users, uuid4().hex, email=addresses[0])
@@ -108,7 +107,7 @@ async def test_each_kind_of_refusal_follows_the_list(users, add_user, news, betw
     for category in (*between, news):
         (await put(users, news, category)).raise_for_status()
 
-    assert await find_stopped(users, news, stays, outsider, *leavers) == leavers
+    assert await find_stopped(users, news, stays, *leavers) == leavers
     assert await find_stopped(users, news, *leavers, channel="push") == []
     contact = (await users.get(f"/users/{by_link}/contact")).json()
     assert contact["preferences"]["categories"][news]["email"] is False
@@ -196,15 +195,35 @@ async def test_subscribing_to_the_old_category_reports_the_obstacle(users, news)
     assert (await change(users, "subscribe", ada, news))["obstacle"] is None
 
 
-async def test_earlier_link_leads_to_the_new_category(users, add_user, news):
-    """It turns off only the old category. Its page links to the preference centre, which has the new one."""
-    ada = await add_user()
-    await add_members(users, news, ada)
+async def test_link_of_an_earlier_email_still_leaves_the_list(users, add_user, news):
+    """A later email in the old category is not the list's, and a stranger to the list gets no opt-out."""
+    ada, bob, cy = await add_user(), await add_user(), await add_user()
+    await add_members(users, news, ada, bob)
+    earlier = new_id()
     await put(users, news, news)
-    page = await users.post(unsubscribe_path(SERVICE_SECRET, UUID(ada), "marketing"))
-    assert await obstacles_of(users, ada) == {"marketing": OFF}
-    (link,) = page_of(page).links
-    assert news in (await users.get(link.removeprefix(".."))).text
+    later = first_id_at(now(), shift_ms=1)
+    links = {
+        user: unsubscribe_path(SERVICE_SECRET, UUID(user), "marketing", notification_id=sent)
+        for user, sent in {ada: earlier, bob: later, cy: earlier}.items()
+    }
+    for link in links.values():
+        (await users.post(link)).raise_for_status()
+    assert await find_stopped(users, "marketing", ada, bob, cy) == [ada, bob, cy]
+    assert await find_stopped(users, news, ada, bob, cy) == [ada]
+    (await users.post(links[ada], data={"resume": "1"})).raise_for_status()
+    assert await obstacles_of(users, ada) == {}
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+async def test_address_that_is_not_on_the_list_stays_unsubscribed(users, add_user, news, is_own):
+    """It is added later, as by an import. A shared category gets no opt-out, because it has other uses."""
+    address = new_address()
+    await change(users, "unsubscribe", address, news)
+    category = news if is_own else "general"
+    (await put(users, news, category)).raise_for_status()
+    ada = await add_user(email=address)
+    await add_members(users, news, ada)
+    assert await find_stopped(users, category, ada) == ([ada] if is_own else [])
 
 
 async def test_refused_sender_and_mutes_follow_the_list(users, add_user, news):
@@ -223,7 +242,7 @@ async def test_refused_sender_and_mutes_follow_the_list(users, add_user, news):
 
 
 async def test_test_key_stores_no_opt_out(users, add_user, news):
-    """It can only change the category while no member has left. A rejected request creates no category."""
+    """It can only change the category if that copies no opt-out. A rejected request creates no category."""
     test_key = headers_of(sandbox=True)
     ada = await add_user()
     await choose(users, ada, categories=NO_MARKETING)
@@ -231,7 +250,7 @@ async def test_test_key_stores_no_opt_out(users, add_user, news):
     assert (await put(users, news, news, test_key)).json()["code"] == "live_key_required"
     assert (await users.get(f"/categories/{news}")).status_code == 404
     await users.post(f"/audiences/{news}/members", json={"remove": [ada]})
-    assert (await put(users, news, news, test_key)).status_code == 200
+    assert (await put(users, news, "general", test_key)).status_code == 200
 
 
 async def test_test_key_copies_no_mute(users, add_user, news):

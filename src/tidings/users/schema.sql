@@ -32,6 +32,7 @@ CREATE TABLE audiences (
     filter json,
     category text,
     last_optional_category text,
+    former_categories jsonb,
     CONSTRAINT audiences_number_key UNIQUE (number),
     CONSTRAINT audiences_pkey PRIMARY KEY (id)
 );

@@ -13,6 +13,7 @@ from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.planner import BY_KEY, planned
 from tidings.kit.security.auth import Principal
+from tidings.users.audiences.former_categories import note_former_category
 from tidings.users.categories.store import CategoryStore, categories_by_id
 from tidings.users.older_calls.pairs import PAIRED
 from tidings.users.opt_outs.rules import refuse_test_key
@@ -89,6 +90,15 @@ _COPY_REFUSALS = f"""
     order by subject, channel, said_by nulls first, said_at
     on conflict do nothing
 """  # noqa: S608 - a constant of ours
+
+# These addresses may have no user, and an import may add them to the list later. A user's id has 16 bytes.
+_COPY_ADDRESS_REFUSALS = """
+    insert into opt_outs (subject, channel, category, said_at, said_by)
+    select subject, channel, $2, said_at, said_by from opt_outs
+    where category = $1 and length(subject) <> 16
+    order by subject, channel
+    on conflict do nothing
+"""
 
 # `now()` is the start of this transaction. An opt-out whose transaction began earlier may commit later.
 _RECENT_LEAVERS = """
@@ -172,7 +182,7 @@ class CategoryChanger:
         await connection.execute(_SET, audience_id, new.id, new.id)
         if audience["category"] == new.id:
             return 0
-        return await self._keep_unsubscribed(connection, audience["number"], old, new, caller)
+        return await self._keep_unsubscribed(connection, audience, old, new, caller)
 
     async def _create_category(
         self, connection: Connection, audience: Record, old: Category | None, caller: Principal
@@ -194,19 +204,23 @@ class CategoryChanger:
         return created
 
     async def _keep_unsubscribed(
-        self, connection: Connection, number: int, old: Category | None, new: Category, caller: Principal
+        self, connection: Connection, audience: Record, old: Category | None, new: Category, caller: Principal
     ) -> int:
+        number = audience["number"]
         opt_outs = 0
         mutes = 0
         if old and old.id != new.id:
             refused = _list_refused_keys(old, new)
             members = await connection.fetchval(_MEMBERS, number)
             opt_outs += await self._copy_refusals(connection, members, refused, new)
+            if new.id == audience["id"]:  # a shared category would stop other messages too
+                opt_outs += _count_rows(await connection.execute(_COPY_ADDRESS_REFUSALS, old.id, new.id))
             # A large list takes seconds, during which members can still leave.
             leavers = await connection.fetchval(_RECENT_LEAVERS, number, refused)
             opt_outs += await self._copy_refusals(connection, leavers, refused, new)
             await hold_erasures(connection)
             mutes = _count_rows(await connection.execute(_COPY_MUTES, number, old.id, new.id))
+            await note_former_category(connection, number, old.id)
         await hold_erasures(connection)
         opt_outs += _count_rows(await connection.execute(_MOVE_LEFT_LISTS, number, new.id, self.keys))
         if opt_outs or mutes:

@@ -25,6 +25,8 @@ from tidings.contracts.topics import Mute, has_name, prefixes_of
 from tidings.contracts.users import Category, Contact, Preferences, User
 from tidings.contracts.users.choices import CategoryObstacle, Choices
 from tidings.contracts.users.consent import find_obstacle
+from tidings.kit.ids import time_of
+from tidings.users.audiences.former_categories import FormerCategoryStore
 from tidings.users.categories.store import CategoryStore
 from tidings.users.opt_outs.opt_ins import preferences_at
 from tidings.users.opt_outs.rules import Choice, chosen, staying_with
@@ -49,6 +51,7 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     """A recipient who followed a link. Without a `category`, the link is about the whole `channel`.
 
     If the category was deleted, the link is also about the whole channel, so that unsubscribing still works.
+    `successors` have replaced the category in the user's lists after the email, so its link stops them too.
     `address` got the message. Pages show no other, because the user's current one may be someone else's.
     `categories` are those of the sender, and those that belong to no sender. `channels` have switches.
     `offered` are the mutes that a link for muting can add and remove, its own `topic` first.
@@ -64,6 +67,7 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     channel: Channel
     address: str | None
     category: Category | None = None
+    successors: Sequence[Category] = ()
     topic: str | None = None
     offered: Sequence[Mute] = ()
     notification_id: UUID | None = None
@@ -89,7 +93,7 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def gets_them(self) -> bool:
         """Whether the recipient's choices allow the messages that the link is about."""
-        return self.switches.is_chosen(self.category, self.channel)
+        return any(self.switches.is_chosen(one, self.channel) for one in (self.category, *self.successors))
 
     @property
     def can_resume(self) -> bool:
@@ -114,6 +118,7 @@ class PreferenceCentre:
     preferences: PreferencesStore
     mute_store: MuteStore
     categories: CategoryStore
+    former_categories: FormerCategoryStore
     senders: SenderStore
     channels: Sequence[Channel]
     default_name: str | None = None
@@ -157,6 +162,7 @@ class PreferenceCentre:
             channel=link.channel,
             address=link.address,
             category=category,
+            successors=await self._find_successors(link, user.id, known),
             topic=link.topic,
             offered=_list_offered_mutes(link) if purpose == MUTE else (),
             notification_id=link.notification_id,
@@ -197,6 +203,16 @@ class PreferenceCentre:
                     yield CategoryObstacle(
                         category=category.id, channel=channel, reason=found.reason, message=found.message
                     )
+
+    async def _find_successors(
+        self, link: RecipientLink, user_id: UUID, known: Sequence[Category]
+    ) -> list[Category]:
+        """Only links in emails tell their age. Those without a notification's id are from old releases."""
+        if link.category is None or link.channel is not Channel.EMAIL:
+            return []
+        sent_at = time_of(link.notification_id) if link.notification_id else None
+        found = await self.former_categories.find_successors(user_id, link.category, sent_at)
+        return [one for one in known if one.id in found and not one.required]
 
     async def _list_categories(self) -> list[Category]:
         return sorted(await self.categories.translated(), key=lambda one: (one.required, one.id))
@@ -254,7 +270,8 @@ class PreferenceCentre:
         def choices_for(held: Preferences) -> list[Choice]:
             if visit.category is None:
                 return visit.sender.everything(held, visit.channel, wanted=wanted)
-            return [Choice(channel=visit.channel, category=visit.category.id, wanted=wanted)]
+            categories = (visit.category, *visit.successors)
+            return [Choice(channel=visit.channel, category=one.id, wanted=wanted) for one in categories]
 
         return await self._store_choices(visit, choices_for)
 

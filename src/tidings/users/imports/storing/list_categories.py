@@ -27,7 +27,8 @@ async def add_own_category(
     if stored.category and stored.category != audience_id:
         message = (
             f"The list {audience_id} has the category {stored.category}, and an import does not change that. "
-            "Use this category, or first give the list its own"
+            "Use this category, or first change it on the list's page in the console, or with "
+            f"`tidings audiences put {audience_id} --name NAME --category {audience_id}`"
         )
         raise invalid_field("$.category", message, code="unreadable_import")
     return {**known, audience_id: Category(id=audience_id, name=stored.name)}
