@@ -51,6 +51,18 @@ async def test_list_gets_its_own_category(users: httpx.AsyncClient, title: str |
     assert [one["category"] for one in (await stored(users, address))["opt_outs"]] == [name]
 
 
+async def test_no_also_refuses_the_own_category_of_the_list(users: httpx.AsyncClient) -> None:
+    """The import names only the list. Otherwise the person would get the newsletter."""
+    name = f"list-{uuid4().hex[:8]}"
+    refusing, agreeing = fresh_address(), fresh_address()
+    await users.put(f"/audiences/{name}", json={"name": "Trips", "category": name})
+    await imported(users, f"email,subscribed\n{refusing},no\n{agreeing},yes\n", audience=name)
+    assert {one["category"] for one in (await stored(users, refusing))["opt_outs"]} == {name, "marketing"}
+    assert not (await stored(users, agreeing))["opt_outs"]
+    await users.delete(f"/audiences/{name}")
+    await users.delete(f"/categories/{name}")
+
+
 @pytest.mark.parametrize(("last", "warns"), [("contact_id", True), ("unsubscribed", False), ("LEID", False)])
 async def test_contacts_as_unsubscribes(users: httpx.AsyncClient, last: str, warns: bool) -> None:
     """A file with many details causes a warning, unless it may well be about people who left."""

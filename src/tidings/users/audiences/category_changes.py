@@ -182,7 +182,9 @@ class CategoryChanger:
         await connection.execute(_SET, audience_id, new.id, new.id)
         if audience["category"] == new.id:
             return 0
-        return await self._keep_unsubscribed(connection, audience, old, new, caller)
+        return await self._keep_unsubscribed(
+            connection, audience["number"], old, new, caller, is_created=new.id not in known
+        )
 
     async def _create_category(
         self, connection: Connection, audience: Record, old: Category | None, caller: Principal
@@ -204,16 +206,22 @@ class CategoryChanger:
         return created
 
     async def _keep_unsubscribed(
-        self, connection: Connection, audience: Record, old: Category | None, new: Category, caller: Principal
+        self,
+        connection: Connection,
+        number: int,
+        old: Category | None,
+        new: Category,
+        caller: Principal,
+        *,
+        is_created: bool,
     ) -> int:
-        number = audience["number"]
         opt_outs = 0
         mutes = 0
         if old and old.id != new.id:
             refused = _list_refused_keys(old, new)
             members = await connection.fetchval(_MEMBERS, number)
             opt_outs += await self._copy_refusals(connection, members, refused, new)
-            if new.id == audience["id"]:  # a shared category would stop other messages too
+            if is_created:  # an existing category may have other uses
                 opt_outs += _count_rows(await connection.execute(_COPY_ADDRESS_REFUSALS, old.id, new.id))
             # A large list takes seconds, during which members can still leave.
             leavers = await connection.fetchval(_RECENT_LEAVERS, number, refused)

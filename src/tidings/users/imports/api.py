@@ -49,7 +49,7 @@ from tidings.users.imports.responses import (
 )
 from tidings.users.imports.storing.effects import Effects
 from tidings.users.imports.storing.leaver_store import LeaverStore
-from tidings.users.imports.storing.list_categories import ListCategory, add_own_category
+from tidings.users.imports.storing.list_categories import ListCategory, add_own_category, extend_refusals
 from tidings.users.imports.storing.overlaps import ImportForecast, Overlaps
 from tidings.users.imports.storing.store import ImportStore
 from tidings.users.opt_outs.rules import refuse_test_key
@@ -249,6 +249,8 @@ async def import_users(
             )
             report.effects = lambda: [*effects.sentences(), *listed.sentences()]
             store = listed.giving(store, caller=request.user, dry_run=dry_run)
+    if audience and not category and list_category == audience:
+        store = extend_refusals(store, audience)
     if not dry_run:
         store = _guard_opt_outs(store, request.user)
     return await stream_events(upload, import_rows(rows, store, report, dry_run=dry_run))

@@ -1,7 +1,7 @@
 """Gives a list the category of its imported subscribers, so that its broadcasts skip those who left."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from uuid import UUID
 
 from tidings.contracts.audiences import Audience, NewAudience
@@ -11,6 +11,7 @@ from tidings.kit.security.auth import Principal
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.imports.batches import Report, Store, Stored
 from tidings.users.imports.reading.rows import Row
+from tidings.users.opt_outs.rules import Choice
 
 
 async def add_own_category(
@@ -32,6 +33,27 @@ async def add_own_category(
         )
         raise invalid_field("$.category", message, code="unreadable_import")
     return {**known, audience_id: Category(id=audience_id, name=stored.name)}
+
+
+def extend_refusals(store: Store[Row], list_category: str) -> Store[Row]:
+    """The same function, for which a line that refuses `marketing` also refuses the category of its list.
+
+    A file without a category says no to the newsletter in that way, and the line still joins the list.
+    """
+
+    def extend(row: Row) -> Row:
+        refused = row.consent.refused
+        added = {
+            Choice(channel=one.channel, category=list_category)
+            for one in refused
+            if one.category == "marketing"
+        }
+        return replace(row, consent=replace(row.consent, refused=refused | added)) if added else row
+
+    async def extend_and_store(rows: Sequence[Row], import_id: UUID) -> Stored:
+        return await store([extend(row) for row in rows], import_id)
+
+    return extend_and_store
 
 
 async def _read_or_plan(audiences: AudienceStore, audience_id: str) -> Audience:
