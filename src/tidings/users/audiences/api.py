@@ -80,11 +80,7 @@ async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: Pa
     "/{audience_id:str}",
     summary="Add or replace an audience",
     operation_class=example_of(
-        requests={
-            "A list": {"name": "Beta testers"},
-            "A newsletter": {"name": "Weekly news", "category": "weekly"},
-            "A filter": msgspec.to_builtins(PRO),
-        },
+        requests={"A list": {"name": "Beta testers"}, "A filter": msgspec.to_builtins(PRO)},
         response_body=EXAMPLE,
     ),
     request_max_body_size=MAX_FILTER_BYTES,
