@@ -24,6 +24,8 @@ HIDDEN_BODIES = {
     "/internal/claims": {"owner": "a", "call": 1, "claims": []},
     "/v1/providers/tests": {"channel": "email", "provider": "main", "to": "tester@example.com"},
     "/recipients": {"recipients": [{"to": "new@example.com", "actor": "tests"}]},
+    "/audiences/{audience_id}/subscribe": {"to": "ada@example.com", "category": "marketing"},
+    "/audiences/{audience_id}/unsubscribe": {"to": "ada@example.com", "category": "marketing"},
     "/destination-changes/gone": {"user_id": NOBODYS, "id": NOBODYS, "reason": "gone"},
     "/destination-changes/moved": {"user_id": NOBODYS, "id": NOBODYS, "address": "17"},
     "/suppression-causes/reports": {
