@@ -52,13 +52,16 @@ async def test_list_gets_its_own_category(users: httpx.AsyncClient, title: str |
 
 
 async def test_no_also_refuses_the_own_category_of_the_list(users: httpx.AsyncClient) -> None:
-    """The import names only the list. Otherwise the person would get the newsletter."""
+    """The import names only the list. A column for that category takes precedence."""
     name = f"list-{uuid4().hex[:8]}"
     refusing, agreeing = fresh_address(), fresh_address()
     await users.put(f"/audiences/{name}", json={"name": "Trips", "category": name})
     await imported(users, f"email,subscribed\n{refusing},no\n{agreeing},yes\n", audience=name)
     assert {one["category"] for one in (await stored(users, refusing))["opt_outs"]} == {name, "marketing"}
     assert not (await stored(users, agreeing))["opt_outs"]
+    columns = ["Offers=category.marketing", f"Trips=category.{name}"]
+    await imported(users, f"email,Offers,Trips\n{agreeing},no,yes\n", audience=name, column=columns)
+    assert [one["category"] for one in (await stored(users, agreeing))["opt_outs"]] == ["marketing"]
     await users.delete(f"/audiences/{name}")
     await users.delete(f"/categories/{name}")
 

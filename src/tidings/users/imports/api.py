@@ -11,6 +11,7 @@ from litestar.params import QueryParameter
 from tidings.contracts.base import is_slug
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportMeaning, ImportOutline, SuppressionReason
+from tidings.contracts.users.imports import AS_CATEGORY
 from tidings.kit.concurrency.fair_queuing import time_sliced
 from tidings.kit.errors import UnsupportedMediaType, invalid_field
 from tidings.kit.formats.phone_numbers import unknown_country
@@ -249,7 +250,11 @@ async def import_users(
             )
             report.effects = lambda: [*effects.sentences(), *listed.sentences()]
             store = listed.giving(store, caller=request.user, dry_run=dry_run)
-    if audience and not category and list_category == audience:
+    if (
+        audience
+        and list_category == audience
+        and not (category or AS_CATEGORY + audience in corrections.values())
+    ):
         store = extend_refusals(store, audience)
     if not dry_run:
         store = _guard_opt_outs(store, request.user)
