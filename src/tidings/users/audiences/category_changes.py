@@ -30,8 +30,9 @@ _READ = """
 _SET = "update audiences set category = $2, last_optional_category = $3 where id = $1"
 _MEMBERS = "select array(select user_id from audience_members where audience = $1)"
 
-# Only two groups need the switch: subscribers on a channel that is off by default (`$4`), and subscribers
-# who have turned off all future categories. Changing every member would take too long.
+# Turns the new category on for subscribers who would otherwise lose the list. That happens on a channel that
+# is off by default (`$4`), and after an opt-out from future categories. Other members get it by default, and
+# updating them all would take too long.
 _COPY_SUBSCRIPTIONS = """
     update users set updated_at = now(), preferences = jsonb_set(
         preferences,
