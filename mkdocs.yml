@@ -45,7 +45,6 @@ plugins:
   - search:
       # scripts/site/search.js ranks the results.
       pipeline: [stopWordFilter, stemmer]
-      fields: { title: { boost: 3 } }
       # Settings, codes and paths stay whole. Methods are left out, or `POST` would find PostgreSQL.
       # So is the prefix of a setting, because TIDINGS_X and TIDINGS_GATEWAY_X are the same one.
       separator: "[\\s\\-,:;=!?()\\[\\]\"`]+|\\.(?!\\d)|\\b(?:GET|POST|PUT|PATCH|DELETE)\\b|\

@@ -11,6 +11,7 @@ from itertools import cycle
 from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.exceptions import PluginError
 from mkdocs.structure import StructureItem
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.nav import Navigation, Section
@@ -30,23 +31,23 @@ ADDED = {
 }
 """The files of the site that are not in docs/, with their paths in the repository."""
 BOOSTS = {
-    "reference": 0.5,
-    "reference/settings.md": 0.8,
-    "reference/before-1-0.md": 0.15,
-    "upgrading/1.1.md": 0.25,
-    "upgrading/1.2.md": 0.5,
-    "reference/older-user-calls.md": 0.25,
-    "reference/send-again.md": 0.4,
-    "reference/plugins.md": 0.05,
-    "reference/api": 0.4,
-    "reference/api/types.md": 0.04,
-    "errors.md": 0.6,
-    "non-goals.md": 0.6,
-    "design": 0.25,
-    "contributing": 0.3,
-    "ARCHITECTURE.md": 0.5,
-    "CONTRIBUTING.md": 0.3,
-    "CHANGELOG.md": 0.15,
+    "reference": 0.65,
+    "reference/settings.md": 0.85,
+    "reference/before-1-0.md": 0.3,
+    "upgrading/1.1.md": 0.45,
+    "upgrading/1.2.md": 0.65,
+    "reference/older-user-calls.md": 0.45,
+    "reference/send-again.md": 0.6,
+    "reference/plugins.md": 0.15,
+    "reference/api": 0.6,
+    "reference/api/types.md": 0.15,
+    "errors.md": 0.75,
+    "non-goals.md": 0.75,
+    "design": 0.45,
+    "contributing": 0.5,
+    "ARCHITECTURE.md": 0.65,
+    "CONTRIBUTING.md": 0.5,
+    "CHANGELOG.md": 0.3,
 }
 """The weight of a page or folder in the search, if it is not 1."""
 PHONE_CHARACTERS = 44
@@ -102,13 +103,30 @@ def on_nav(nav: Navigation, config: MkDocsConfig, **_: object) -> None:
 
 
 def on_post_build(config: MkDocsConfig) -> None:
-    [worker] = Path(config.site_dir).glob("assets/javascripts/workers/search.*.min.js")
-    synonyms, search = (
-        Path(__file__).with_name(one).read_text("utf-8") for one in ("synonyms.toml", "search.js")
-    )
-    added = f"\nconst SYNONYMS = {json.dumps(tomllib.loads(synonyms))};\n{search}"
-    worker.write_bytes(worker.read_bytes() + added.encode())
+    _replace_ranking(Path(config.site_dir))
     _write_llms_txt(config)
+
+
+def _replace_ranking(site: Path) -> None:
+    """Append search.js and its words to the theme's search worker."""
+    [worker] = site.glob("assets/javascripts/workers/search.*.min.js")
+    synonyms, keywords, search = (
+        Path(__file__).with_name(one).read_text("utf-8")
+        for one in ("synonyms.toml", "keywords.toml", "search.js")
+    )
+    by_location = {
+        f"{page}/" if anchor == "top" else f"{page}/#{anchor}": phrases
+        for page, sections in tomllib.loads(keywords).items()
+        for anchor, phrases in sections.items()
+    }
+    index = json.loads((site / "search" / "search_index.json").read_bytes())
+    if unknown := by_location.keys() - {section["location"] for section in index["docs"]}:
+        raise PluginError(f"keywords.toml names sections that do not exist: {', '.join(sorted(unknown))}")
+    added = f"""
+const SYNONYMS = {json.dumps(tomllib.loads(synonyms))};
+const KEYWORDS = {json.dumps(by_location)};
+{search}"""
+    worker.write_bytes(worker.read_bytes() + added.encode())
 
 
 def _write_llms_txt(config: MkDocsConfig) -> None:

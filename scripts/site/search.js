@@ -1,52 +1,133 @@
-// hooks.py appends this to the theme's search worker, after `SYNONYMS` (synonyms.toml). The theme searches
-// for each word as a prefix, which skips stop words and stemming: the "do" of a question would find Docker,
-// and "tracked" would not find "tracking".
+// hooks.py appends this to the theme's search worker, after `SYNONYMS` and `KEYWORDS`. It replaces the
+// ranking. The theme searches for each word as a prefix, which skips stop words and stemming: the "do" of a
+// question would find Docker, and "tracked" would not find "tracking".
+const WEIGHT = {
+  synonym: 0.4,
+  completion: 0.3,
+  partOfPhrase: 0.6,
+  pageTitle: 0.9,
+  text: 0.4,
+  introduction: 1.2,
+};
+const MAX_COMPLETIONS = 20;
+const FILLERS = [
+  "tidings",
+  "use",
+  "using",
+  "way",
+  "want",
+  "need",
+  "possible",
+  "happens",
+  "goes",
+  "avoid",
+  "vs",
+];
+const SET_UP = 0;
+
+const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+const stem = (word) => lunr.stemmer(new lunr.Token(word)).toString();
+const stemsOf = (text) => wordsOf(text).map(stem);
+
+/** The words of a question, a heading or a keyword that say what it is about. */
+function wordsOf(text) {
+  const plain = text.toLowerCase().replace(/\w+n['’]t\b/g, "not").replace(/['’]s\b|<[^>]*>|[*+]/g, "");
+  const words = [...new Set(plain.split(/[\s\-,:;?()]+|\.(?!\d)/))];
+  const withoutStopWords = words.filter((word) => word === "not" || lunr.stopWordFilter(word));
+  const withoutFillers = withoutStopWords.filter((word) => !FILLERS.includes(word));
+  return withoutFillers.length ? withoutFillers : withoutStopWords;
+}
+
+let sections = [];
+addEventListener("message", ({ data: { type, data } }) => {
+  if (type !== SET_UP) return;
+  const titles = new Map(data.docs.map(({ location, title }) => [location, title]));
+  sections = data.docs.map(({ location, title, boost }) => ({
+    location,
+    boost,
+    phrases: [title, ...KEYWORDS[location] ?? []].map(stemsOf),
+    pageTitle: stemsOf(titles.get(location.split("#")[0]) ?? ""),
+  }));
+});
+
 lunr.Index.prototype.search = function (query) {
-  const [PREFIX_WEIGHT, TITLE_WEIGHT] = [0.3, 3];
-  // The theme multiplies the score of a page's introduction by this, even for a word in passing.
-  const INTRODUCTION_BONUS = 2.5;
-  const FILLERS = ["tidings", "use", "using", "way", "want", "need", "possible"];
-  const sum = (numbers) => [...numbers].reduce((total, number) => total + number, 0);
-  const stem = (word) => this.pipeline.runString(word)[0];
-  const hitsOf = (word, options) => this.query((q) => q.term(word, options));
-  const typed = query.toLowerCase().split(" ").map((word) => word.replace(/^\+|\*$/g, ""));
-  const words = [...new Set(typed)].filter(lunr.stopWordFilter);
-  const telling = words.filter((word) => !FILLERS.includes(word));
-  const sectionCount = Object.keys(this.fieldVectors).length / this.fields.length;
-  const rarities = new Map();
-  const sections = new Map();
-  for (const word of telling.length ? telling : words) {
-    const exact = hitsOf(word);
-    const mayBeUnfinished = word === typed.at(-1) || !exact.length;
-    const asPrefix = { wildcard: lunr.Query.wildcard.TRAILING, usePipeline: false };
-    const synonyms = Object.entries(SYNONYMS).filter(([, theirs]) =>
-      theirs.some((one) => stem(one) === stem(word))
-    );
-    const required = { presence: lunr.Query.presence.REQUIRED };
-    const weighted = [
-      [exact, 1],
-      [mayBeUnfinished ? hitsOf(word, asPrefix) : [], PREFIX_WEIGHT],
-      ...synonyms.map(([ours]) => [hitsOf(ours.split(" ").filter(lunr.stopWordFilter), required), 1]),
-    ];
-    for (const [hits, weight] of weighted) {
-      for (const { ref, score, matchData } of hits) {
-        const section = sections.get(ref) ?? { ref, scores: new Map(), matchData: new lunr.MatchData() };
-        const inTitle = Object.values(matchData.metadata).some((fields) => fields.title);
-        const weighed = score * weight * (inTitle ? TITLE_WEIGHT : 1);
-        section.inTitle ||= inTitle;
-        section.scores.set(word, Math.max(weighed, section.scores.get(word) ?? 0));
-        Object.assign(section.matchData.metadata, matchData.metadata);
-        section.matchData.metadata[word] ??= {}; // or the theme would call the word missing
-        sections.set(ref, section);
-      }
-    }
-    const found = new Set(weighted.flatMap(([hits]) => hits.map((hit) => hit.ref)));
-    rarities.set(word, Math.log(1 + sectionCount / (found.size + 1)));
-  }
-  return [...sections.values()].map(({ ref, scores, inTitle, matchData }) => {
+  const typed = wordsOf(query);
+  const words = typed.map((word) => interpret(this, word, word === typed.at(-1)));
+  const askedStems = new Set(words.flatMap((word) => word.stems));
+  const wordsOfTheme = query.toLowerCase().replace(/[*+]/g, "").split(" ").filter(lunr.stopWordFilter);
+  if (!wordsOfTheme.length) return [];
+  return sections.flatMap((section) => {
+    const strengths = words.map((word) => strengthIn(this, section, word, askedStems));
+    if (!strengths.some(Boolean)) return [];
+    const matchData = highlightsIn(this, section, askedStems);
+    // The theme lists each of its words as missing, unless it has an entry.
+    const present = wordsOfTheme.filter((word) => strengths[typed.indexOf(word)] !== 0);
+    for (const word of present) matchData.metadata[word] ??= {};
+    // The theme also multiplies each score by this, even for a word that an introduction has in passing.
+    const isIntroduction = !section.location.includes("#");
+    const bonusOfTheme = 1 + (isIntroduction + present.length / wordsOfTheme.length) ** 2;
     // Having more of the words counts for more than having one of them often, and rare words count most.
-    const share = sum([...scores.keys()].map((word) => rarities.get(word))) / sum(rarities.values());
-    const undeserved = ref.includes("#") || inTitle ? 1 : INTRODUCTION_BONUS;
-    return { ref, matchData, score: sum(scores.values()) * share ** 2 / undeserved };
+    const coverage = sum(words.map((word, position) => word.rarity * strengths[position]));
+    const weight = section.boost * (isIntroduction ? WEIGHT.introduction : 1);
+    return { ref: section.location, score: coverage * weight / bonusOfTheme, matchData };
   });
 };
+
+/** How rare a typed word is, and what it can stand for: itself, our words for the same thing, and longer words. */
+function interpret(index, word, isLast) {
+  const synonyms = Object.keys(SYNONYMS)
+    .filter((ours) => SYNONYMS[ours].map(stem).includes(stem(word)))
+    .map(stemsOf);
+  const mayBeUnfinished = isLast || !countSections(index, stem(word));
+  const completions = Object.keys(mayBeUnfinished ? index.invertedIndex : {})
+    .filter((term) => term.startsWith(word))
+    .map((term) => ({ term, count: countSections(index, term) }))
+    .sort((one, other) => other.count - one.count)
+    .slice(0, MAX_COMPLETIONS);
+  const meanings = [
+    { stems: [stem(word)], weight: 1 },
+    ...synonyms.map((stems) => ({ stems, weight: WEIGHT.synonym })),
+    ...completions.map(({ term }) => ({ stems: [term], weight: WEIGHT.completion })),
+  ];
+  const counts = [[stem(word)], ...synonyms].map((stems) =>
+    Math.min(...stems.map((term) => countSections(index, term)))
+  );
+  const rarity = Math.log(1 + sections.length / (sum(counts) + 2));
+  return { rarity, meanings, stems: meanings.flatMap((meaning) => meaning.stems) };
+}
+
+function countSections(index, term) {
+  // The index has no stop words, so "not" would count as the rarest word.
+  if (term === "not") return sections.length / 4;
+  const { title, text } = index.invertedIndex[term] ?? {};
+  return Object.keys({ ...title, ...text }).length;
+}
+
+/** How much a section is about a word. A heading or a keyword counts most, above all if the reader typed all of it. */
+function strengthIn(index, section, word, askedStems) {
+  const strengthOf = (phrase) => {
+    const share = phrase.filter((term) => askedStems.has(term)).length / phrase.length;
+    return WEIGHT.partOfPhrase + (1 - WEIGHT.partOfPhrase) * share;
+  };
+  const mentionsOf = (term) => index.invertedIndex[term]?.text[section.location]?.position.length ?? 0;
+  return Math.max(...word.meanings.map(({ stems, weight }) => {
+    const hasWord = (phrase) => stems.every((term) => phrase.includes(term));
+    const asSubject = Math.max(
+      hasWord(section.pageTitle) ? WEIGHT.pageTitle : 0,
+      ...section.phrases.filter(hasWord).map(strengthOf),
+    );
+    const mentions = Math.min(...stems.map(mentionsOf));
+    return weight * (asSubject + WEIGHT.text * mentions / (mentions + 1));
+  }));
+}
+
+function highlightsIn(index, section, stems) {
+  const matchData = new lunr.MatchData();
+  for (const term of stems) {
+    for (const field of index.fields) {
+      const places = index.invertedIndex[term]?.[field][section.location];
+      if (places) matchData.add(term, field, places);
+    }
+  }
+  return matchData;
+}
