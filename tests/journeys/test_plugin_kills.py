@@ -22,7 +22,8 @@ MANY = 1_000
 KILL_AT = (100, 300, 500, 700, 900)
 """The numbers of the requests during which the email service is killed."""
 RESPONSE_SECONDS = 0.1
-DIED = "an earlier worker died while sending"
+MAY_HAVE_ARRIVED = "so it may have arrived before"
+"""The reason before these words is a dead worker or a missing response, depending on who takes over."""
 PROVIDERS = """
 [providers.acme]
 kind = "acme.mail"
@@ -115,4 +116,4 @@ async def test_plugin_loses_nothing_when_workers_are_killed(acme_stack: Stack, a
     assert set().union(*acme.cut_off.values()) <= duplicates
     for notification_id in duplicates:
         timeline = (await acme_stack.notification(notification_id))["timeline"]
-        assert any(DIED in (step["detail"] or "") for step in timeline), timeline
+        assert any(MAY_HAVE_ARRIVED in (step["detail"] or "") for step in timeline), timeline
