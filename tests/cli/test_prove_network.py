@@ -120,6 +120,7 @@ def judge(
         (Promises(cancelled_late={ID}), SENT, 1, []),
         (Promises(cancelled_late={ID}), SENT, 0, [LOST]),
         (Promises(cancelled_late={ID}), IN_DOUBT, 0, []),
+        (Promises(cancelled_late={ID}), CANCELLED, 0, []),
         (Promises(give_up={ID}), IN_DOUBT, 0, []),
         (Promises(give_up={ID}), IN_DOUBT, 1, []),
         (Promises(give_up={ID}), SENT, 0, [LOST]),

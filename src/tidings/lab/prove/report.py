@@ -183,7 +183,7 @@ def _list_network_rows(network: NetworkFindings) -> list[tuple[str, str, str]]:
         (
             "  cancelled",
             f"{network.cancelled:,}",
-            f"got a 200. {len(network.cancelled_arrived):,} of them arrived",
+            f"by their callers. {len(network.cancelled_arrived):,} arrived in spite of a 200",
         ),
         (
             "  at most once",

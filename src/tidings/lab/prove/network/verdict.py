@@ -28,12 +28,21 @@ class Promises:
     cancelled: set[UUID] = field(default_factory=set)
     cancelled_late: set[UUID] = field(default_factory=set)
 
+    def is_cancelled(self, notification: Notification | None) -> bool:
+        """Whether a caller's cancel has ended the notification.
+
+        That can also follow a 409: the cancel then bars the next attempt, if the claimed one sends nothing.
+        """
+        if notification is None or notification.status is not Status.CANCELLED:
+            return False
+        return notification.id in self.cancelled or notification.id in self.cancelled_late
+
     def excuses(self, notification: Notification | None, disruptions: Disruptions) -> bool:
         """Whether a notification need not arrive: it was cancelled, or rightly given up."""
         if notification is None:
             return False
-        if notification.id in self.cancelled:
-            return notification.status is Status.CANCELLED
+        if notification.id in self.cancelled or notification.status is Status.CANCELLED:
+            return self.is_cancelled(notification)
         has_failed = notification.status in {Status.FAILED, Status.DEAD_LETTERED}
         if not has_failed or notification.reason is not Reason.OUTCOME_UNKNOWN:
             return False
@@ -122,13 +131,14 @@ def judge_network(
 ) -> NetworkFindings:
     """Compare the promises to callers with the messages that arrived."""
     absent = {one for one in accepted if str(one) not in arrivals}
+    cancelled = promises.cancelled | {one for one in absent if promises.is_cancelled(recorded.get(one))}
     return NetworkFindings(
-        cancelled=len(promises.cancelled),
+        cancelled=len(cancelled),
         cancelled_arrived=sorted(promises.cancelled - absent),
         give_up=len(promises.give_up),
         give_up_twice=sorted(one for one in promises.give_up - absent if len(arrivals[str(one)]) > 1),
         given_up=sorted(
-            one for one in absent - promises.cancelled if promises.excuses(recorded.get(one), disruptions)
+            one for one in absent - cancelled if promises.excuses(recorded.get(one), disruptions)
         ),
         unaccepted=sorted(arrivals.keys() - set(map(str, accepted))),
         server_errors=list(server_errors),
