@@ -37,6 +37,8 @@ DATABASE_AS_BROKER = "database"
 RESPONSE_TIMEOUT = 5.0
 """How long the services wait for the response to a message. For emails, the default is 10 minutes."""
 RETRY_DELAYS = (1.0, 2.0, 5.0, 10.0)
+DATABASE_SECONDS = 3
+"""On a busy machine, the default of 1 s is too short for all services to reconnect at the same time."""
 BLOCK = 50
 """Number of ports for a run: for the services, the receiving servers, and all databases and brokers."""
 _FIRST_BLOCK, _LAST_BLOCK = 12_000, 32_000  # the kernel gives higher ports to clients
@@ -200,6 +202,7 @@ def _build_environment(home: Home, servers: Sequence[ReceivingServer]) -> dict[s
         **ours,
         **LIMITS,
         "TIDINGS_RETRY_DELAYS": ",".join(f"{delay:g}" for delay in RETRY_DELAYS),
+        "TIDINGS_DATABASE_SECONDS": str(DATABASE_SECONDS),
         "TIDINGS_GATEWAY_LIMIT_RECIPIENT_PER_HOUR": "0",
     }
 
