@@ -73,8 +73,8 @@ async def test_screen_readers_know_the_language(template: LocalTemplate) -> None
 
 def test_colours_have_enough_contrast() -> None:
     """Text has a contrast of 4.5 to 1 with its background, in both colour schemes (WCAG 2.2, 1.4.3)."""
-    light = [("#333b48", "#ffffff"), ("#5b6472", "#ffffff"), ("#5b6472", "#f4f6f8"), ("#1d4ed8", "#f4f6f8")]
-    dark = [("#e4e7ec", "#1a2027"), ("#a9b2c0", "#101318"), ("#93b4ff", "#1a2027"), ("#ffffff", "#262d38")]
+    light = [("#333b48", "#ffffff"), ("#5b6472", "#ffffff"), ("#5b6472", "#f1f3f6"), ("#1d4ed8", "#f1f3f6")]
+    dark = [("#e4e7ec", "#1b2028"), ("#a9b2c0", "#101318"), ("#93b4ff", "#1b2028"), ("#ffffff", "#262d38")]
     pairs = [*light, *dark, ("#ffffff", "#1d4ed8"), ("#14181f", "#eef1f6")]
     layout = CONTENTS.partials["email-layout"]
     assert [colour for pair in pairs for colour in pair if colour not in layout] == []
@@ -93,7 +93,16 @@ def test_buttons_and_links_are_readable_in_the_colour_of_the_sender(color) -> No
         assert f'bgcolor="{light}"' in html
         assert re.findall("#1d4ed8|#93b4ff", html) == []
         assert color in {light, dark}
-        assert min(_contrast(light, "#f4f6f8"), _contrast(dark, "#1a2027")) >= 4.5
+        assert ".button a { box-shadow: " in html
+        assert min(_contrast(light, "#f1f3f6"), _contrast(dark, "#1b2028")) >= 4.5
+
+
+def test_buttons_are_plain_and_blue_without_a_colour() -> None:
+    """Only a sender's own colour needs an outline on dark backgrounds, because it can be black."""
+    sender = default_sender_variable(Brand(), "Shop", None)
+    html = LocalTemplate.compile("digest", CONTENTS).render("en", {"sender": sender}).email.html
+    assert 'bgcolor="#1d4ed8"' in html
+    assert ".button a { color: #ffffff !important; }" in html
 
 
 def test_welcome_is_what_the_first_request_sends() -> None:
@@ -261,7 +270,7 @@ def test_update_of_the_blue_layout() -> None:
     """The layout of release 1.1 gets the sender's colour, unless its buttons have another one already."""
     layout = CONTENTS.partials["email-layout"]
     blue = re.sub(r'\{\{ \([^|]+color_on_\w+\|default\("(#\w+)", true\) \}\}', r"\1", layout)
-    blue = blue.replace(" box-shadow: 0 0 0 1px #5b6472;", "").replace("#f4f6f8", "#f1f3f6")
+    blue = re.sub(r"\{% if [^%]+%\}box-shadow: [^{]+\{% endif %\}", "", blue)
     red = blue.replace("#1d4ed8", "#b00020")
     assert "color_on" not in blue
     assert [with_sender_brand("email-layout", one) for one in (blue, layout, red)] == [layout, layout, red]

@@ -3,8 +3,6 @@
 from collections.abc import Mapping
 from typing import Final
 
-from tidings.kit.formats.colors import DARK_PAPER, LIGHT_PAPER
-
 BRAND: Final = "brand"
 POSTAL_ADDRESS: Final = "postal-address"
 LAYOUT: Final = "email-layout"
@@ -36,14 +34,16 @@ _UPDATES: Final = {
 # Release 1.1 would not provide `sender` to a template that reads these fields directly from it.
 _LIGHT: Final = '{{ (sender if sender is defined else {}).color_on_light|default("#1d4ed8", true) }}'
 _DARK: Final = '{{ (sender if sender is defined else {}).color_on_dark|default("#93b4ff", true) }}'
+_OUTLINE: Final = (
+    '{% if (sender if sender is defined else {}).color_on_light|default("", true) %}'
+    "box-shadow: 0 0 0 1px #5b6472; {% endif %}"
+)
 _BLUE_BUTTON: Final = 'background-color="#1d4ed8"'
 _COLOR_UPDATES: Final = {
     _BLUE_BUTTON: f'background-color="{_LIGHT}"',
     "color: #1d4ed8;": f"color: {_LIGHT};",
     "color: #93b4ff ": f"color: {_DARK} ",
-    ".button a { color:": ".button a { box-shadow: 0 0 0 1px #5b6472; color:",
-    "#f1f3f6": LIGHT_PAPER,
-    "#1b2028": DARK_PAPER,
+    ".button a { color:": ".button a { " + _OUTLINE + "color:",
 }
 """Texts in the layout of release 1.1, and the texts that show the sender's colour instead."""
 

@@ -5,10 +5,10 @@ from typing import Final, NamedTuple
 
 MIN_CONTRAST: Final = 4.5
 """The least contrast of text with its background (success criterion 1.4.3, level AA)."""
-LIGHT_PAPER: Final = "#f4f6f8"
-"""The darkest background of the light pages for recipients."""
-DARK_PAPER: Final = "#1a2027"
-"""The lightest background of the dark ones."""
+LIGHT_PAPER: Final = "#f1f3f6"
+"""The darkest background of the light pages and emails for recipients."""
+DARK_PAPER: Final = "#1b2028"
+"""The lightest background of the dark pages and emails."""
 _STEPS: Final = 100
 
 
