@@ -73,6 +73,15 @@ async def test_plugin_needs_no_file(posting, service):
 
 
 @pytest.mark.usefixtures("service")
+async def test_plugins_stay_out_of_other_timelines(posting):
+    """A message for Slack has the steps that it had before Google Chat and the plug-ins were added."""
+    (message,) = await posting.post(await posting.user("slack", posting.address("slack")))
+    sent = await posting.reports.settled(message.notification_id)
+    skipped = [one.detail for one in sent.trace if (one.step, one.verdict) == ("provider", "skipped")]
+    assert [detail.partition(":")[0] for detail in skipped] == ["teams", "discord", "webhook", "telegram"]
+
+
+@pytest.mark.usefixtures("service")
 @pytest.mark.parametrize(
     ("kind", "words"),
     [

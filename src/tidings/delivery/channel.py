@@ -159,6 +159,8 @@ class Provider(ABC, Generic[Content, Target]):
     """Whether the provider itself ignores a second send with the same notification id."""
     reports_displays: ClassVar[bool] = False
     """Whether the recipient's device tells Tidings when it shows a message."""
+    is_listed_as_skipped: ClassVar[bool] = True
+    """Whether timelines and dry runs list the provider as skipped for messages that it can never send."""
 
     def can_reach(self, _target: Target, /) -> bool:
         """Whether the provider can send to this address or device. By default, it can send to all."""

@@ -76,6 +76,9 @@ def configure_chat_plugin(config: ProviderConfig) -> ChatPlugin:
 class ChatPluginProvider(ChatProvider):
     """Runs a `Provider[Chat]`. Whatever cause it gives, an error only concerns its destination."""
 
+    # Otherwise, each new plug-in would change the timelines of other chat messages.
+    is_listed_as_skipped = False
+
     def __init__(self, outbound: Outbound, seconds: float, plugin: ChatPlugin) -> None:
         super().__init__(outbound, seconds)
         self.name = plugin.kind

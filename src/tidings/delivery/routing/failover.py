@@ -474,10 +474,10 @@ class FailoverRouter(Generic[Content, Target]):
         order = []
         for name in dict.fromkeys(shuffle_by_weight(self.file.lanes[outbound.message.priority])):
             route = self._find_route(name, outbound)
-            if isinstance(route, str):
-                trace.note(Step.PROVIDER, Verdict.SKIPPED, f"{name}: {route}")
-            else:
+            if isinstance(route, Route):
                 order.append(route)
+            elif self.routes.by_name[name].provider.is_listed_as_skipped:
+                trace.note(Step.PROVIDER, Verdict.SKIPPED, f"{name}: {route}")
         preferred = self._find_route(prefer, outbound) if prefer and prefer in self.routes.by_name else None
         if not isinstance(preferred, Route) or not preferred.provider.idempotent:
             return order
