@@ -107,6 +107,26 @@ async def deliver(worker, message, *, republished=False, **marks):
     return settlement
 
 
+@asynccontextmanager
+async def rejecting_server(before_reply):
+    """The port of a mail server that reads an email, awaits `before_reply`, and then replies with 451."""
+
+    async def talk(reader, writer):
+        writer.write(b"220 Hello\r\n")
+        while command := await reader.readline():
+            if command == b"DATA\r\n":
+                writer.write(b"354 Go on\r\n")
+                await reader.readuntil(b"\r\n.\r\n")
+                await before_reply()
+                writer.write(b"451 4.3.0 Try again later\r\n")
+            else:
+                writer.write(b"250 Ok\r\n")
+        writer.close()
+
+    async with await asyncio.start_server(talk, "127.0.0.1", 0) as server:
+        yield server.sockets[0].getsockname()[1]
+
+
 def is_parked(settlement):
     return isinstance(settlement, Delay) and not settlement.counted
 
@@ -255,6 +275,23 @@ async def test_rejected_send_without_redis_can_be_cancelled(system):
         await misbehave(system.simulator, {"smtp_code": 451, "stage": "data", "times": 1})
         assert isinstance(await deliver(worker, message), Delay)
         assert (await system.cancel(message)).status_code == 200
+
+
+async def test_late_cancel_takes_effect_if_the_send_without_redis_fails(system):
+    """The caller gets a 409 during the attempt, but no further attempt follows."""
+    codes = []
+
+    async def cancel():
+        codes.append((await system.cancel(message)).json()["code"])
+
+    async with system.worker() as other:
+        message = await system.send()
+        async with rejecting_server(cancel) as port, system.worker_without_redis(smtp_port=port) as worker:
+            assert isinstance(await deliver(worker, message), Delay)
+        assert codes == ["already_sending"]
+        assert await deliver(other, message, attempt=2) == Acknowledge()
+    await system.wait_for(message, "cancelled")
+    assert await system.arrivals() == 0
 
 
 async def test_withdrawal_holds_if_redis_is_emptied(system):
