@@ -4,19 +4,25 @@ import asyncio
 from datetime import timedelta
 
 import httpx
+import msgspec
 
 from gateway.conftest import Gateway, NewBody, OpenGateway
 from gateway.upkeep.retention.stored import HABIT, Stored, days_ago, storing
+from support.outbound_messages import new_message
 from support.polling import eventually
 from support.ports import free_port
 from support.postgres import PostgresNode
-from support.servers import create_database, provision
+from support.servers import PATIENCE, create_database, provision
 from support.serving import serving
 from support.world import World, fresh_address
+from tidings.contracts.codes import Channel
 from tidings.contracts.ledger import ledger_key
+from tidings.contracts.queues import FAILED_QUEUE, topology
 from tidings.delivery.ledger.store import open_ledger
 from tidings.delivery.outcome import Cancelled
 from tidings.gateway.upkeep.retention.erasures import BATCH
+from tidings.kit.broker import open_broker
+from tidings.kit.broker.port import Message
 from tidings.kit.ids import now
 from tidings.kit.postgres.migrations import migrate
 from tidings.kit.redis.cache import open_redis
@@ -146,6 +152,26 @@ async def test_erasure_of_unfinished_notifications(opened: OpenGateway, stored: 
         await eventually(lambda: _is_nobodys(gateway, waiting))
     assert (before["status"], before["user_id"]) == ("retrying", user_id)
     assert not await stored.secrets()
+
+
+async def test_dead_letter_after_an_erasure_is_redacted(opened, stored, world, broker_url):
+    """A dead letter that arrives after the erasure is redacted before the hourly check."""
+    user_id = await world.add_user(email=fresh_address())
+    message = new_message(Channel.EMAIL, user_id=user_id, variables={"name": "Ada Lovelace"})
+    letter = Message(str(message.notification_id), msgspec.json.encode(message), {"x-reason": "unknown_user"})
+
+    async def find_redacted():
+        return await stored.connection.fetchval("select body from dead_letters where user_id = 'erased'")
+
+    async with (
+        opened(erasure_seconds=0.05, background=True),
+        open_broker(broker_url, topology(), publish_timeout=PATIENCE) as broker,
+    ):
+        await erase(world, user_id)
+        await eventually(lambda: erased(stored, user_id))
+        await broker.publish(FAILED_QUEUE, [letter])
+        await eventually(find_redacted)
+    assert b"Lovelace" not in await find_redacted()
 
 
 async def test_gateways_share_an_erasure(opened: OpenGateway, stored: Stored, world: World) -> None:

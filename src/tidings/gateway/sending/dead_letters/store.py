@@ -20,6 +20,7 @@ from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.dead_letters.filters import GROUP, LETTERS, filter_sql, last_provider_sql
 from tidings.kit.audit.store import record as audit
+from tidings.kit.ids import now, uuid_of
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.postgres.planner import PLAN_ONCE
 
@@ -87,6 +88,15 @@ class DeadLetterStore:
             }
             if unreported:
                 await self._mark_dead_lettered(connection, unreported)
+        await self._recheck_erasures(kept)
+
+    async def _recheck_erasures(self, letters: Sequence[FailedMessage]) -> None:
+        """Let the erasures of these users run again, because they may have missed the dead letters.
+
+        This must follow the commit. An erasure that is stored later finds the dead letters anyway.
+        """
+        user_ids = [uuid_of(one.message.user_id) for one in letters if one.message]
+        await self._database.execute(_RECHECK_ERASURES, user_ids, now(), timeout=BACKGROUND_TIMEOUT)
 
     async def _mark_dead_lettered(
         self, connection: Connection, letters: Mapping[UUID, FailedMessage]
@@ -210,6 +220,12 @@ on conflict (fingerprint) do nothing
 """
 _RETRIED = """
 select id from notifications where id = any($1::uuid[]) and id between $2 and $3 and retried_in is not null
+"""
+_RECHECK_ERASURES = """
+update erasures set look_again_at = $2
+where user_id = any(array(
+    select user_id from erasures where user_id = any($1::uuid[]) order by user_id for update
+))
 """
 _LAST_ATTEMPTS = """
 select id, coalesce((select max(attempt) from events where notification_id = id), 0)
