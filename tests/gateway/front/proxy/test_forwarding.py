@@ -12,6 +12,7 @@ import aiohttp
 import asyncpg
 import httpx
 import pytest
+from aiohttp import test_utils, web
 
 from gateway.conftest import API_KEY, NewBody, OpenGateway
 from gateway.keys import add_key
@@ -238,6 +239,29 @@ async def test_service_url_with_trailing_slash(open_gateway: OpenGateway, world:
     """The address of a service can end with a slash."""
     async with open_gateway(templates_url=f"{world.templates.url}/") as gateway:
         assert (await gateway.get("/v1/templates/welcome")).status_code == 200
+
+
+async def test_import_outlasts_a_pause_in_its_progress(open_gateway):
+    """The user service reports nothing while it skips empty lines. Other requests would end after 10 s."""
+
+    async def report_with_a_pause(request):
+        await request.read()
+        response = web.StreamResponse(headers={"Content-Type": "application/x-ndjson"})
+        await response.prepare(request)
+        await response.write(b'{"progress": {}}\n')
+        await asyncio.sleep(12)
+        await response.write(b'{"summary": {}}\n')
+        return response
+
+    slow_users = web.Application()
+    slow_users.router.add_post("/users/import", report_with_a_pause)
+    async with (
+        test_utils.TestServer(slow_users) as server,
+        open_gateway(users_url=str(server.make_url("/"))) as gateway,
+    ):
+        csv = {"Content-Type": "text/csv"}
+        response = await gateway.post("/v1/users/import", content=b"email\n\n", headers=csv)
+    assert json.loads(response.text.splitlines()[-1]) == {"summary": {}}
 
 
 async def test_import_is_streamed(settings: GatewaySettings) -> None:

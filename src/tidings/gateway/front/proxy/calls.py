@@ -45,6 +45,8 @@ class Route(Generic[Body]):
     """It gets every response of the service, also an error, and returns the response for the caller."""
     ends_with_caller: bool = False
     """Whether the service stops if the caller leaves. Other writes continue, so that `after` runs."""
+    read_seconds: float = 10
+    """How long the service may send nothing. The whole response may take longer."""
 
     def match(self, method: str, path: str) -> Mapping[str, str] | None:
         """The parameters in a normalised path; None if the request is not for this route."""

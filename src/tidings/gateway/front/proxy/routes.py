@@ -3,7 +3,7 @@
 Requests for other routes only pass through. `services.py` chooses the service, and runs the steps.
 """
 
-from typing import Any
+from typing import Any, Final
 
 from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import NewSender
@@ -16,6 +16,9 @@ from tidings.gateway.front.proxy.erasures import LastNotifications
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.user_ids import ForwardedUserIds
 from tidings.gateway.front.proxy.withdrawals import Withdrawals
+
+IMPORT_READ_SECONDS: Final = 50
+"""An import reports nothing while it skips empty lines. This limit stays below the client's 60 s."""
 
 
 def build_route_table(
@@ -50,10 +53,12 @@ def build_route_table(
         Route("PATCH", "/users/{user_id}", after=user_ids.follow_possible_merge),
         Route("POST", "/users/{user_id}/merge", after=user_ids.follow_merge),
         # Imports
-        Route("POST", "/users/import", ends_with_caller=True),
-        Route("POST", "/users/import/dry-run", ends_with_caller=True),
-        Route("POST", "/suppressions/import", ends_with_caller=True),
-        Route("POST", "/suppressions/import/dry-run", ends_with_caller=True),
+        Route("POST", "/users/import", ends_with_caller=True, read_seconds=IMPORT_READ_SECONDS),
+        Route("POST", "/users/import/dry-run", ends_with_caller=True, read_seconds=IMPORT_READ_SECONDS),
+        Route("POST", "/suppressions/import", ends_with_caller=True, read_seconds=IMPORT_READ_SECONDS),
+        Route(
+            "POST", "/suppressions/import/dry-run", ends_with_caller=True, read_seconds=IMPORT_READ_SECONDS
+        ),
         # Inboxes
         Route("GET", "/users/{user_id}/inbox", before=user_ids.replace_external_id),
         Route("GET", "/users/{user_id}/inbox/counts", before=user_ids.replace_external_id),

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 MAX_PACKED = 16 * 1024 * 1024
 MAX_UNPACKED = 128 * 1024 * 1024
 LIMITS = ProcessLimits(seconds=8, memory=768 * 1024 * 1024)
-"""The gateway waits ten seconds for the response to begin."""
+"""The gateway waits ten seconds for the columns of a sheet."""
 
 _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
