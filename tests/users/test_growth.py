@@ -64,6 +64,6 @@ async def test_rows_are_found_by_key(users_settings, service_token, module_datab
             await admin.execute(MUTE)
             await use_all(users, NAMED)
         await eventually(lambda: admin.fetchval(ALONE))  # sessions report their counts when they end
-        assert await admin.fetchval(READ, TABLES) < 50 * NAMED
+        assert await admin.fetchval(READ, TABLES) < 40 * NAMED
     finally:
         await admin.close()

@@ -119,7 +119,7 @@ class UserStore:
         Raises:
             NotFound: there is no such user.
         """
-        async with self.database.connection() as connection:
+        async with self.database.connection(by_key=True) as connection:
             return await self.read_user(connection, user_id)
 
     async def read_user(self, connection: Connection, user_id: UUID) -> User:
