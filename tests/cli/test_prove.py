@@ -13,13 +13,16 @@ from redis.asyncio import Redis
 
 from support.commands import folder_for_homes, output_of, start_command
 from support.polling import eventually
+from support.ports import free_port_block
 from support.postgres import PostgresNode
 from support.servers import ValkeyNode
 from support.timeouts import LONG_TIMEOUT
 from support.valkeys import running_valkeys
 from tidings.cli.errors import CannotContinue
+from tidings.cli.ports import is_free
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.hash_slots import check_writes, primaries
+from tidings.lab.prove.installation import BLOCK, choose_ports
 from tidings.lab.prove.isolation import own_keys
 
 pytestmark = pytest.mark.journey
@@ -41,10 +44,15 @@ async def prove(folder: Path, *arguments: str) -> tuple[int, str]:
     """Run the command with a seed from that of the run; returns its exit code and output."""
     files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
     seed = str(secrets.randbelow(1_000_000))
-    process = await start_command(folder, "prove", "--seed", seed, *files, *arguments)
+    # Without these ports, another test could take the port of a killed server, which would never start again.
+    # The proof's backing services can use ports beyond its first block.
+    ports = ("--port-base", str(free_port_block(2 * BLOCK)))
+    process = await start_command(folder, "prove", "--seed", seed, *ports, *files, *arguments)
     try:
         async with asyncio.timeout(LONG_TIMEOUT):
             return await process.wait(), output_of(folder)
+    except TimeoutError:
+        pytest.fail(f"The proof with the seed {seed} did not end:\n{output_of(folder)}")
     finally:
         if process.returncode is None:
             process.kill()
@@ -179,6 +187,11 @@ async def test_proof_with_losses_on_existing_servers(folder: Path) -> None:
     finally:
         await asyncio.to_thread(postgres.remove)
         valkey.stop()
+
+
+def test_proof_chooses_free_ports() -> None:
+    """Without `--port-base`, the proof's services get ports that nothing uses."""
+    assert all(map(is_free, choose_ports(None).http.values()))
 
 
 async def test_proof_on_a_redis_with_data(folder: Path) -> None:

@@ -9,7 +9,7 @@ import os
 import random
 import socket
 from collections.abc import Iterator, Sequence
-from itertools import cycle
+from itertools import cycle, islice
 
 from tidings.lab.prove.valkeys import BUS_OFFSET
 
@@ -31,6 +31,13 @@ def free_port() -> int:
 def free_port_base() -> int:
     """A value for `--port-base` whose ports are all free now, and will not be returned again soon."""
     return next(base for base in _bases if all(_is_free(base + offset) for offset in OFFSETS))
+
+
+def free_port_block(size: int) -> int:
+    """The first of `size` ports in a row that are free now."""
+    # The bases repeat endlessly, so this tries each one a limited number of times.
+    bases = (base for base in islice(_bases, len(_own())) if base + size <= _own().stop)
+    return next(base for base in bases if all(map(_is_free, range(base, base + size))))
 
 
 def free_cluster_ports() -> Iterator[int]:
