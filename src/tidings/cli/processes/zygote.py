@@ -6,6 +6,7 @@ It reads requests from stdin and responds on stdout.
 import asyncio
 import gc
 import os
+import select
 import signal
 import sys
 from contextlib import suppress
@@ -63,6 +64,7 @@ _SHARED = (
 )
 
 STDIN, STDOUT, STDERR = 0, 1, 2
+READ_BYTES = 64 * 1024
 
 _encode = msgspec.json.Encoder().encode
 _decode_request = msgspec.json.Decoder(Request).decode
@@ -91,25 +93,36 @@ class Zygote:
 
     def __init__(self) -> None:
         self._ids: dict[int, int] = {}
-        self._signalled = self._reaping = False
+        self._signals, self._wake_up = os.pipe()
         self._tie = dies_with_parent(signal.SIGKILL)
 
     def serve(self) -> None:
         """Process requests until stdin is closed."""
-        # The signal handler interrupts the wait for the next line, and Python then continues to wait.
-        signal.signal(signal.SIGCHLD, lambda *_: self._reap_forks())
-        for line in sys.stdin.buffer:
-            self._start_fork(_decode_request(line))
+        # Signals use a pipe. If one comes just before a wait, Python only runs its handler after the wait.
+        os.set_blocking(self._wake_up, False)
+        signal.set_wakeup_fd(self._wake_up, warn_on_full_buffer=False)
+        signal.signal(signal.SIGCHLD, lambda *_: None)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGCHLD})  # the caller may have blocked it
+        unfinished_line = b""
+        while True:
+            readable, _, _ = select.select([self._signals, STDIN], [], [])
+            if self._signals in readable:
+                os.read(self._signals, READ_BYTES)
+                self._collect_ended()
+            if STDIN in readable:
+                received = os.read(STDIN, READ_BYTES)
+                if not received:
+                    return
+                *lines, unfinished_line = (unfinished_line + received).split(b"\n")
+                for line in lines:
+                    self._start_fork(_decode_request(line))
 
     def _start_fork(self, request: Request) -> None:
-        # The start of a fork must be reported before its end.
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
         pid = os.fork()
         if pid == 0:
             os._exit(self._run_in_fork(request))
         self._ids[pid] = request.id
         _report_event(Forked(id=request.id, pid=pid))
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGCHLD})
 
     def _run_in_fork(self, request: Request) -> int:
         """Run the work of a fork; returns its exit code."""
@@ -117,7 +130,9 @@ class Zygote:
         os.setsid()
         self._tie()
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGCHLD})
+        signal.set_wakeup_fd(-1)
+        os.close(self._signals)
+        os.close(self._wake_up)
         os.dup2(_open_log(request.log), STDERR)
         os.dup2(os.open(os.devnull, os.O_RDONLY), STDIN)
         try:
@@ -132,16 +147,6 @@ class Zygote:
                 with suppress(OSError):  # a full disk
                     output.flush()
         return 0
-
-    def _reap_forks(self) -> None:
-        # A further SIGCHLD interrupts this method with another call, which leaves the work to the first one.
-        # Otherwise, many signals at the same time would exceed the limit for recursion.
-        self._signalled = True
-        while self._signalled and not self._reaping:
-            self._reaping = True
-            self._signalled = False
-            self._collect_ended()
-            self._reaping = False
 
     def _collect_ended(self) -> None:
         with suppress(ChildProcessError):
