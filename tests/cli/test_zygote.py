@@ -32,10 +32,8 @@ def test_signals_while_a_process_ends(tmp_path: Path):
 
 
 def test_each_end_is_reported(tmp_path: Path):
-    """Forks that are killed right after their start are reported without a further request or signal.
-
-    A signal rarely comes at the wrong moment, so this finds such a race only by chance.
-    """
+    """Forks that are killed right after their start are reported without a further request or signal."""
+    # A signal rarely comes at the wrong moment, so this finds such a race only by chance.
     log = tmp_path / "log"
     os.mkfifo(log)  # each fork waits here for a reader
     command = [sys.executable, "-m", "tidings.cli.processes.zygote"]
