@@ -68,6 +68,13 @@ def test_providers_as_text(text):
     assert email_settings(TIDINGS_EMAIL_PROVIDERS=text).providers().configs["resend"].api_key == "hunter2"
 
 
+def test_python_without_memfd_create(monkeypatch):
+    """Builds of Python from uv and conda read the text too."""
+    monkeypatch.delattr("os.memfd_create", raising=False)
+    text = RESEND.replace("providers.resend", "providers.portable")
+    assert email_settings(TIDINGS_EMAIL_PROVIDERS=text).providers().configs["portable"].api_key == "hunter2"
+
+
 def test_precedence(tmp_path):
     """The text wins over the secrets folder, and a path wins over the text."""
     file = tmp_path / "email_providers.toml"

@@ -17,10 +17,17 @@ def create_memory_file(source: str, text: str) -> str:
     """The path of a file with `text`, which only this process can open. `source` names it in errors."""
     if text.startswith(_PEM_BEGINNING):
         text = text.replace("\\n", "\n")  # many hosts allow only one line in a variable
-    path = f"/proc/self/fd/{os.memfd_create('setting')}"
+    path = f"/proc/self/fd/{_open_unnamed_file()}"
     Path(path).write_bytes(text.encode(errors="surrogateescape"))
     _sources[path] = source
     return path
+
+
+def _open_unnamed_file() -> int:
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create("setting")
+    # Pythons that are built for an old C library lack that function, such as those from uv and conda.
+    return os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR, 0o600)  # noqa: S108 - the file has no name
 
 
 def find_source(path: str | Path | None) -> str | None:
