@@ -191,6 +191,14 @@ def test_exactly_the_secret_settings_are_rejected():
     assert "user:password" not in faults
 
 
+def test_text_of_a_file_with_secrets_is_rejected():
+    """A providers file or a key would be readable in the ConfigMap."""
+    names = {"TIDINGS_EMAIL_PROVIDERS", "TIDINGS_PUSH_FCM_CREDENTIALS", "TIDINGS_INTAKE_KEY"}
+    faults = faults_of(minimal(settings=dict.fromkeys(names, "hunter2")))
+    assert set(re.findall(r"settings\.(\w+) is a secret", faults)) == names
+    assert "hunter2" not in faults
+
+
 def test_existing_secret_is_checked_in_a_cluster():
     """Keys that are missing or empty are named, and so is a missing mail server."""
     with cluster_with(SECRET | {"cache_url": "", "push_vapid_private_key": ""}) as cluster:

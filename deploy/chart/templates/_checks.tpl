@@ -84,7 +84,7 @@ settings.{{ $variable }} was read as {{ toJson $value }}. Put the value in quote
 {{/* `settings` become a ConfigMap, which more people can read than a Secret. */}}
 {{- define "tidings.checkSettings" -}}
 {{- range $variable, $value := .Values.settings }}
-{{- $secret := regexMatch "(SECRETS?|TOKEN|PASSWORD|_KEY|DATABASE_URL|BROKER_URL|CACHE_URL|^OTEL_.*_HEADERS)$" $variable }}
+{{- $secret := regexMatch "(SECRETS?|TOKEN|PASSWORD|_KEY|_PROVIDERS|_CREDENTIALS|DATABASE_URL|BROKER_URL|CACHE_URL|^OTEL_.*_HEADERS)$" $variable }}
 {{- $path := regexMatch "^OTEL_.*_CLIENT_KEY$" $variable }}
 {{- $login := and (regexMatch "(DIRECT|RABBITMQ_API)_URL$" $variable) (regexMatch "://[^@]*:[^@]*@|password=" (toString $value)) }}
 {{- if regexMatch "^TIDINGS_([A-Z]+_)?PORT$" $variable }}
