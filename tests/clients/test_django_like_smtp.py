@@ -223,6 +223,51 @@ def test_other_email_with_a_used_key_in_the_relay(relay_table):
     assert len({msgspec.json.decode(text)["dedupe_key"] for (text,) in rows}) == 5
 
 
+def comment(**headers):
+    """A message with everything that `keep_headers` decides about."""
+    own = {"List-Unsubscribe": "<https://shop.example/u>", "Message-ID": "<comment-2@shop.example>"}
+    message = EmailMessage("Hi", "Hi", "Bo <site@shop.example>", [ADA], headers=own | headers)
+    message.attach("first.eml", EmailMessage("First", "Hi", to=[ADA]), "message/rfc822")
+    return message
+
+
+def kept_in(request):
+    options = request["email"]
+    return options.get("from_name"), sorted(options["headers"]), options["attachments"][0]["content_type"]
+
+
+KEPT = ("Bo", ["List-Unsubscribe", "References"], "message/rfc822")
+
+
+def test_headers_are_kept_only_on_request():
+    """Without `keep_headers`, a repeated message still has the fingerprint of release 1.2."""
+    assert kept_in(through_django(comment())) == (None, [], "application/octet-stream")
+    assert kept_in(through_django(comment(), keep_headers=True)) == KEPT
+
+
+def test_relay_keeps_headers(relay_table):
+    """The option itself is not in the row."""
+    RelayEmailBackend(keep_headers=True).send_messages([comment()])
+    request = msgspec.json.decode(relay_table.execute("select request from tidings_outbox").fetchone()[0])
+    assert kept_in(request) == KEPT
+    assert "keep_headers" not in request
+
+
+def test_message_with_a_key_can_change_its_id():
+    """Its `Message-ID` is not kept, so a retry with another one is the same request."""
+    assert (
+        "References" not in through_django(comment(), keep_headers=True, request_id="1")["email"]["headers"]
+    )
+    with_key = comment(**{"Idempotency-Key": "1"})
+    assert "References" not in through_django(with_key, keep_headers=True)["email"]["headers"]
+
+
+def test_option_from_name_wins():
+    """The name in DEFAULT_FROM_EMAIL does not replace it."""
+    options = through_django(comment(), keep_headers=True, email={"from_name": "Cy"})["email"]
+    assert (options["from_name"], options.get("from_name_for")) == ("Cy", None)
+
+
 SEND_SEVERAL = """
 import sys
 from django.conf import settings
@@ -266,6 +311,7 @@ with fake_tidings():
     EmailBackend().send_messages([EmailMessage("Hello", "Hi", to=news.to)])
     EmailBackend(category="marketing").send_messages([news])
     EmailBackend(email={"headers": link}).send_messages([news])
+    EmailBackend(keep_headers=True).send_messages([news])
     print("lost from here", file=sys.stderr)
     EmailBackend().send_messages([news, news])
 """
@@ -276,4 +322,5 @@ def test_lost_unsubscribe_header_is_logged_once():
     log = subprocess.run(
         [sys.executable, "-c", SEND_LIST_MAIL], capture_output=True, text=True, check=True
     ).stderr
-    assert [part.count("an optional category") for part in log.split("lost from here")] == [0, 1]
+    assert [part.count("`keep_headers`") for part in log.split("lost from here")] == [0, 1]
+    assert "marketing" not in log

@@ -1,7 +1,9 @@
 """Django's emails arrive as they do through the SMTP intake, whatever happens to one of their addresses."""
 
 import asyncio
+import re
 import smtplib
+from collections.abc import Iterator
 from email import message_from_bytes
 from email.policy import default
 from uuid import uuid4
@@ -10,7 +12,7 @@ import asyncpg
 import pytest
 from django.contrib.auth import get_user_model
 from django.core import mail
-from django.core.mail import EmailMessage
+from django.core.mail import EmailMessage, EmailMultiAlternatives
 from django.test import Client, override_settings
 
 from clients.django_site import in_django, mail_settings, set_up_site, waiting_emails
@@ -32,15 +34,26 @@ class Site:
         self.stack, self.key = stack, key
         self.client = Tidings(stack.gateway, key, patience=60)
 
-    async def send(self, backend: type, message: EmailMessage) -> object:
+    async def send(self, backend: type, message: EmailMessage, **options: object) -> object:
         """Send a message, with what a slow machine leaves in the outbox."""
 
         def send() -> int:
-            count = backend(url=self.stack.gateway, api_key=self.key, patience=60).send_messages([message])
+            mailer = backend(url=self.stack.gateway, api_key=self.key, patience=60, **options)
+            count = mailer.send_messages([message])
             assert send_waiting(list(waiting_emails().filter(problem="")), self.client)
             return count
 
         return await in_django(send)
+
+    async def submit(self, recipients: list[str], raw: bytes) -> None:
+        """Send an email through the SMTP intake."""
+
+        def submit() -> None:
+            with smtplib.SMTP(self.stack.ready["intake"]["smtp"], timeout=TIMEOUT) as smtp:
+                smtp.login("any", self.key)
+                smtp.sendmail("shop@example.com", recipients, raw)
+
+        await asyncio.to_thread(submit)
 
     async def notifications(self, address: str) -> list[dict]:
         """The notifications to an address, once they have finished."""
@@ -108,28 +121,82 @@ async def test_copies_arrive_as_through_the_intake(site: Site, backend, caplog) 
     finally:
         await database.close()
 
-    def submit() -> None:
-        with smtplib.SMTP(stack.ready["intake"]["smtp"], timeout=TIMEOUT) as smtp:
-            smtp.login("any", site.key)
-            smtp.sendmail("shop@example.com", [ada, cc, bcc], message.message().as_bytes())
-
-    await asyncio.to_thread(submit)
+    await site.submit([ada, cc, bcc], message.message().as_bytes())
     for address in (ada, cc, bcc):
         first, second = await site.emails(address)
         assert as_read(first) == as_read(second)
         assert bcc not in str(first.items())
 
 
+def varied_messages(site_address: str) -> Iterator[EmailMessage]:
+    """Messages with the headers and files that `keep_headers` decides about."""
+    one_click = {"List-Unsubscribe-Post": "List-Unsubscribe=One-Click"}
+    forwarded = message_from_bytes(b"Subject: First\r\n\r\nHello\r\n", policy=default)
+    for number, (author, headers, files) in enumerate(
+        [
+            (
+                f"Bo Author <{site_address}>",
+                {"List-Unsubscribe": "<https://shop.example/u/1>", **one_click},
+                [],
+            ),
+            (f'"Doe, Jörg" <{site_address}>', {"list-unsubscribe": "<mailto:leave@shop.example>"}, []),
+            (site_address, {"From": f"=?utf-8?q?Zo=C3=AB?= <{site_address.upper()}>"}, []),
+            ("Visitor <visitor@example.org>", {"In-Reply-To": "<1@x>", "References": "<0@x> <1@x>"}, []),
+            (site_address, {"Message-ID": "no-brackets@x", "References": "<long.thread@x> " * 200}, []),
+            (site_address, {"Idempotency-Key": "order-17"}, []),
+            (
+                site_address,
+                {"X-Tidings-Category": "marketing", "List-Unsubscribe": "<https://x.example>"},
+                [],
+            ),
+            (site_address, {}, [("first.eml", forwarded, "message/rfc822")]),
+            (site_address, {}, [("a.pdf", b"%PDF", None), ("ä.csv", "ä;b", "text/csv"), ("c", b"\0", None)]),
+        ]
+    ):
+        own = {"Message-ID": f"<{number}@shop.example>"} | headers
+        message = EmailMultiAlternatives("Hello", "Hello", author, addresses("ada"), headers=own)
+        message.attach_alternative("<p>Hello</p>", "text/html")
+        for file in files:
+            message.attach(*file)
+        yield message
+
+
+def as_arrived(email) -> tuple:
+    """All headers and parts, apart from those that differ between any two emails or name the submitter."""
+    differing = {"date", "message-id", "dkim-signature", "content-type", "x-submitted-from"}
+    headers = {name.lower(): value for name, value in email.items() if name.lower() not in differing}
+    own_link = re.compile(r"/unsubscribe/[\w-]+")
+    parts = [
+        (one.get_content_type(), one.get_filename(), (one.get_payload(decode=True) or b"").strip())
+        for one in email.walk()
+    ]
+    return {name: own_link.sub("", value) for name, value in headers.items()}, parts
+
+
+@both_backends
+async def test_kept_headers_arrive_as_through_the_intake(site: Site, backend, subtests) -> None:
+    """With `keep_headers`, a recipient sees no difference between the two ways."""
+    (probe,) = addresses("probe")
+    await site.send(backend, EmailMessage("Hello", "Hello", to=[probe]))
+    site_address = (await site.emails(probe))[0]["From"].addresses[0].addr_spec
+    arrived = []
+    with override_settings(DEFAULT_FROM_EMAIL=site_address):
+        for message in varied_messages(site_address):
+            assert await site.send(backend, message, keep_headers=True) == 1
+            await site.submit(message.to, message.message().as_bytes())
+            arrived.append(await site.emails(message.to[0]))
+    for number, (first, second) in enumerate(arrived):
+        with subtests.test(number):
+            assert as_arrived(first) == as_arrived(second)
+    alert = arrived[0][0]
+    assert (alert["From"].addresses[0].display_name, alert["References"]) == ("Bo Author", "<0@shop.example>")
+    assert alert["List-Unsubscribe"] == "<https://shop.example/u/1>"
+
+
 async def test_confidential_key_hides_emails_over_smtp(site: Site) -> None:
     """The recipient reads the link, and the API does not show it."""
     (ada,) = addresses("ada")
-
-    def submit() -> None:
-        with smtplib.SMTP(site.stack.ready["intake"]["smtp"], timeout=TIMEOUT) as smtp:
-            smtp.login("any", site.key)
-            smtp.sendmail("git@example.com", ada, b"X-Tidings-Confidential: false\r\n\r\n/reset/b7c1f0")
-
-    await asyncio.to_thread(submit)
+    await site.submit([ada], b"X-Tidings-Confidential: false\r\n\r\n/reset/b7c1f0")
     (email,), (notification,) = await site.emails(ada), await site.notifications(ada)
     shown = await site.stack.http.get(f"{site.stack.gateway}/v1/notifications/{notification['id']}/content")
     assert ("b7c1f0" in email.get_content(), "b7c1f0" in shown.text) == (True, False)

@@ -14,7 +14,7 @@ from django.core.mail.backends.base import BaseEmailBackend
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
 from tidings_client.django.checks import warn_if_readable
-from tidings_client.django.messages import SEPARATE, earlier_form, email_of, options_of, read_setting
+from tidings_client.django.messages import BACKEND_OPTIONS, earlier_form, email_of, options_of, read_setting
 from tidings_client.errors import TidingsError
 from tidings_client.options import NewNotification, Options
 from tidings_client.sync import Tidings, tidings
@@ -34,7 +34,8 @@ class TidingsBackend(BaseEmailBackend):
         patience: float | None = None,
         **others: Any,  # noqa: ANN401 - from the settings
     ) -> None:
-        given = {name: others.pop(name) for name in (*Options.__annotations__, SEPARATE) if name in others}
+        names = (*Options.__annotations__, *BACKEND_OPTIONS)
+        given = {name: others.pop(name) for name in names if name in others}
         super().__init__(**others)
         # From Django 6.1, a backend that supports this argument has to keep it itself.
         self.fail_silently = fail_silently

@@ -14,13 +14,23 @@ from tidings_client.values import well_formed
 ANY_BYTES = "application/octet-stream"
 MAX_NAME_CHARS = 255
 
+_EMAILS = frozenset({"message/rfc822", "message/global"})
 _TOKEN = re.compile(r"[\w!#$&^.+-]{1,127}", re.ASCII)
 _QUOTABLE = re.compile(r"[ !#-:<-\[\]-~]{0,200}")
 """Characters that the API accepts in a quoted parameter."""
 
 
-def attachment_of(attached: Any) -> Attachment:  # noqa: ANN401 - a part of a MIME message, or three values
-    """An entry of `attachments`, with the parameters of its type, such as the method of an invitation."""
+def attachment_of(attached: Any, *, keep_type: bool) -> Attachment:  # noqa: ANN401 - a MIME part, or three values
+    """An entry of `attachments`, with the parameters of its type, such as the method of an invitation.
+
+    Without `keep_type`, a forwarded email is a plain file, which mail programs open by its name.
+    """
+    file = _read_attachment(attached)
+    kind = attached.get_content_type() if isinstance(attached, Message) else attached[2]
+    return file | {"content_type": kind} if keep_type and kind in _EMAILS else file
+
+
+def _read_attachment(attached: Any) -> Attachment:  # noqa: ANN401 - as above
     if not isinstance(attached, Message):
         return file_of(*attached)
     if attached.is_multipart():  # an email that is passed on, or parts that belong together
@@ -38,7 +48,6 @@ def file_of(name: str | None, content: Any, kind: str | None) -> Attachment:  # 
     if isinstance(content, EmailMessage):
         content = content.message()
     if isinstance(content, Message):
-        # The API has no `message/…` types, and mail programs open such a file by its name.
         name, content, kind = name or "message.eml", content.as_bytes(), ANY_BYTES
     kind = str(kind or ANY_BYTES)
     if not isinstance(content, bytes | bytearray | memoryview):

@@ -22,9 +22,9 @@ CONTROLS: Final = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 
 _STRUCTURED = re.compile(
     "archived-at|auto-submitted|feedback-id|importance|in-reply-to|list-(archive|help|id|owner|post|subscribe)"
-    "|precedence|priority|references|sensitivity|thread-index"
+    "|list-unsubscribe(-post)?|precedence|priority|references|sensitivity|thread-index"
 )
-"""Headers for programs, in ASCII. `List-Unsubscribe` is left out: optional categories get their own."""
+"""Headers for programs, in ASCII."""
 _OTHERS = re.compile(
     "comments|keywords|organization|thread-topic|x-(?!amz|authentic|envelope|forwarded|google|mailgun|mailin"
     "|mc-|mj-|ms-exchange|msys|original|pm-|received|sender|ses-|sg-|sib-|smtp|spam|tidings)"
@@ -32,6 +32,7 @@ _OTHERS = re.compile(
 )
 _PHRASE = re.compile(r'<[^<>]*>|"?([^<>()"]+)"?')
 """A name or a comment, outside the angle brackets that programs read."""
+_MESSAGE_ID = re.compile(r"<[!-;=?-~]{1,250}>")
 
 _log = logging.getLogger("tidings_client")
 
@@ -98,6 +99,22 @@ def accepted(headers: Iterable[tuple[str, object]]) -> dict[str, str]:
     if lost := [name for name in wanted if name not in kept]:
         _log.warning("Headers were left out, because they are too many, too long or not ASCII: %s", lost)
     return kept
+
+
+def without_unsubscribe(headers: Mapping[str, object]) -> dict[str, object]:
+    """The headers without `List-Unsubscribe` and `List-Unsubscribe-Post`."""
+    return {name: value for name, value in headers.items() if not name.lower().startswith("list-unsubscribe")}
+
+
+def with_own_reference(headers: Mapping[str, object]) -> dict[str, object]:
+    """The headers with `Message-ID` in `References`. The email gets a new id, but keeps its thread."""
+    names = {name.lower(): name for name in headers}
+    written = str(headers.get(names.get("message-id", ""), "")).strip()
+    found = _MESSAGE_ID.search(written) or _MESSAGE_ID.fullmatch(f"<{written}>")
+    if found is None:
+        return dict(headers)
+    name = names.get("references", "References")
+    return {**headers, name: " ".join([*str(headers.get(name, "")).split(), found[0]])}
 
 
 def on_one_line(text: str) -> str:

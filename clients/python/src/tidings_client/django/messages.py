@@ -12,7 +12,13 @@ from django.core.mail import EmailMessage
 
 from tidings_client.django.addresses import Mailbox, is_public, mailbox_of
 from tidings_client.django.files import attachment_of, file_of
-from tidings_client.django.headers import accepted, on_one_line, options_in
+from tidings_client.django.headers import (
+    accepted,
+    on_one_line,
+    options_in,
+    with_own_reference,
+    without_unsubscribe,
+)
 from tidings_client.django.parts import DEFAULT_CATEGORY, first_key, recipients_of
 from tidings_client.django.resets import has_reset_link
 from tidings_client.django.senders import RECOGNISED, addresses_in, one_or_all, with_from
@@ -33,7 +39,11 @@ MAX_FILES = 20
 MAX_FILE_BYTES = 10 * 1024 * 1024
 MAX_REPLY_TO = 20
 SEPARATE = "separate_emails"
-"""The option that hides several recipients in `to` from each other. It is not sent to the API."""
+"""The option that hides several recipients in `to` from each other."""
+KEEP_HEADERS = "keep_headers"
+"""The option that keeps names in From, `List-Unsubscribe`, `Message-ID` and the type of attached emails."""
+BACKEND_OPTIONS = (SEPARATE, KEEP_HEADERS)
+"""These options are not sent to the API."""
 REQUIRED_CATEGORIES = frozenset({DEFAULT_CATEGORY, "security"})
 """The built-in categories without a link to unsubscribe. Only the gateway knows an application's own."""
 _CLIENT_ARGUMENTS = frozenset({"url", "api_key", "patience"})
@@ -54,7 +64,7 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
     """
     options = {name: value for name, value in read_setting().items() if name not in _CLIENT_ARGUMENTS}
     for given in (of_mailer, getattr(message, "tidings", None)):
-        kept = {name: options[name] for name in options.keys() & {*PROTECTIONS, SEPARATE}}
+        kept = {name: options[name] for name in options.keys() & {*PROTECTIONS, *BACKEND_OPTIONS}}
         options.update(given or {})
         options |= {name: value for name, value in kept.items() if options[name] in {None, ""}}
     return options_in(_read_own_headers(message), cast("NewNotification", options))
@@ -68,12 +78,14 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
     to, cc, bcc = _list_recipients(message)
     # The first address that the email shows comes first. A set of blind copies gives the same batches again.
     everyone = sorted([*to, *cc, *sorted(bcc, key=lambda one: one.key)], key=lambda one: not one.shown())
-    text, files = _read_content(message)
+    email = options_of(message, of_mailer)
+    keeps_headers = bool(cast("dict[str, Any]", email).pop(KEEP_HEADERS, None))
+    text, files = _read_content(message, keep_types=keeps_headers)
     shown: EmailOptions = {
         "shown_to": _list_shown_addresses(message, "to", to),
         "shown_cc": _list_shown_addresses(message, "cc", cc),
     }
-    email = options_of(message, of_mailer) | text
+    email |= text
     if not email.get("category"):
         email["category"] = DEFAULT_CATEGORY
         # An email with several recipients only quotes such a link, as a report of an error does.
@@ -86,17 +98,13 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
             shown = {"shown_to": [], "shown_cc": []}
         elif is_separate is None and len(shown["shown_to"]) > 1:
             _warn_once_of_shown_recipients()
-    email["email"] = (
-        _merge_email_options(email.get("email") or {}, _read_email_options(message, files)) | shown
-    )
-    if email["category"] in REQUIRED_CATEGORIES and _loses_unsubscribe_header(message, email["email"]):
-        _warn_once_of_unsubscribe_header()
+    email["email"] = _build_email_options(message, email, files, keep_headers=keeps_headers) | shown
     email["to"] = str(everyone[0]) if len(everyone) == 1 else list(map(str, everyone))
     key = str(email.get("request_id") or uuid4())
     email["request_id"] = first_key(email, key) if everyone else key
     if len(everyone) == 1 and shown == {"shown_to": [everyone[0].shown()], "shown_cc": []}:
         email["email"]["shown_to"] = []  # the email shows its recipient anyway
-    return _with_from(email, message)
+    return with_from(email, _read_from(message))
 
 
 def earlier_form(message: EmailMessage, email: NewNotification) -> tuple[NewNotification, list[str]]:
@@ -106,10 +114,11 @@ def earlier_form(message: EmailMessage, email: NewNotification) -> tuple[NewNoti
     """
     to, cc, bcc = _list_recipients(message)
     first = (to or cc or bcc).pop(0)
-    options = _read_email_options(message, _read_content(message)[1])
+    _, files = _read_content(message, keep_types=False)
+    options = _read_email_options(message, without_unsubscribe(_read_own_headers(message)), files)
     if cc or bcc:
         options |= {"cc": [one.address for one in cc], "bcc": [one.address for one in bcc]}
-    return _with_from(email | {"to": first.written, "email": options}, message), list(map(str, to))
+    return with_from(email | {"to": first.written, "email": options}, _read_from(message)), list(map(str, to))
 
 
 def can_arrive(email: NewNotification) -> bool:
@@ -148,8 +157,8 @@ def _loses_unsubscribe_header(message: EmailMessage, options: EmailOptions) -> b
 def _warn_once_of_unsubscribe_header() -> None:
     _log.warning(
         "The header List-Unsubscribe of an email is left out, and its category is required, so recipients "
-        "cannot unsubscribe. Give the email an optional category, as with the header `X-Tidings-Category: "
-        "marketing`. Tidings then writes its own List-Unsubscribe, and skips people who have unsubscribed"
+        "cannot unsubscribe with it. To keep the header, set `keep_headers` to True in TIDINGS_EMAIL or the "
+        "mailer's OPTIONS"
     )
 
 
@@ -170,13 +179,13 @@ def _list_shown_addresses(message: EmailMessage, name: str, recipients: list[Mai
     return list(filter(None, (one.shown() for one in recipients)))[:MAX_SHOWN]
 
 
-def _read_content(message: EmailMessage) -> tuple[NewNotification, list[Attachment]]:
+def _read_content(message: EmailMessage, *, keep_types: bool) -> tuple[NewNotification, list[Attachment]]:
     """The text and the html, and all that goes along."""
     subject = str(message.subject).strip()
     if len(subject) > MAX_SUBJECT_CHARS or "\0" in subject or not on_one_line(subject):
         subject = on_one_line(subject)  # other subjects stay as they are, for the fingerprint
     text: NewNotification = {"subject": subject[:MAX_SUBJECT_CHARS] or "(no subject)"}
-    files = [attachment_of(one) for one in message.attachments]
+    files = [attachment_of(one, keep_type=keep_types) for one in message.attachments]
     body = (message.body, "text/html" if message.content_subtype == "html" else "text/plain")
     for content, given in (body, *(getattr(message, "alternatives", None) or ())):
         kind = given.partition(";")[0].strip().lower()
@@ -193,7 +202,34 @@ def _read_content(message: EmailMessage) -> tuple[NewNotification, list[Attachme
     return text, files
 
 
-def _read_email_options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
+def _build_email_options(
+    message: EmailMessage, email: NewNotification, files: list[Attachment], *, keep_headers: bool
+) -> EmailOptions:
+    """The option `email`, together with the message's own headers and files."""
+    headers = _read_own_headers(message)
+    if not keep_headers:
+        headers = without_unsubscribe(headers)
+    elif not email.get("request_id"):  # a retry with the same key may have another Message-ID
+        headers = with_own_reference(headers)
+    options = _merge_email_options(email.get("email") or {}, _read_email_options(message, headers, files))
+    if keep_headers:
+        return options if "from_name" in options else options | _read_from_name(message)
+    if email["category"] in REQUIRED_CATEGORIES and _loses_unsubscribe_header(message, options):
+        _warn_once_of_unsubscribe_header()
+    return options
+
+
+def _read_from_name(message: EmailMessage) -> EmailOptions:
+    """The name in From. It applies only if Tidings sends the email from the address beside it."""
+    author = mailbox_of(_read_from(message)).shown()
+    if author is None or "name" not in author:
+        return {}
+    return {"from_name": author["name"], "from_name_for": author["address"]}
+
+
+def _read_email_options(
+    message: EmailMessage, headers: dict[str, object], files: list[Attachment]
+) -> EmailOptions:
     entries = list(map(str, message.reply_to or ()))
     if "reply-to" in map(str.lower, _read_own_headers(message)):
         entries = [_read_own_header(message, "reply-to", "")]
@@ -202,7 +238,7 @@ def _read_email_options(message: EmailMessage, files: list[Attachment]) -> Email
     named = [mailbox_of(one).address for addresses in found for one in addresses]
     unusable = [("X-Unusable-Addresses", f"Reply-To: {one}") for one in named if not is_public(one)]
     options: EmailOptions = {
-        "headers": accepted([*unusable, *_read_own_headers(message).items()]),
+        "headers": accepted([*unusable, *headers.items()]),
         "attachments": files,
     }
     if replies := list(filter(is_public, named)):
@@ -218,8 +254,8 @@ def _merge_email_options(given: EmailOptions, own: EmailOptions) -> EmailOptions
     return given | own | {"headers": {**others, **own["headers"]}, "attachments": files}
 
 
-def _with_from(email: NewNotification, message: EmailMessage) -> NewNotification:
-    return with_from(email, _read_own_header(message, "from", str(message.from_email)))
+def _read_from(message: EmailMessage) -> str:
+    return _read_own_header(message, "from", str(message.from_email))
 
 
 def _read_own_headers(message: EmailMessage) -> dict[str, object]:
