@@ -84,7 +84,7 @@ async def complain_about_newsletter(world, address):
 
 
 async def test_complaint_about_newsletter_stops_only_optional_categories(world):
-    """The timeline says so. A complaint about a receipt then stops everything."""
+    """The timeline says so. A complaint about a receipt then stops all but one security email a day."""
     address = someone("complained")
     await world.until(await send(world, address, "marketing"), ("delivered", "complained"))
     entry = await entry_of(world, address)
@@ -94,9 +94,23 @@ async def test_complaint_about_newsletter_stops_only_optional_categories(world):
         assert REQUIRED_PASSES in str(found["timeline"])
     assert await dry_run(world, address) == "send"
     await world.until(await send(world, address, "transactional"), DELIVERED, ("delivered", "complained"))
-    await world.until(await send(world, address, "security"), SUPPRESSED)
-    found = await world.until(await send(world, address, "marketing"), SUPPRESSED)
-    assert REQUIRED_PASSES not in str(found["timeline"])
+    found = await world.until(await send(world, address, "transactional"), SUPPRESSED)
+    assert "complaint. An email of the category `security` would be sent" in str(found["timeline"])
+    entry = await entry_of(world, address)
+    assert (entry["allows"], entry["category"]) == ("one_security_a_day", "transactional")
+
+
+async def test_sign_in_link_after_complaint_about_notice(world):
+    """It is tried, and `explain` says why. A complaint about the link then stops everything."""
+    address = someone("complained")
+    await world.until(await send(world, address, "transactional"), ("delivered", "complained"))
+    link = await send(world, address, "security")
+    await world.until(link, ("delivered", "complained"))
+    explained = await world.stack.http.get(f"{world.stack.gateway}/v1/notifications/{link}/explain")
+    assert "after a complaint about another required category, one security email" in explained.text
+    found = await world.until(await send(world, address, "security"), SUPPRESSED)
+    assert "complaint. This entry also stops security emails" in str(found["timeline"])
+    assert "allows" not in await entry_of(world, address)
 
 
 async def test_one_security_email_is_tried_after_bounce(world):

@@ -10,7 +10,7 @@ from msgspec import structs
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailParts, RenderedEmail
-from tidings.contracts.users import SuppressionReason
+from tidings.contracts.users.suppressions import SuppressionTerms
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import Failed
 from tidings.email.senders.sender import EmailSender
@@ -104,14 +104,14 @@ def copies_of(outbound: OutboundEmail) -> dict[str, str]:
     return {key: one for key, one in parts.copies.items() if one not in left_out and key not in apart}
 
 
-def overridden_suppressions(outbound: OutboundEmail) -> set[SuppressionReason]:
-    """The reasons of the entries in spite of which this email is sent. A copy overrides none.
+def overridden_suppressions(outbound: OutboundEmail) -> list[SuppressionTerms]:
+    """The entries in spite of which this email is sent. A copy overrides none.
 
     The email has passed the check of consent, so each entry with an exception allows its category.
     """
     if outbound.only_copy is not None:
-        return set()
-    return {one.reason for one in outbound.contact.suppression_terms_on(Channel.EMAIL) if one.allows}
+        return []
+    return [one for one in outbound.contact.suppression_terms_on(Channel.EMAIL) if one.allows]
 
 
 def reader_of(outbound: OutboundEmail) -> str:

@@ -1,4 +1,4 @@
-"""The one security email that a bounced address gets in 24 hours, which workers compete for."""
+"""The one security email that a suppressed address may get in 24 hours, which workers compete for."""
 
 from dataclasses import dataclass
 
@@ -7,8 +7,7 @@ import structlog
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Reason
-from tidings.contracts.users import SuppressionReason
-from tidings.contracts.users.suppressions import SecurityTry
+from tidings.contracts.users.suppressions import AllowedEmails, SecurityTry
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.email.composed_email import OutboundEmail, overridden_suppressions
@@ -38,8 +37,9 @@ class SecurityTryReservation:
 
 
 def security_try_of(outbound: OutboundEmail) -> SecurityTry | None:
-    """The try that an email to a bounced address needs; None for other emails, and for test keys."""
+    """The try that an email needs; None if its address has no such limit, and for test keys."""
     message = outbound.message
-    if message.sandbox or SuppressionReason.HARD_BOUNCE not in overridden_suppressions(outbound):
+    allowed = {one.allows for one in overridden_suppressions(outbound)}
+    if message.sandbox or AllowedEmails.ONE_SECURITY_A_DAY not in allowed:
         return None
     return SecurityTry(email=outbound.target, notification_id=message.notification_id)

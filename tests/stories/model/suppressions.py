@@ -65,12 +65,15 @@ class SuppressionList:
         self.entries.pop((place, reason), None)
 
     def needs_try(self, place: Place, now: float) -> bool:
-        entry = self.of(place, now).get("hard_bounce")
-        return entry is not None and entry.allows is Allows.ONE_SECURITY_A_DAY
+        return bool(self._with_tries(place, now))
 
     def use_try(self, place: Place, now: float) -> None:
-        self.entries[place, "hard_bounce"].next_try = now + DAY
-        self.entries[place, "hard_bounce"].is_tried = True
+        for entry in self._with_tries(place, now):
+            entry.next_try = now + DAY
+            entry.is_tried = True
+
+    def _with_tries(self, place: Place, now: float) -> list[Entry]:
+        return [one for one in self.of(place, now).values() if one.allows is Allows.ONE_SECURITY_A_DAY]
 
     def confirm(self, place: Place) -> None:
         """A new confirmation shows that the email which was tried has arrived."""

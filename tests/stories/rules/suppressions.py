@@ -17,6 +17,7 @@ BOUNCE = Trouble("ada", "bounce")
 BOUNCED = [BOUNCE, Send("first"), ACCEPT]
 COMPLAINED = [Send("first"), Report("first", "complained")]
 RECEIPT = Send("receipt", category="receipts")
+RECEIPT_REPORTED = [RECEIPT, Report("receipt", "complained")]
 PROBES = [*resets("m", "n"), Send("order", category="transactional"), Send("news")]
 """The emails that show what an entry allows."""
 
@@ -30,7 +31,20 @@ SUPPRESSIONS = [
         Report("digest", "complained"),
         *PROBES,
     ),
-    story("a complaint about a receipt stops everything", RECEIPT, Report("receipt", "complained"), *PROBES),
+    story("a complaint about a receipt allows one security email", *RECEIPT_REPORTED, *PROBES),
+    story(
+        "a delivered try does not end a complaint",
+        *[*RECEIPT_REPORTED, *resets("try"), Report("try", "delivered"), *PROBES],
+        *[Until("thursday"), *resets("o", "p")],
+    ),
+    story(
+        "a complaint about a security email stops everything",
+        *[*RECEIPT_REPORTED, *resets("try"), Report("try", "complained"), Until("thursday"), *PROBES],
+    ),
+    story(
+        "a complaint and a bounce share one try",
+        *[Send("first"), *RECEIPT_REPORTED, Report("first", "bounced"), *PROBES],
+    ),
     story("a complaint without its email stops everything", LateComplaint("ada"), *PROBES),
     story(
         "a late bounce does not count at an address that no user has",

@@ -103,7 +103,7 @@ class SuppressionReport(Incoming, frozen=True, kw_only=True):
 
 
 class SecurityTry(Incoming, frozen=True, kw_only=True):
-    """A worker's request to send a security email to an address that has bounced."""
+    """A worker's request to send a security email to an address that gets only one a day."""
 
     email: str
     """The address as the user's contact has it."""

@@ -366,7 +366,7 @@ def _narrow_to_target(contact: Contact, key: str) -> Contact:
     """Copy a contact, keeping only the device or chat destination that the send `key` goes to.
 
     Comparing such copies shows whether the user has changed while the send waited. Other devices must not
-    count, because other sends of the same message may have removed them. Nor does the try after a bounce,
+    count, because other sends of the same message may have removed them. Nor does the security try,
     which the send's reservation checks.
     """
     # The key of a repeated push continues after the id.

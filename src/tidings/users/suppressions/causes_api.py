@@ -34,7 +34,7 @@ async def report_cause(
 async def claim_security_try(
     data: JSONBody[SecurityTry], cause_store: NamedDependency[CauseStore]
 ) -> SecurityTryResult:
-    """Make a notification the one security email that a bounced address gets in 24 hours, if none was."""
+    """Make a notification the one security email that a suppressed address gets in 24 hours, if none was."""
     refuse(unstorable(data))
     return SecurityTryResult(obstacle=await cause_store.claim_try(data))
 

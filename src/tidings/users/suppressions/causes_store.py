@@ -46,6 +46,7 @@ _ADD = """
         category = case
             when held.allows is null then held.category
             when excluded.allows is null then excluded.category
+            when held.allows = 'required' and excluded.allows <> 'required' then excluded.category
             else coalesce(held.category, excluded.category)
         end,
         expires_at = case

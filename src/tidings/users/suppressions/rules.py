@@ -9,6 +9,7 @@ import msgspec
 
 from tidings.contracts.channels import ADDRESS_KINDS
 from tidings.contracts.users import NewSuppression, SuppressionReason
+from tidings.contracts.users.consent import SECURITY
 from tidings.contracts.users.suppressions import AllowedEmails, SuppressionCause
 from tidings.kit.errors import FieldFault
 from tidings.kit.ids import now
@@ -24,7 +25,7 @@ PRESUMED_DEAD_LIFETIME = timedelta(days=30)
 """Such entries expire, because mailboxes are repaired and addresses are reused."""
 LONGEST = timedelta(days=36_500)
 TRY_INTERVAL = timedelta(hours=24)
-"""After a bounce, one security email is tried in this time."""
+"""After a bounce, or a complaint about a required category, one security email is tried in this time."""
 STRONGEST_FIRST = ("stopped", "complaint", "hard_bounce", "invalid", "manual", "unsubscribe")
 """If several reasons apply, the first one in this list is reported."""
 
@@ -65,10 +66,14 @@ def allowed_after(
     """
     if reason is SuppressionReason.HARD_BOUNCE:
         return AllowedEmails.REQUIRED if is_imported else AllowedEmails.ONE_SECURITY_A_DAY
+    if reason is not SuppressionReason.COMPLAINT:
+        return None
     is_optional = cause.category is not None and not is_required
-    if reason is SuppressionReason.COMPLAINT and (is_optional or cause.is_category_pending):
+    if is_optional or cause.is_category_pending:
         return AllowedEmails.REQUIRED
-    return None
+    if is_imported or cause.category in {None, SECURITY.id}:
+        return None
+    return AllowedEmails.ONE_SECURITY_A_DAY
 
 
 def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:

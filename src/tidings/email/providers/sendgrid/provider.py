@@ -112,7 +112,7 @@ class SendGridProvider(HttpEmailProvider):
         if outbound.content.files:
             body["attachments"] = [_build_attachment(file) for file in outbound.content.files]
         if overridden := overridden_suppressions(outbound):
-            body["mail_settings"] = {_BYPASS_FILTERS[reason]: {"enable": True} for reason in overridden}
+            body["mail_settings"] = {_BYPASS_FILTERS[one.reason]: {"enable": True} for one in overridden}
         return body
 
 

@@ -42,8 +42,8 @@ _STAYS_STRICTER = {
         "that entry stays. To allow them, remove the entry and import the file again"
     ),
     AllowedEmails.ONE_SECURITY_A_DAY: (
-        "This address has also bounced in Tidings, so it still gets only one `security` email a day. Its "
-        "entry no longer expires"
+        "This address has also bounced or reported spam in Tidings, so it still gets only one `security` "
+        "email a day. Its entry does not expire"
     ),
 }
 _WHY_REMOVED = "An earlier import read the recipient's unsubscribe as a manual entry"
