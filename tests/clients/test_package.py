@@ -22,7 +22,7 @@ from tidings.contracts import (
     users,
 )
 from tidings.contracts.users import erasures, merges, people
-from tidings_client import Refused, answers, verify_callback
+from tidings_client import Refused, Tidings, answers, verify_callback
 from tidings_client.configuration import Target, find_target
 from tidings_client.known_fields import KNOWN_FIELDS
 from tidings_client.options import EmailOptions, Options, PreferenceChanges, UserChanges, UserDetails
@@ -121,6 +121,13 @@ def test_settings_from_the_environment(monkeypatch: pytest.MonkeyPatch, tmp_path
     with pytest.raises(Refused) as caught:
         find_target("notify.example.com", "given")
     assert caught.value.code == "not_configured"
+
+
+def test_key_as_the_first_argument():
+    """The error says what to write instead, and does not show the key."""
+    with pytest.raises(Refused, match="api_key=") as caught:
+        Tidings("tdg_live_hunter2").send("ada@example.com", "welcome")
+    assert "hunter2" not in repr(caught.value.problem)
 
 
 def test_callbacks(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -141,6 +141,16 @@ def test_invalid_fields_are_named(fake: FakeTidings, options: dict, field: str) 
     assert (caught.value.errors[0].field, fake.sent) == (field, [])
 
 
+@pytest.mark.parametrize(
+    "options", [{"from_email": "a@b.c"}, {"from": "a@b.c"}, {"email": {"from": "a@b.c"}}]
+)
+def test_from_is_explained(fake: FakeTidings, options: dict) -> None:
+    """As by the gateway, the error says where From comes from."""
+    with pytest.raises(Refused, match="TIDINGS_EMAIL_SENDER"):
+        tidings.send("ada@example.com", "welcome", **options)
+    assert fake.sent == []
+
+
 def test_both_ways_to_ask_for_followers_are_one_request(fake: FakeTidings) -> None:
     """With one `request_id`, the second is a repeat of the first."""
     tidings.send_to_followers("issue:17", "comment", request_id="a")

@@ -1,4 +1,4 @@
-import { readSecret, type Settings } from "./configuration.js";
+import { notConfigured, readSecret, type Settings } from "./configuration.js";
 import { Refused } from "./errors.js";
 import { type Gateway, HttpGateway, replaced } from "./gateway.js";
 import { asNotifications, guardArguments, guardErasure, guardFollowers } from "./guards.js";
@@ -108,6 +108,9 @@ export class Tidings {
   }
 
   constructor(settings: Settings = {}) {
+    if (typeof settings === "string") {
+      throw notConfigured("Give the settings as an object: `new Tidings({ url, apiKey })`");
+    }
     this.#gateway = new HttpGateway(settings);
   }
 

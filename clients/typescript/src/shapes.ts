@@ -77,7 +77,7 @@ function faultIn(value: unknown, shape: Shape, path: string, isPart = false): Fa
     const place = kind === "array" ? `${path}[${name}]` : `${path}.${name}`;
     const known = Object.hasOwn(shape.properties ?? {}, name) ? shape.properties?.[name] : undefined;
     const inner = known ?? shape.items ?? shape.additionalProperties;
-    if (!inner && shape.properties && !isPart) return [place, "The API has no such field"];
+    if (!inner && shape.properties && !isPart) return [place, explainUnknownField(name)];
     const fault = faultIn(one, inner || {}, place);
     if (fault) return fault;
   }
@@ -85,6 +85,12 @@ function faultIn(value: unknown, shape: Shape, path: string, isPart = false): Fa
   // The alternative that fits best has the deepest fault.
   if (faults.length && faults.every(Boolean)) return faults.sort((a, b) => b![0].length - a![0].length)[0];
   return shape.allOf?.map((one) => faultIn(value, one, path, true)).find(Boolean);
+}
+
+function explainUnknownField(name: string): string {
+  if (name !== "from" && name !== "from_email") return "The API has no such field";
+  return `Leave out \`${name}\` to send from \`TIDINGS_EMAIL_SENDER\`. For another address, add a sender, and give ` +
+    "its id in `email.sender`";
 }
 
 function reject(field: string, message: string): never {

@@ -63,3 +63,10 @@ test("A URL that ends with /v1 gets a hint", async () => {
   const { fetch } = remote([problem(404, "not_found")]);
   await assert.rejects(new Tidings({ url: `${URL}/v1/`, apiKey: KEY, fetch }).find(), { message: /Remove \/v1/ });
 });
+
+test("A key as the constructor's argument is refused, and not shown", () => {
+  assert.throws(
+    () => new Tidings(KEY as never),
+    (error: Error) => error.message.includes("new Tidings({ url, apiKey })") && !inspect(error).includes(KEY),
+  );
+});

@@ -220,3 +220,8 @@ withFake("The fake sends one reminder if a job runs twice", async (fake) => {
   assert.equal(fake.sent.length, 3);
   await assert.rejects(tidings.send(ADA, "t", {}, { replace_key: " " }), /replace_key/);
 });
+
+withFake("The fake says where From comes from", async () => {
+  const message = { from: ADA, subject: "Hi", text: "Hi" };
+  await assert.rejects(tidings.send(ADA, message), { code: "invalid_request", message: /TIDINGS_EMAIL_SENDER/ });
+});

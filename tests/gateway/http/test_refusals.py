@@ -175,6 +175,19 @@ async def test_misspelt_value(
     assert [fault["message"] for fault in answer.json()["errors"]] == [words]
 
 
+@pytest.mark.parametrize("name", ["from", "from_email", "sender"])
+async def test_address_for_from(gateway, new_body, name):
+    """Wherever a request names its own address, the error says where From comes from."""
+    address = {name: "shop@example.com"}
+    for fields in [{"email": address}] if name == "sender" else [{"email": address}, address]:
+        for path, body in (
+            ("/v1/notifications", new_body() | fields),
+            ("/v1/notifications/batch", {"notifications": [new_body() | fields]}),
+            ("/v1/notifications/batch", {"defaults": fields, "notifications": [new_body()]}),
+        ):
+            assert "to send from `TIDINGS_EMAIL_SENDER`" in (await gateway.post(path, json=body)).text
+
+
 @pytest.mark.parametrize(
     ("authorization", "code"),
     [

@@ -36,6 +36,8 @@ def find_target(url: str | None, api_key: str | None) -> Target:
     Raises:
         Refused: `not_configured`.
     """
+    if url and url.strip().startswith("tdg_"):
+        raise not_configured("The first argument is the gateway's address. Give the key as `api_key=…`")
     url_source = "`url`" if url else "TIDINGS_URL"
     key_source = "`api_key`" if api_key else "TIDINGS_API_KEY"
     # A missing test key must not select the live key of the environment.

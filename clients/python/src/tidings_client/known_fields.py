@@ -45,3 +45,14 @@ def unknown_fields(value: Any, kind: str = "", path: str = "$") -> Iterator[str]
             if name not in KNOWN_FIELDS[kind]:
                 yield f"{path}.{name}"
             yield from unknown_fields(one, f"{kind}.{name}", f"{path}.{name}")
+
+
+def explain_unknown_field(path: str) -> str:
+    """The message for a path from `unknown_fields`."""
+    name = path.rpartition(".")[2]
+    if name not in {"from", "from_email"}:
+        return "Unknown field"
+    return (
+        f"Leave out `{name}` to send from `TIDINGS_EMAIL_SENDER`. For another address, add a sender, and "
+        "give its id in `email.sender`"
+    )

@@ -21,7 +21,7 @@ from tidings_client.errors import Fault, Problem, Refused, Unavailable
 from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
-from tidings_client.known_fields import unknown_fields
+from tidings_client.known_fields import explain_unknown_field, unknown_fields
 from tidings_client.options import Channel, Priority, UserChanges, with_defaults
 from tidings_client.sync import Tidings
 
@@ -175,7 +175,7 @@ class FakeTidings:
             raise _build_field_error("$.notifications", f"This batch can have 1 to {most:,} notifications")
         own_only = (f"$.{name}" for name in ("request_id", "dedupe_key") if name in defaults)
         for field in (*own_only, *unknown_fields(defaults)):
-            raise _build_field_error(field.replace("$", "$.defaults", 1), "Unknown field")
+            raise _build_field_error(field.replace("$", "$.defaults", 1), explain_unknown_field(field))
         requests = [with_defaults(one, defaults) for one in notifications]
         if all_or_nothing:
             self._check_together(requests)
@@ -312,7 +312,7 @@ def _name_recipients(request: dict[str, Any]) -> set[str]:
 def _find_faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """The reasons why the gateway rejects a notification, whatever it has stored: a field and a message."""
     for field in unknown_fields(request):
-        yield field, "Unknown field"
+        yield field, explain_unknown_field(field)
     for name, choices in (("channel", get_args(Channel)), ("priority", get_args(Priority))):
         if name in request and request[name] not in choices:
             yield f"$.{name}", f"{request[name]!r} is not one of {', '.join(choices)}"

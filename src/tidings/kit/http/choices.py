@@ -11,6 +11,10 @@ _NO_TIME = re.compile(r"Invalid RFC3339 encoded datetime|Expected `datetime` wit
 _LOCAL = "This is not a local time such as `2027-01-31T09:00:00`, without an offset"
 MOMENT = "This is not a time with an offset, such as `2027-01-31T09:00:00Z`"
 _BASE64 = "This is not base64, such as `JVBERi0xLjc=`"
+_FROM = (
+    "Leave out `{}` to send from `TIDINGS_EMAIL_SENDER`. For another address, add a sender, and give its id "
+    "in `email.sender`"
+)
 DEEPEST_HINT = 3
 """How many levels of objects are searched for a misplaced field."""
 _STEP = re.compile(r"\w+|\[(?:\d+|\.\.\.)\]")
@@ -32,13 +36,19 @@ def add_validation_hint(message: str, kind: object, path: str) -> str:
         )
         return _LOCAL if local else MOMENT
     if misplaced := _MISPLACED.fullmatch(message):
-        paths = " or ".join(f"`{parent}`" for parent in _paths_with_field(kind, misplaced[1]))
-        return f"`{misplaced[1]}` belongs in {paths}" if paths else message
+        return _explain_unknown_field(kind, misplaced[1]) or message
     refused = _REFUSED.fullmatch(message)
     values = _allowed_values_at(kind, path) if refused else ()
     if refused is None or not values:
         return message
     return f"{refused[1]} is not one of {', '.join(f'`{value}`' for value in values)}"
+
+
+def _explain_unknown_field(kind: object, name: str) -> str | None:
+    if name in {"from", "from_email"} and _paths_with_field(kind, "from_name"):  # the request sends emails
+        return _FROM.format(name)
+    paths = " or ".join(f"`{parent}`" for parent in _paths_with_field(kind, name))
+    return f"`{name}` belongs in {paths}" if paths else None
 
 
 def _paths_with_field(kind: object, name: str) -> list[str]:
