@@ -63,14 +63,15 @@ def assert_refused(api, operation, answer, status, code, *fields):
 
 
 async def test_operations_and_bodies_are_documented(api, subtests):
-    """Each operation has a summary, and each body that is text has an example that matches its schema."""
+    """Each operation has a summary, and each text body but an error has an example that fits."""
     for operation in api.operations:
         with subtests.test(str(operation)):
             assert operation.spec["summary"]
             answers = operation.spec["responses"]
             for status, answer in answers.items():
                 assert status < "400" or answer["content"].keys() == {"application/problem+json"}
-            for body in (operation.spec.get("requestBody", {}), *answers.values()):
+            successes = [answer for status, answer in answers.items() if status < "400"]
+            for body in (operation.spec.get("requestBody", {}), *successes):
                 for content in body.get("content", {}).values():
                     assert examples_of(content) or content["schema"].get("format") == "binary"
                     for example in examples_of(content):

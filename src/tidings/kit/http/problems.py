@@ -11,7 +11,6 @@ import structlog
 from litestar import Request, Response
 from litestar.exceptions import HTTPException, ValidationException
 from litestar.openapi import ResponseSpec
-from litestar.openapi.spec import Example
 from msgspec import structs
 
 from tidings.kit.errors import FieldFault, Malformed, Problem, ProblemError, Unprocessable
@@ -36,15 +35,14 @@ UNSTORABLE = (asyncpg.CharacterNotInRepertoireError, asyncpg.UntranslatableChara
 _NAMED_FIELD = re.compile(r"Object (?:missing required|contains unknown) field `(.+)`")
 
 _ADVICE = {
-    ".email.sender": "Give the id of a sender, such as `shop`, not its address. GET /v1/senders lists them",
+    ".email.sender": "Give the id of a sender, such as `shop`, not its address. GET /v1/senders lists them. "
+    "Leave it out to send from `TIDINGS_EMAIL_SENDER`",
     "$.content": 'Put the content under its language, as in `{"en": {"email": …}}`',
 }
 """For fields that are easily misunderstood, by the end of their path: what to write if a pattern fails."""
 
 _TOO_DEEP = "it is nested too deeply. The limit is about 900 levels"
 """Python's stack has 1,000 levels, and the request itself needs some."""
-
-_CODE = re.compile(r"`(\w+)`")
 
 log = structlog.get_logger(__name__)
 
@@ -83,10 +81,7 @@ def error_responses(specific: Mapping[int, str | None]) -> dict[int, ResponseSpe
     }
     return {
         status: ResponseSpec(
-            Problem,
-            description=description,
-            media_type=PROBLEM_JSON,
-            examples=_error_examples(HTTPStatus(status), description),
+            Problem, description=description, media_type=PROBLEM_JSON, generate_examples=False
         )
         for status, description in (common | dict(specific)).items()
         if description is not None
@@ -109,32 +104,7 @@ def _merge_response_specs(own: ResponseSpec | None, common: ResponseSpec) -> Res
         return common
     if common.description in own.description:
         return own
-    return replace(
-        own,
-        description=f"{own.description}. {common.description}",
-        examples=[*(own.examples or []), *(common.examples or [])],
-    )
-
-
-def _error_examples(status: HTTPStatus, description: str) -> list[Example]:
-    """Build an OpenAPI example response for each error code in `description`.
-
-    `description` lists the codes, optionally followed by a colon and an explanation.
-    """
-    codes, _, explained = description.partition(":")
-    return [
-        Example(
-            summary=code,
-            value=Problem(
-                title=status.phrase,
-                status=status,
-                code=code,
-                detail=explained.strip() or f"The cause. docs/errors.md explains `{code}`",
-                correlation_id="88993409737560190fdf6253468d2195",
-            ),
-        )
-        for code in _CODE.findall(codes)
-    ]
+    return replace(own, description=f"{own.description}. {common.description}")
 
 
 def _as_problem(error: Exception, request: Request[Any, Any, Any]) -> ProblemError | None:

@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from typing import Any, get_type_hints
 
-import msgspec
 from litestar.handlers import HTTPRouteHandler
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Operation
@@ -90,22 +89,13 @@ def _extend_operation(
 
 
 def _merge_error_response(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, Any]:
-    """Add the description and the error examples of `spec` to the OpenAPI response `known`, if any."""
-    shown = {
-        str(one.summary): {"summary": one.summary, "value": msgspec.to_builtins(one.value)}
-        for one in spec.examples or ()
-    }
+    """Add the description of `spec` to the OpenAPI response `known`, if any."""
     if known is None:
         schema = {"$ref": f"#/components/schemas/{Problem.__name__}"}
-        content = {PROBLEM_JSON: {"schema": schema, "examples": shown}}
-        return {"description": spec.description, "content": content}
+        return {"description": spec.description, "content": {PROBLEM_JSON: {"schema": schema}}}
     if spec.description in known["description"]:
         return dict(known)
-    content = known["content"][PROBLEM_JSON]
-    return {
-        "description": f"{known['description']}. {spec.description}",
-        "content": {PROBLEM_JSON: {**content, "examples": {**content["examples"], **shown}}},
-    }
+    return {**known, "description": f"{known['description']}. {spec.description}"}
 
 
 def _operation_with_idempotency_key(route: HTTPRouteHandler) -> type[Operation]:

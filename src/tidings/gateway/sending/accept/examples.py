@@ -19,7 +19,7 @@ WITH_CONTENT: dict[str, Any] = {
     "to": "ada@example.com",
     "channel": "email",
     "content": {"email": {"subject": "Your order is on its way", "text": "It arrives on Friday."}},
-    "category": "orders",
+    "category": "transactional",
     "request_id": "order-17",
 }
 TO_CUSTOMER = REQUEST | {
