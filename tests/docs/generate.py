@@ -1,9 +1,10 @@
-"""Writes all generated files in docs/, each `schema.sql`, and the version. `make reference` runs it."""
+"""Writes all generated files in docs/, the clients' READMEs, each `schema.sql` and the version."""
 
 import asyncio
 
 from docs import asyncapi_page, commands_page, openapi_page, settings_page, warnings_page
 from docs.api_pages import api_pages
+from docs.client_readmes import client_readmes
 from docs.release import versioned_files
 from docs.schema_files import schema_files
 from support.postgres import PostgresNode
@@ -14,7 +15,7 @@ if __name__ == "__main__":
     settings_page.PAGE.write_text(settings_page.settings_page(), "utf-8")
     warnings_page.PAGE.write_text(warnings_page.warnings_page(), "utf-8")
     commands_page.PAGE.write_text(commands_page.commands_page(), "utf-8")
-    for page, text in (api_pages() | versioned_files()).items():
+    for page, text in (api_pages() | client_readmes() | versioned_files()).items():
         page.write_text(text, "utf-8")
     postgres = PostgresNode()
     try:
