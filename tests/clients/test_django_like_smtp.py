@@ -262,9 +262,11 @@ def test_message_with_a_key_can_change_its_id():
     assert "References" not in through_django(with_key, keep_headers=True)["email"]["headers"]
 
 
-def test_option_from_name_wins():
-    """The name in DEFAULT_FROM_EMAIL does not replace it."""
-    options = through_django(comment(), keep_headers=True, email={"from_name": "Cy"})["email"]
+def test_kept_headers_replace_no_options():
+    """The name and the thread in the option `email` stay."""
+    given = {"from_name": "Cy", "headers": {"references": "<thread@x>"}}
+    options = through_django(comment(), keep_headers=True, email=given)["email"]
+    assert options["headers"]["references"] == "<thread@x> <comment-2@shop.example>"
     assert (options["from_name"], options.get("from_name_for")) == ("Cy", None)
 
 

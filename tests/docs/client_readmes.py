@@ -6,20 +6,26 @@ from docs.markdown import ROOT, anchor
 
 _FENCE = re.compile(r"(?ms)^```(?P<language>\w*)(?P<info>[^\n]*)\n(?P<text>.*?^```\n)(?P<gap>\n?)")
 _LINK = re.compile(r"\[(?P<text>[^\]]*)\]\((?P<target>[^)\s]+)\)")
-_ONLY_FOR_THE_MANUAL = re.compile(r"(?m)^(Next, \[|\[[^\]]*\]\(\.\./examples/).*\n")
+_ONLY_FOR_THE_MANUAL = re.compile(r"(?m)^(Next, \[|For other writes|\[[^\]]*\]\(\.\./examples/).*\n")
 """Lines that only lead to other pages."""
 _NOTICE = "<!-- `make reference` writes this file from the guides in the manual. -->\n"
 
-_OWN_CONTENT = ["sending.md#content-without-a-template", "sending.md#attach-a-pdf-to-a-receipt"]
+_SENDING = [
+    "sending.md#content-without-a-template",
+    "sending.md#attach-a-pdf-to-a-receipt",
+    "sending.md#common-fields",
+    "sending.md#email-options",
+    "sending.md#idempotency",
+]
 SECTIONS = {
     "python": [
         "python.md",
         "python.md#send",
-        *_OWN_CONTENT,
+        *_SENDING,
         "python.md#retries-and-errors",
         "testing.md#unit-tests",
         "django.md",
-        "django.md#categories-and-subjects",
+        "django.md#categories-in-django",
         "django.md#django-allauth",
         "python.md#fastapi-and-asyncio",
         "python.md#receive-callbacks",
@@ -27,7 +33,7 @@ SECTIONS = {
     "ts": [
         "typescript.md",
         "typescript.md#send",
-        *_OWN_CONTENT,
+        *_SENDING,
         "typescript.md#react-email",
         "typescript.md#retries-and-errors",
         "testing.md#unit-tests",

@@ -106,15 +106,13 @@ def without_unsubscribe(headers: Mapping[str, object]) -> dict[str, object]:
     return {name: value for name, value in headers.items() if not name.lower().startswith("list-unsubscribe")}
 
 
-def with_own_reference(headers: Mapping[str, object]) -> dict[str, object]:
-    """The headers with `Message-ID` in `References`. The email gets a new id, but keeps its thread."""
-    names = {name.lower(): name for name in headers}
-    written = str(headers.get(names.get("message-id", ""), "")).strip()
-    found = _MESSAGE_ID.search(written) or _MESSAGE_ID.fullmatch(f"<{written}>")
+def with_reference(headers: Mapping[str, str], message_id: str) -> Mapping[str, str]:
+    """The headers with a message's own id in `References`. The email gets a new id, but keeps its thread."""
+    found = _MESSAGE_ID.search(message_id) or _MESSAGE_ID.fullmatch(f"<{message_id.strip()}>")
     if found is None:
-        return dict(headers)
-    name = names.get("references", "References")
-    return {**headers, name: " ".join([*str(headers.get(name, "")).split(), found[0]])}
+        return headers
+    name = next((one for one in headers if one.lower() == "references"), "References")
+    return accepted({**headers, name: " ".join([*headers.get(name, "").split(), found[0]])}.items())
 
 
 def on_one_line(text: str) -> str:

@@ -16,7 +16,7 @@ from tidings_client.django.headers import (
     accepted,
     on_one_line,
     options_in,
-    with_own_reference,
+    with_reference,
     without_unsubscribe,
 )
 from tidings_client.django.parts import DEFAULT_CATEGORY, first_key, recipients_of
@@ -209,14 +209,14 @@ def _build_email_options(
     headers = _read_own_headers(message)
     if not keep_headers:
         headers = without_unsubscribe(headers)
-    elif not email.get("request_id"):  # a retry with the same key may have another Message-ID
-        headers = with_own_reference(headers)
     options = _merge_email_options(email.get("email") or {}, _read_email_options(message, headers, files))
-    if keep_headers:
-        return options if "from_name" in options else options | _read_from_name(message)
-    if email["category"] in REQUIRED_CATEGORIES and _loses_unsubscribe_header(message, options):
-        _warn_once_of_unsubscribe_header()
-    return options
+    if not keep_headers:
+        if email["category"] in REQUIRED_CATEGORIES and _loses_unsubscribe_header(message, options):
+            _warn_once_of_unsubscribe_header()
+        return options
+    if not email.get("request_id"):  # a retry with the same key may have another Message-ID
+        options["headers"] = with_reference(options["headers"], _read_own_header(message, "message-id", ""))
+    return options if "from_name" in options else options | _read_from_name(message)
 
 
 def _read_from_name(message: EmailMessage) -> EmailOptions:
