@@ -109,7 +109,7 @@ async def test_sign_in_link_after_complaint_about_notice(world):
     explained = await world.stack.http.get(f"{world.stack.gateway}/v1/notifications/{link}/explain")
     assert "after a complaint about another required category, one security email" in explained.text
     found = await world.until(await send(world, address, "security"), SUPPRESSED)
-    assert "complaint. This entry also stops security emails" in str(found["timeline"])
+    assert "complaint. This entry also stops the category `security`" in str(found["timeline"])
     assert "allows" not in await entry_of(world, address)
 
 

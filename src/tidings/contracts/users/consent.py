@@ -124,7 +124,7 @@ def find_suppression(
             continue
         message = f"{ON_SUPPRESSION_LIST}{entry.reason}"
         if is_security and entry.reason is SuppressionReason.COMPLAINT and not entry.allows:
-            message += ". This entry also stops security emails. The suppression list shows its cause"
+            message += ". This entry also stops the category `security`"
         if not (is_security and entry.allows):
             return Obstacle(reason=entry.reason, message=message)
         if until := _find_end_of_other_try(entry, at or now(), notification_id):

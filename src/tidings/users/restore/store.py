@@ -82,7 +82,7 @@ def _suppress_sql(table: str, key: str, *exceptions: str) -> str:
     def strictness(row: str) -> str:
         terms = [f"coalesce({row}.expires_at, 'infinity')", *(f"{row}.{name} is null" for name in exceptions)]
         if "allows" in exceptions:
-            terms.append(f"{row}.allows is distinct from 'required'")
+            terms.insert(1, f"{row}.allows is distinct from 'required'")
         return f"({', '.join(terms)})"
 
     return f"""
