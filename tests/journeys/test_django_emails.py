@@ -165,6 +165,7 @@ def as_arrived(email) -> tuple:
     """All headers and parts, apart from those that differ between any two emails or name the submitter."""
     differing = {"date", "message-id", "dkim-signature", "content-type", "x-submitted-from"}
     headers = {name.lower(): value for name, value in email.items() if name.lower() not in differing}
+    headers.setdefault("reply-to", email["From"].addresses[0].addr_spec)
     own_link = re.compile(r"/unsubscribe/[\w-]+")
     parts = [
         (one.get_content_type(), one.get_filename(), (one.get_payload(decode=True) or b"").strip())
