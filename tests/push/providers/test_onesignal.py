@@ -70,17 +70,14 @@ async def test_onesignal_request_matches_documentation(way: Way, simulator: Simu
 
 
 async def test_onesignal_gives_browsers_two_buttons(way: Way, simulator: Simulator) -> None:
-    """Browsers get the first two actions, with their links to the web. A silent push has no buttons."""
+    """Browsers get those of the first two actions that link to the web. A silent push has no buttons."""
     target = await way.device()
     links = {"pay": "https://e.example/pay", "cart": "shop://cart", "help": "https://e.example/help"}
     actions = [RenderedAction(id=name, title=name.title(), link=link) for name, link in links.items()]
     for manner in (StoredManner(), StoredManner(silent=True)):
         await way.send(RenderedPush(title="Hi", actions=actions, manner=manner), to=target)
     silent, shown = [push["message"] for push in await pushes_to(simulator, target.token)]
-    assert shown["web_buttons"] == [
-        {"id": "pay", "text": "Pay", "url": links["pay"]},
-        {"id": "cart", "text": "Cart"},
-    ]
+    assert shown["web_buttons"] == [{"id": "pay", "text": "Pay", "url": links["pay"]}]
     assert len(shown["buttons"]) == 3
     assert "web_buttons" not in silent
 

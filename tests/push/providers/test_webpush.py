@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, generate_pri
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from push.outside import pushes_to
-from push.ways import CONTENT, VAPID_KEYS, Outside, Way, device, open_way
+from push.outside import misbehave_as, pushes_to
+from push.ways import VAPID_KEYS, Outside, Way, device, open_way
 from simulator.running import Simulator
 from support.outbound_messages import new_message, parcel_of
 from support.ports import free_port
@@ -140,24 +140,16 @@ async def test_webpush_time_to_live_is_never_zero(way: Way, simulator: Simulator
     assert push["message"]["ttl"] == 1
 
 
-async def test_webpush_topic(way: Way, simulator: Simulator) -> None:
-    """Notifications with the same collapse key share a topic. Without one, only repetitions do."""
-    browser, message = await way.device(), new_message(Channel.PUSH)
-    keyed = RenderedPush(title="Hi", collapse_key="orders")
-    for content, sent in [
-        (keyed, None),
-        (keyed, None),
-        (CONTENT, message),
-        (CONTENT, message),
-        (CONTENT, None),
-    ]:
-        await way.send(content, to=browser, message=sent)
-    other, again, first, second, one = [
-        push["message"]["topic"] for push in await pushes_to(simulator, browser.token)
-    ]
-    assert one == second
-    assert first == again
-    assert len({one, first, other}) == 3
+async def test_offline_browser_gets_all_pushes_without_a_collapse_key(way: Way, simulator: Simulator) -> None:
+    """Of those with the same key, it gets the newest. The push service keeps only four keys."""
+    browser = await way.device()
+    await misbehave_as(simulator, "webpush", offline=True)
+    keys = [None] * 6 + ["fifth", "orders", "a", "b", "orders", "c"]
+    for number, key in enumerate(keys):
+        await way.send(RenderedPush(title=str(number), collapse_key=key), to=browser)
+    messages = [push["message"] for push in await pushes_to(simulator, browser.token)]
+    assert len(messages) == len(keys)
+    assert [one["notification"]["title"] for one in messages if one.get("discarded")] == ["7", "6"]
 
 
 async def test_webpush_subscription_of_other_key(way: Way, outside: Outside) -> None:

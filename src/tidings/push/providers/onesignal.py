@@ -144,8 +144,8 @@ def _build_web_buttons(content: RenderedPush) -> list[dict[str, Any]]:
     buttons = []
     for action in content.actions[:MAX_WEB_BUTTONS]:
         link = action.link or content.link or ""
-        url = link if link.startswith(("https://", "http://")) else None
-        buttons.append(present({"id": action.id, "text": action.title, "url": url}))
+        if link.startswith(("https://", "http://")):  # OneSignal requires a `url`
+            buttons.append({"id": action.id, "text": action.title, "url": link})
     return buttons
 
 

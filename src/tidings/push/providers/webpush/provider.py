@@ -128,7 +128,7 @@ class WebPushProvider(PushProvider):
         return ProbeResult("The signing key is set. Push services have no accounts to check")
 
     def _build_headers(self, outbound: OutboundPush) -> Mapping[str, str]:
-        return {
+        headers = {
             "Authorization": self._vapid.header(outbound.target.token),
             "Content-Encoding": "aes128gcm",
             "Content-Type": "application/octet-stream",
@@ -136,8 +136,11 @@ class WebPushProvider(PushProvider):
             # (https://github.com/web-push-libs/pywebpush/issues/162).
             "TTL": str(max(push.time_to_live(outbound), 1)),
             "Urgency": push.urgency(outbound),
-            "Topic": push.topic(outbound),
         }
+        # For an offline browser, Google keeps only four topics, but all messages without one.
+        if outbound.content.collapse_key:
+            headers["Topic"] = push.topic(outbound)
+        return headers
 
     async def _post_to_endpoint(self, url: str, headers: Mapping[str, str], body: bytes) -> Fetched | Refused:
         try:

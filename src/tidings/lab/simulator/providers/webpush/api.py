@@ -10,7 +10,7 @@ import secrets
 from collections.abc import Mapping
 from datetime import timedelta
 from http import HTTPStatus
-from typing import Any
+from typing import Annotated, Any
 from urllib.parse import urlsplit
 
 import http_ece  # type: ignore[import-untyped] # it has no annotations
@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from litestar import Request, Response, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath
+from msgspec import Meta
 
 from tidings.kit.formats.base64url import decode_base64url
 from tidings.kit.ids import now
@@ -31,6 +32,7 @@ from tidings.lab.simulator.providers.http import (
     json_reply,
     phrase,
     provider_api,
+    respond,
     wait_header,
 )
 from tidings.lab.simulator.providers.webpush.subscriptions import Browser, Browsers
@@ -50,7 +52,17 @@ _SUBJECT = re.compile(r"mailto:[^@]+@.+|https://.+")
 
 
 class WebPushFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", tag="webpush"):
-    """A fault of the Web Push service. `match` is compared with the endpoint."""
+    """A fault of the Web Push service. `match` is compared with the endpoint.
+
+    `offline`: messages wait for the browser. Those that Google would not keep are marked as `discarded`.
+    """
+
+    offline: Annotated[bool, Meta(description="keep only the newest message of up to four topics")] = False
+
+    @property
+    def has_other_effects(self) -> bool:
+        """Whether there is an effect other than those of every server."""
+        return super().has_other_effects or self.offline
 
 
 @post("/{name:str}", status_code=201, summary="Push a message to a browser")
@@ -78,6 +90,7 @@ async def push(
     body = await request.body()
     if len(body) > MAX_BODY_BYTES:
         raise _build_error(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, _TOO_LARGE, "Data payload too large")
+    fault = responder.faults.strike(WebPushFault, [endpoint])
 
     def take() -> Reply:
         shown = _decrypt_payload(body, browser)
@@ -89,12 +102,16 @@ async def push(
             "topic": headers.get("topic"),
             "encrypted_bytes": len(body),
         }
+        if fault and fault.offline:
+            browser.keep_waiting(message)
+        else:
+            browser.waiting.clear()
         pushes.add(
             ArrivedPush(provider="webpush", project=origin, token=endpoint, name=message_id, message=message)
         )
         return Reply(201, b"", {"Location": f"{origin}/webpush/m/{message_id}", "TTL": str(ttl)})
 
-    return await responder.serve(request, WebPushFault, [endpoint], refuse=_fault_error, take=take)
+    return await respond(request, fault, refuse=_fault_error, take=take)
 
 
 def _check_headers(headers: Mapping[str, str]) -> int:

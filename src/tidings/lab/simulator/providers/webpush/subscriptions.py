@@ -1,7 +1,7 @@
 """Browsers with a subscription: their private data, and their public endpoint."""
 
 import secrets
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Annotated, Any
 
 import msgspec
@@ -17,6 +17,11 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.security.signed_links import as_text
 
 MAX_SUBSCRIPTIONS = 100_000
+MAX_TOPICS = 4
+"""Google does not say which topic it drops beyond this. Here it is the oldest.
+
+Source: https://firebase.google.com/docs/cloud-messaging/customize-messages/collapsible-message-types
+"""
 SECRET_BYTES = 16
 
 
@@ -46,11 +51,23 @@ class NewSubscription(msgspec.Struct, frozen=True, forbid_unknown_fields=True, r
 
 @dataclass(frozen=True, slots=True)
 class Browser:
-    """The data that stays in the browser, for decryption."""
+    """The data that stays in the browser, for decryption, and the messages that wait for it, by topic."""
 
     private_key: ec.EllipticCurvePrivateKey
     secret: bytes
     application_server_key: str | None
+    waiting: dict[str, dict[str, Any]] = field(default_factory=dict)
+
+    def keep_waiting(self, message: dict[str, Any]) -> None:
+        """Keep a message while the browser is offline. It may replace another one."""
+        topic = message["topic"]
+        if topic is None:
+            return
+        if topic in self.waiting:
+            self.waiting.pop(topic)["discarded"] = True
+        elif len(self.waiting) == MAX_TOPICS:
+            self.waiting.pop(next(iter(self.waiting)))["discarded"] = True
+        self.waiting[topic] = message
 
     def public_keys(self) -> BrowserKeys:
         """The keys that the page sends to its server."""
