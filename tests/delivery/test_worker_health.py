@@ -1,17 +1,23 @@
 """The health checks of the email service."""
 
+import asyncio
+from time import monotonic
 from typing import Any
 
 import httpx
 import msgspec
+import pytest
 
 from delivery.conftest import NewMessage
 from delivery.outside import misbehave, publish
 from simulator.running import Simulator
+from support.answering import answering
+from support.answering import http as http_response
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import service_process
 from support.timeouts import TIMEOUT
+from tidings.email.app import open_email
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Broker
 
@@ -56,6 +62,23 @@ async def test_health_warns_of_paused_provider(
     assert (
         'tidings_provider_attempts_total{channel="email",outcome="credential",provider="smtp"} 1.0' in metrics
     )
+
+
+@pytest.mark.parametrize("status", [200, 401, 500])
+async def test_health_checks_share_one_request(settings, tmp_path, status):
+    """Whatever the provider responds, health checks ask it once a minute. The doctor asks again."""
+    async with answering(http_response(status, "{}")) as provider:
+        file = tmp_path / "email.toml"
+        file.write_text(f'providers.main = {{kind = "sendgrid", api_key = "a key", url = "{provider.url}"}}')
+        async with open_email(msgspec.structs.replace(settings, providers_file=str(file))) as (runtime, _):
+            check = runtime.routes.checks()["main"]
+            started = monotonic()
+            results = [await asyncio.gather(check(), check(), return_exceptions=True) for _ in range(10)]
+            asked = len(provider.requests)
+            assert 1 <= asked <= 1 + (monotonic() - started) // 60
+            assert {one is None for pair in results for one in pair} == {status == 200}
+            await runtime.routes.by_name["main"].provider.probe()
+            assert len(provider.requests) == asked + 1
 
 
 def _statuses(answer: httpx.Response) -> dict[str, str]:

@@ -251,12 +251,12 @@ PINGS = {
 # Microsoft Graph only has its login as a check, which test_proofs.py tests.
 @pytest.mark.parametrize("kind", [kind for kind in HTTP_KINDS if kind != "microsoft_graph"])
 async def test_ping_checks_credentials(kind: str) -> None:
-    """A valid key passes, even one that can only send. An unknown key fails, and is not tried again soon."""
+    """A valid key passes, even one that can only send. An unknown key fails."""
     asked, known, unknown = PINGS[kind]
     async with answering(known) as server, sending(config_of(kind, url=server.url)) as client:
         await client.provider.ping()
         assert server.requests[0].startswith(asked.encode())
-        for answer in (http(500), unknown, unknown):
+        for answer in (http(500), unknown):
             server.answer = answer
             with pytest.raises(ConnectionError):
                 await client.provider.ping()

@@ -25,6 +25,7 @@ from support.smtp_provider import (
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted
+from tidings.delivery.routing.pings import CachedPing
 from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.errors import SmtpError
@@ -192,9 +193,10 @@ async def test_ping_does_not_repeat_rejected_login(simulator: Simulator) -> None
     """Frequent health checks do not lock the account. `probe` always logs in."""
     async with provider_of(config_for(simulator, username=USERNAME, password=PASSWORD)) as provider:
         await misbehave(simulator, {"stage": "auth", "smtp_code": 535, "times": 1})
+        ping = CachedPing(provider.ping)
         for _ in range(2):
             with pytest.raises(SmtpError, match="535"):
-                await provider.ping()
+                await ping.check()
         assert isinstance(await provider.probe(), ProbeResult)
 
 

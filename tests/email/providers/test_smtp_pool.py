@@ -28,6 +28,7 @@ from support.wire import Wire, wire_to
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.channel import ProbeResult
 from tidings.delivery.outcome import ProviderAccepted, ProviderResponse, Refused
+from tidings.delivery.routing.pings import CachedPing
 from tidings.email.providers.smtp import wire as smtp_wire
 from tidings.email.providers.smtp.errors import SmtpError
 from tidings.email.providers.smtp.provider import SmtpProvider
@@ -96,11 +97,12 @@ async def test_health_check_does_not_cut_off_a_slow_login() -> None:
         await asyncio.start_server(greet_late, "127.0.0.1", 0) as listening,
         provider_of(config_at(listening.sockets[0].getsockname()[1])) as provider,
     ):
-        first = asyncio.create_task(provider.ping())
+        ping = CachedPing(provider.ping)
+        first = asyncio.create_task(ping.check())
         await eventually(lambda: bool(connections))
         first.cancel()
         greets.set()
-        await provider.ping()
+        await ping.check()
     await eventually(lambda: server.open == 0)
     assert len(connections) == 1
 

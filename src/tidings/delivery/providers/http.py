@@ -6,7 +6,6 @@ from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from http import HTTPStatus
-from time import monotonic
 from typing import Any, ClassVar, TypeVar
 from urllib.parse import quote_plus
 
@@ -28,9 +27,6 @@ MAX_DETAIL_CHARS = 500
 MAX_REPLY_BYTES = 65_536
 MAX_CONNECT_TIMEOUT = 10.0
 JSON = {"Content-Type": "application/json", "Accept": "application/json"}
-REJECTED_LOGIN_SECONDS = 60.0
-"""After rejected credentials, pings do not use them again for this time: many servers lock an account after a
-few failed logins, and APIs limit requests."""
 
 T = TypeVar("T")
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+")
@@ -145,8 +141,6 @@ class HttpProvider(Provider[Content, Target]):
         self._session = session
         self._set_secrets(*secrets)
         self._probe_detail = "The key is valid"
-        self._rejection = ""
-        self._rejected_until = 0.0
         self._timeout = aiohttp.ClientTimeout(total=seconds, connect=min(seconds / 2, MAX_CONNECT_TIMEOUT))
 
     @abstractmethod
@@ -188,14 +182,12 @@ class HttpProvider(Provider[Content, Target]):
         return await self._post_message(request, outbound)
 
     async def ping(self) -> None:
-        """Send a small request that needs the credentials. After a rejection, wait a minute before the next.
+        """Send a small request that needs the credentials.
 
         Raises:
             ConnectionError: the provider cannot be reached, or rejects our credentials. The message says
                 which.
         """
-        if monotonic() < self._rejected_until:
-            raise ConnectionError(self._rejection)
         request = await self._authorise_request(self._ping_request())
         if isinstance(request, Refused):
             raise ConnectionError(request.detail)
@@ -204,11 +196,7 @@ class HttpProvider(Provider[Content, Target]):
         except _NO_RESPONSE as error:
             raise ConnectionError(self._sanitise_text(f"No answer: {_describe_error(error)}")) from error
         if not self._is_ping_successful(reply):
-            detail = self._sanitise_text(f"HTTP {reply.status}: {reply.text}")
-            if self._ping_error_owner(reply) is ErrorOwner.CREDENTIAL:
-                self._rejection = detail
-                self._rejected_until = monotonic() + REJECTED_LOGIN_SECONDS
-            raise ConnectionError(detail)
+            raise ConnectionError(self._sanitise_text(f"HTTP {reply.status}: {reply.text}"))
 
     async def probe(self) -> ProbeResult | Refused:
         """Test the credentials with the request of a ping. A failure is returned as `Refused`."""

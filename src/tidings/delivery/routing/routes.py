@@ -21,6 +21,7 @@ from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.breaker import LONGEST_PAUSE, Breaker, CallPermit, is_provider_throttle
 from tidings.delivery.routing.budget import MAX_BUDGET_WAIT, Budget
 from tidings.delivery.routing.calls import MANY_REJECTED, CallLog
+from tidings.delivery.routing.pings import CachedPing
 from tidings.delivery.routing.scope import RejectionScope
 from tidings.delivery.routing.throttle_queue import MAX_QUEUE_WAIT, ThrottleQueue
 from tidings.kit.formats.datetimes import format_time
@@ -175,13 +176,6 @@ class Route(Generic[Content, Target]):
         if isinstance(response, Refused) and is_provider_throttle(response):
             self.queue.rate.record_throttle(seconds, min(response.retry_after or 1.0, LONGEST_PAUSE))
 
-    async def check(self) -> None:
-        """Raise, with a message for people, unless the provider is in use and can be reached."""
-        state = self.breaker.state
-        if state is not BreakerState.CLOSED:
-            raise ConnectionError(f"{state}: {self.explain()}")
-        await self.provider.ping()
-
 
 class SenderRoute(Route[Content, Target]):
     """A provider for the messages of one sender. If it rejects the sender, only these messages wait."""
@@ -244,6 +238,7 @@ class Routes(Generic[Content, Target]):
         self.by_lane = {
             lane: {name: route.for_lane(lane) for name, route in self.by_name.items()} for lane in RANKED
         }
+        self._pings = {one.name: CachedPing(one.ping) for one in providers}
         for route in self.by_name.values():
             _register_gauges(channel, route)
 
@@ -292,7 +287,20 @@ class Routes(Generic[Content, Target]):
 
     def checks(self) -> dict[str, Callable[[], Awaitable[None]]]:
         """A health check for each provider. A paused provider is not called."""
-        return {name: route.check for name, route in self.by_name.items()}
+        return {name: partial(self._check_provider, name) for name in self.by_name}
+
+    async def close(self) -> None:
+        """End the health checks that are still running."""
+        for ping in self._pings.values():
+            await ping.close()
+
+    async def _check_provider(self, name: str) -> None:
+        """Raise, with a message for people, unless the provider is in use and can be reached."""
+        route = self.by_name[name]
+        state = route.breaker.state
+        if state is not BreakerState.CLOSED:
+            raise ConnectionError(f"{state}: {route.explain()}")
+        await self._pings[name].check()
 
 
 def _lanes_of(name: str, file: Providers) -> set[Priority]:

@@ -84,10 +84,6 @@ class InboxProvider(Provider[FiledMessage, UUID]):
             self.name, ErrorOwner.THROTTLE, detail, 1.0, evidence=Evidence.RECIPIENT, spares_attempt=True
         )
 
-    async def ping(self) -> None:
-        """Raise unless PostgreSQL responds."""
-        await self._store.ping()
-
     async def probe(self) -> ProbeResult | Refused:
         """Check whether messages can be stored."""
         try:

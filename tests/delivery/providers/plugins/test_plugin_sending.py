@@ -246,6 +246,18 @@ async def test_login_is_shared(channel):
     assert login.endswith(f"secret={KEY}".encode())
 
 
+async def test_probe_logs_in_again():
+    """It notices a deleted secret, although the last token is still valid."""
+    async with (
+        answering(json_response(access_token=TOKEN, expires_in=3600)) as logins,
+        answering(json_response(id=1)) as api,
+        with_login(api, logins) as acme,
+    ):
+        await acme.send()
+        logins.answer = http(401, "The secret is not valid")
+        assert (await acme.provider.probe()).owner is ErrorOwner.CREDENTIAL
+
+
 async def test_expired_token_is_renewed():
     """After its lifetime, a token is not used again."""
     async with (

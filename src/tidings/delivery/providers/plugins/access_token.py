@@ -64,7 +64,11 @@ class AccessToken:
                 self._good_until = monotonic() + (result.lifetime / 2 if isinstance(result, Grant) else 0)
             return self._result
 
+    def expire(self) -> None:
+        """Log in again next time."""
+        self._good_until = 0.0
+
     def forget(self, token: str) -> None:
         """Log in again next time, unless this rejected token has already been replaced."""
         if token == self._result:
-            self._good_until = 0.0
+            self.expire()

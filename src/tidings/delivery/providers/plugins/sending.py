@@ -148,6 +148,7 @@ class PluginProvider(HttpProvider[Content, Target]):
 
     async def probe(self) -> ProbeResult | Refused:
         """Run the provider's check, or only test the connection. The result names its package."""
+        self._access_token.expire()  # a token stays valid after its secret was deleted
         result = await super().probe()
         if isinstance(result, Refused):
             return result

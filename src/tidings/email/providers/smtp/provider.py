@@ -1,15 +1,12 @@
 """Sends through SMTP, with any relay or mailbox provider (RFC 5321)."""
 
-import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
-from time import monotonic
 from typing import Final
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import ProbeResult, Provider, RecordAndClaim
 from tidings.delivery.outcome import ProviderResponse, Refused
-from tidings.delivery.providers.http import REJECTED_LOGIN_SECONDS
 from tidings.email.composed_email import ComposedEmail, OutboundEmail, have_large_files
 from tidings.email.mime.builder import write_emails
 from tidings.email.mime.entities import Headers
@@ -19,11 +16,12 @@ from tidings.email.providers.smtp.errors import SmtpError
 from tidings.email.providers.smtp.login import login_of
 from tidings.email.providers.smtp.mail import LARGE_MAIL_BYTES, Envelope, Mail
 from tidings.email.providers.smtp.pool import SmtpPool
+from tidings.email.providers.smtp.presets import find_preset
+from tidings.email.providers.smtp.relay_options import keep_links, mark_transactional
 from tidings.email.providers.smtp.reports.headers import build_relay_headers
 from tidings.email.providers.smtp.responses import refusal_from_error, to_detail
 from tidings.email.providers.smtp.send_loop import EmailSend, QueuedEmail, SendLoop
 from tidings.email.providers.smtp.server import server_of
-from tidings.email.providers.smtp.sparkpost import mark_transactional
 from tidings.kit.concurrency.background import TaskSet
 
 WRITTEN_TOGETHER: Final = 16
@@ -45,8 +43,6 @@ class SmtpProvider(Provider[ComposedEmail, str]):
         self.name = name
         self._config = config
         self._paths = resources.return_path
-        self._check: asyncio.Task[SmtpError | None] | None = None
-        self._rejected_until = 0.0
         self._send_tasks = TaskSet()
         self._pool = SmtpPool(
             name,
@@ -64,15 +60,8 @@ class SmtpProvider(Provider[ComposedEmail, str]):
             await self._send_list(sends, record_and_claim)
 
     async def ping(self) -> None:
-        """Raise SmtpError unless the server accepts our login.
-
-        After a rejected login, this raises the same error for a minute, without a connection. If the caller
-        gives up, the check continues, so that a slow server is not cut off during each login.
-        """
-        if self._check is None or (self._check.done() and monotonic() >= self._rejected_until):
-            self._check = asyncio.create_task(self._check_connection())
-        if error := await asyncio.shield(self._check):
-            raise error.with_traceback(None)
+        """Raise SmtpError unless the server accepts our login."""
+        await self._pool.check()
 
     async def probe(self) -> ProbeResult | Refused:
         """Connect and log in again: an open connection does not show that the password has changed."""
@@ -86,19 +75,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
 
     async def close(self) -> None:
         """Close the connections to the server."""
-        if self._check is not None:
-            self._check.cancel()
-            await asyncio.wait([self._check])
         await self._pool.close()
-
-    async def _check_connection(self) -> SmtpError | None:
-        try:
-            await self._pool.check()
-        except SmtpError as error:
-            if refusal_from_error(self.name, error).owner is ErrorOwner.CREDENTIAL:
-                self._rejected_until = monotonic() + REJECTED_LOGIN_SECONDS
-            return error
-        return None
 
     async def _send_list(self, sends: Sequence[EmailSend], record_and_claim: RecordAndClaim) -> None:
         """Write the emails a little ahead of the network, and queue them behind those of other lists."""
@@ -146,7 +123,9 @@ class SmtpProvider(Provider[ComposedEmail, str]):
     def _build_relay_headers(self, outbound: OutboundEmail) -> Headers:
         headers = build_relay_headers(self._config.reports, self._paths, outbound)
         if self._config.preset == "sparkpost" and outbound.is_required:
-            return mark_transactional(headers)
+            headers = mark_transactional(headers)
+        if outbound.message.secrets:
+            headers = keep_links(headers, find_preset(self._config.preset).host or self._config.host or "")
         return headers
 
     def _build_mail(self, send: EmailSend, content: bytes | Exception) -> Mail | Refused:
