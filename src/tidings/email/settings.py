@@ -179,14 +179,14 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
     def _one_server(self) -> dict[str, ProviderConfig]:
         if self.smtp_host is None:
             return {}
-        server = SmtpConfig(
-            host=self.smtp_host,
-            port=self.smtp_port,
-            tls=self.smtp_tls or ("implicit" if self.smtp_port == IMPLICIT_TLS_PORT else "starttls"),
-            username=self.smtp_username,
-            password=self.smtp_password,
-        )
-        return {"smtp": server}
+        table = {
+            "host": self.smtp_host,
+            "port": self.smtp_port,
+            "tls": self.smtp_tls or ("implicit" if self.smtp_port == IMPLICIT_TLS_PORT else "starttls"),
+            "username": self.smtp_username,
+            "password": self.smtp_password,
+        }
+        return {"smtp": SmtpConfig(**SmtpConfig.add_defaults(table))}
 
     def senders(self) -> EmailSenders:
         """The sender in these settings, and all domains that emails can come from.

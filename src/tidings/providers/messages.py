@@ -45,6 +45,8 @@ class Email:
     headers: Mapping[str, str] = field(default_factory=dict)
     """Further headers, such as those for unsubscribing."""
     attachments: Sequence[Attachment] = ()
+    has_secrets: bool = False
+    """It is confidential, or has a secret variable. Ask the provider not to track its links."""
     mime: _WriteMime = _lack_mime
     """Writes the whole email, with its DKIM signature. Its headers may name other recipients than these.
 

@@ -10,7 +10,8 @@ from support.smtp_provider import provider_of
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.login import Login, OperatorNeeded, login_of
 from tidings.email.providers.smtp.server import server_of
-from tidings.kit.settings import SettingsError
+from tidings.email.settings import EmailSettings
+from tidings.kit.settings import SettingsError, load_settings
 
 LOGIN = {"username": "hello", "password": "secret-word"}
 CLIENT = {"username": "hello", "oauth_client_id": "id", "oauth_client_secret": "secret-word"}
@@ -117,3 +118,39 @@ def test_missing_login_suggests_starttls() -> None:
     """A server on this machine gets no STARTTLS by default, and may then offer no login."""
     with pytest.raises(OperatorNeeded, match="`tls` is `starttls`"):
         Login("hello", "secret-word", None).choose([])
+
+
+@pytest.mark.parametrize(
+    ("fields", "per_day"),
+    [
+        ({"preset": "gmail", "username": "Shop@GMail.com"}, 500),
+        ({"preset": "gmail", "username": "shop"}, 500),
+        ({"preset": "gmail", "username": "hello@shop.example"}, 2_000),
+        ({"preset": "gmail", "username": "shop@gmail.com", "per_day": 900}, 900),
+        ({"host": "SMTP.gmail.com", "username": "shop@gmail.com"}, 500),
+        ({"preset": "gmail", "host": "smtp-relay.gmail.com", "username": "hello@shop.example"}, None),
+        ({"host": "smtp.example.com", "username": "shop@gmail.com"}, None),
+    ],
+)
+def test_daily_limit_of_gmail(fields, per_day):
+    """Only Gmail's own server has it, and that server replaces the return path."""
+    found = config(**fields)
+    assert (found.per_day, found.accepts_return_path) == (per_day, per_day is None)
+
+
+def test_gmail_in_variables():
+    """It gets the same limit, and production does not ask for a bounce domain."""
+    variables = {
+        "TIDINGS_SERVICE_SECRET": "s" * 32,
+        "TIDINGS_BROKER_URL": "amqp://mq",
+        "TIDINGS_CACHE_URL": "redis://cache",
+        "TIDINGS_USERS_URL": "http://users",
+        "TIDINGS_TEMPLATES_URL": "http://templates",
+        "TIDINGS_EMAIL_SENDER": "shop@gmail.com",
+        "TIDINGS_EMAIL_SMTP_HOST": "smtp.gmail.com",
+        "TIDINGS_EMAIL_SMTP_USERNAME": "shop@gmail.com",
+        "TIDINGS_EMAIL_SMTP_PASSWORD": "secret-word",
+    }
+    settings = load_settings(EmailSettings, "email", variables)
+    assert settings.providers().configs["smtp"].per_day == 500
+    assert "return_path" not in settings.concerns()

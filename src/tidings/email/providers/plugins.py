@@ -45,6 +45,7 @@ class EmailPluginProvider(PluginProvider[ComposedEmail, str], HttpEmailProvider)
             html=email.html,
             headers=email.headers,
             attachments=[_convert_file(file) for file in outbound.content.files],
+            has_secrets=bool(outbound.message.secrets),
             mime=partial(_write_mime, outbound),
         )
 

@@ -46,6 +46,7 @@ class Mailgun(Provider[Email]):
         parts = (
             _encode_form_field(boundary, "to", ", ".join([email.to, *email.cc, *email.bcc])),
             _encode_form_field(boundary, "v:notification_id", email.id),
+            _encode_form_field(boundary, "o:tracking-clicks", "no") if email.has_secrets else b"",
             f"--{boundary}\r\n"
             'Content-Disposition: form-data; name="message"; filename="message.mime"\r\n'
             "Content-Type: message/rfc822\r\n\r\n".encode(),

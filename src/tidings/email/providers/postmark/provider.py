@@ -129,6 +129,7 @@ class PostmarkProvider(BatchEmailProvider):
             "TextBody": email.text,
             "HtmlBody": email.html,
             "Attachments": [_build_attachment(file) for file in outbound.content.files],
+            "TrackLinks": "None" if outbound.message.secrets else None,
         }
         return {
             "From": str(email.sender),

@@ -111,6 +111,8 @@ class SendGridProvider(HttpEmailProvider):
             body["reply_to_list"] = [{"email": ascii_address(address)} for address in email.replies]
         if outbound.content.files:
             body["attachments"] = [_build_attachment(file) for file in outbound.content.files]
+        if outbound.message.secrets:  # SendGrid would record links, and redirect them through its own server
+            body["tracking_settings"] = {"click_tracking": {"enable": False, "enable_text": False}}
         if overridden := overridden_suppressions(outbound):
             body["mail_settings"] = {_BYPASS_FILTERS[one.reason]: {"enable": True} for one in overridden}
         return body

@@ -3,6 +3,7 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta
 
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
+from tidings.email.providers.smtp.gmail import find_daily_limit, is_gmail
 from tidings.email.providers.smtp.presets import PresetName, find_preset
 from tidings.email.providers.smtp.reports.config import RelayReports
 
@@ -42,11 +43,13 @@ class SmtpConfig(ProviderConfig, frozen=True, kw_only=True, tag="smtp"):
 
     @classmethod
     def add_defaults(cls, table: dict[str, Any]) -> dict[str, Any]:
+        if is_gmail(table.get("preset"), table.get("host")):
+            table = {"per_day": find_daily_limit(table.get("username")), **table}
         return find_preset(table.get("preset")).add_defaults(table)
 
     @property
     def accepts_return_path(self) -> bool:
-        return find_preset(self.preset).accepts_return_path
+        return find_preset(self.preset).accepts_return_path and not is_gmail(self.preset, self.host)
 
     @property
     def reports_by_webhook(self) -> bool:
