@@ -266,20 +266,29 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
     variant: _SourceVariant
 
     def render_field(self, form: _CompiledForm, field_name: str) -> str:
-        """Render a field.
+        """Render a field. If it reads a missing value, render it again with conditions that tolerate that.
 
         Raises:
             EngineError: a value is missing, null or invalid, or a limit is exceeded.
         """
-        if self.nulls is None:
-            return self._render_variant(form, field_name, self.variant)
         try:
-            text = self._render_variant(form, field_name, self.variant)
+            return self._render_checking_nulls(form, field_name, self.variant)
+        except EngineError as error:
+            if not error.is_missing:
+                raise
+        # The engine's mode `semi_strict` still rejects comparisons, and prints `[]` for a missing `a[:9]`.
+        return self._render_checking_nulls(form, field_name, self.variant.with_needs(missing=True))
+
+    def _render_checking_nulls(self, form: _CompiledForm, field_name: str, variant: _SourceVariant) -> str:
+        if self.nulls is None:
+            return self._render_variant(form, field_name, variant)
+        try:
+            text = self._render_variant(form, field_name, variant)
         except EngineError:
-            self._check_nulls(form, field_name, self.nulls)  # it names a null that caused the error
+            self._check_nulls(form, field_name, variant, self.nulls)  # it names a null that caused the error
             raise
         if field_name not in form.may_be_empty:
-            self._check_nulls(form, field_name, self.nulls, text)
+            self._check_nulls(form, field_name, variant, self.nulls, text)
         if (null := self.nulls.find_printed_null(text)) is not None:
             raise null_error(NullError(null))
         return text
@@ -298,7 +307,12 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
             return self._render_variant(form, field_name, variant.with_needs(cells=True))
 
     def _check_nulls(
-        self, form: _CompiledForm, field_name: str, nulls: NullTracker, shown: str | None = None
+        self,
+        form: _CompiledForm,
+        field_name: str,
+        variant: _SourceVariant,
+        nulls: NullTracker,
+        shown: str | None = None,
     ) -> None:
         """Raise if a template field, such as the subject, prints a null variable or cannot use it.
 
@@ -307,7 +321,7 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
         marks = nulls.marked_variables(form.variables_read_by(field_name))
         if not marks:
             return
-        name = form.compile_cached(self.engine, field_name, self.variant.with_needs(marks=True))
+        name = form.compile_cached(self.engine, field_name, variant.with_needs(marks=True))
         try:
             text = self.engine.render(name, {**self.values, **marks}, self.locale)
         except EngineError as error:

@@ -227,9 +227,10 @@ def test_shortened_null_is_empty(make_email: Make) -> None:
 
 @pytest.mark.parametrize("order", [{}, {"note": None}])
 def test_missing_list_does_not_count_as_empty(make_email: Make, order: dict[str, None]) -> None:
-    """A misspelt list is an error after `in`."""
+    """A misspelt list is an error in a loop."""
+    template = make_email("{% for one in o.token %}{{ one }}{% endfor %}")
     with pytest.raises(RenderError, match="undefined"):
-        Renderer().render(RenderedEmail, make_email("{{ 'a' in o.token }}"), {"o": order})
+        Renderer().render(RenderedEmail, template, {"o": order})
 
 
 @pytest.mark.parametrize(

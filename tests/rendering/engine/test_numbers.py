@@ -195,7 +195,7 @@ def test_sum_that_may_be_joined_gets_a_warning(make_email, source: str, *, warns
     assert any("uses a `+`" in one.message for one in warnings) == warns
 
 
-@pytest.mark.parametrize("expression", ["order.total > 1", "1 == order.total", "order.total or 1"])
+@pytest.mark.parametrize("expression", ["order.total + five", "five * order.total", "order.a or order.total"])
 def test_missing_value_is_named(render, expression: str) -> None:
     """The error has the variable and the line."""
     with pytest.raises(RenderError, match=r"line 3: `order\.total` is undefined") as caught:

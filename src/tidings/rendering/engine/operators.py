@@ -72,12 +72,14 @@ class CoercionNeeds(NamedTuple):
     `zeros`: the variables contain strings such as `"0.00"`, which must count as false. `cells`: they contain
     imported spreadsheet cells. `marks`: their nulls are replaced by objects that detect being printed.
     `joins`: the template version is from before 1.0, so its `+` concatenates strings.
+    `missing`: the template reads a field that the variables lack, which conditions must tolerate.
     """
 
     zeros: bool = False
     cells: bool = False
     marks: bool = False
     joins: bool = False
+    missing: bool = False
 
 
 class TagRewriter:
@@ -161,10 +163,17 @@ class TagRewriter:
         return node
 
     def _as_condition(self, node: Node) -> Node:
-        """Rewrite an expression that is tested for truth, so that a string such as `"0.00"` is false."""
+        """Rewrite an expression that is tested for truth, so that `"0.00"` and a missing field are false."""
+        node = self._replace_missing(node, '""')  # `a and b` can print it
         if self._needs.zeros and node.kind == "unknown":
             return coerce_if_string(Node(node.bracketed()), "truth")._replace(is_unwrapped=False)
         return node
+
+    def _replace_missing(self, node: Node, literal: str) -> Node:
+        """Rewrite an expression so that it gives `literal` if its value is missing."""
+        if not self._needs.missing or node.kind != "unknown" or node.guards:
+            return node
+        return node._replace(code=f"{node.bracketed()}|default({literal})", needs_brackets=False)
 
     def _may_be_wrapped(self, node: Node) -> bool:
         """Whether a template expression may evaluate to our wrapper around a spreadsheet cell or a null."""
@@ -212,6 +221,8 @@ class TagRewriter:
         while self._peek_token() in _COMPARISONS:
             signs.append((self._take_token() if self._peek_token() == "not" else "") + self._take_token())
             nodes.append(self._parse_arithmetic())
+        if signs:
+            nodes = [self._replace_missing(one, "none") for one in nodes]
         if any(has_side_effect(one.code) for one in nodes[1:-1]):  # two links would share it
             parts = zip(["", *signs], map(self._as_number, nodes), strict=True)
             return Node("".join(map("".join, parts)), "other", needs_brackets=True)

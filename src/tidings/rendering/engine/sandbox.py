@@ -40,6 +40,7 @@ _CAUSE_KINDS = {
     "engine ran out of fuel": "OutOfFuel",
     "syntax error": "SyntaxError",
     "template not found": "TemplateNotFound",
+    "undefined value": "UndefinedError",
     "unknown filter": "UnknownFilter",
     "unknown function": "UnknownFunction",
     "unknown test": "UnknownTest",
@@ -49,7 +50,8 @@ _CAUSE_KINDS = {
 class EngineError(ValueError):
     """A source does not compile or render.
 
-    `undefined`: the expression that has no value, if that is the reason.
+    `undefined`: the expression that has no value, if that is the reason. `is_missing`: the reason is a value
+    that is missing, not null, even if it has no simple name.
     """
 
     def __init__(
@@ -69,6 +71,7 @@ class EngineError(ValueError):
         self.line = line
         found = _UNDEFINED.search(message)
         self.undefined = found[1] if found else undefined
+        self.is_missing = kind == "UndefinedError" or message.endswith("` is undefined")
 
 
 class Engine:

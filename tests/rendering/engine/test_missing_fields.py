@@ -1,0 +1,93 @@
+"""A field that an object lacks is false in a condition, and an error where its value is needed."""
+
+import pytest
+
+from tidings.contracts.email import RenderedEmail
+from tidings.contracts.push import RenderedPush
+from tidings.contracts.readings import READINGS
+from tidings.rendering import Renderer, RenderError
+
+
+@pytest.fixture(
+    params=[
+        {},
+        {"other": None},
+        {"other": "0.00"},
+        {"person": {"seats": "1,5", READINGS: {"seats": {"number": 1.5}}}},
+    ]
+)
+def render(request, make_email):
+    """Renders a text for an `item` with only a title, beside each kind of value that needs coercion."""
+
+    def render(source, partials=None, **variables):
+        template = make_email(text=source, partials=partials)
+        values = {"item": {"title": "Tea"}, **request.param, **variables}
+        return Renderer().render(RenderedEmail, template, values).text
+
+    return render
+
+
+@pytest.mark.parametrize(
+    ("condition", "holds"),
+    [
+        ("item.note", False),
+        ("item['note']", False),
+        ("item.items", False),
+        ("not item.note", True),
+        ("item.note or item.gift", False),
+        ("item.note or item.title", True),
+        ("item.title and item.note", False),
+        ("item.gift and item.gift.note", False),
+        ("item.kind == 'gift'", False),
+        ("item.kind != 'gift'", True),
+        ("item.discount > 0 or item.discount <= 0 or item.discount == 0", False),
+        ("0 < item.discount < 5", False),
+        ("item.kind in ['gift', 'sample']", False),
+        ("'new' in item.tags", False),
+        ("'new' not in item.tags", True),
+    ],
+)
+def test_missing_field_in_a_condition(render, condition, holds):
+    """It counts as null does, in each kind of condition."""
+    source = (
+        f"{{% if {condition} %}}a{{% endif %}}{{% if false %}}{{% elif {condition} %}}b{{% endif %}}"
+        f"{{{{ 'c' if {condition} }}}}{{% for one in ['d'] if {condition} %}}{{{{ one }}}}{{% endfor %}}."
+    )
+    assert render(source) == ("abcd." if holds else ".")
+
+
+def test_optional_field_of_some_items(render):
+    """Items with the field show it, also in an imported macro."""
+    macro = (
+        "{% macro line(item) %}{{ item.title }}{% if item.note %} ({{ item.note }}){% endif %}{% endmacro %}"
+    )
+    source = "{% from 'lines' import line %}{% for one in items %}{{ line(one) }};{% endfor %}"
+    items = [{"title": "Tea", "note": "a gift"}, {"title": "Cup"}]
+    assert render(source, {"lines": macro}, items=items) == "Tea (a gift);Cup;"
+
+
+def test_missing_field_gets_the_alternative(make_push):
+    """`or` replaces a missing field, on other channels too."""
+    push = Renderer().render(RenderedPush, make_push("{{ item.note or 'No note' }}"), {"item": {}})
+    assert push.title == "No note"
+
+
+@pytest.mark.parametrize(
+    "printed", ["item.note", "item.gift or item.note", "item.note[:9]", "item.note|upper", "'a' ~ item.note"]
+)
+def test_printed_missing_field_is_an_error(render, printed):
+    """The error names the printed field, and not one in a condition before it."""
+    with pytest.raises(RenderError, match=r"line 2: `item\.note` is undefined"):
+        render(f"{{% if item.gift %}}{{% endif %}}\n{{{{ {printed} }}}}")
+
+
+def test_printed_null_after_a_missing_field_is_an_error(render):
+    """A missing field in a condition does not hide a null that would be printed."""
+    with pytest.raises(RenderError, match=r"`item\.title` is null"):
+        render("{% if item.note %}{% endif %}{{ item.title }}", item={"title": None})
+
+
+def test_variable_in_a_condition_is_required(render):
+    """A request must have a variable that the template only tests."""
+    with pytest.raises(RenderError, match="`is_gift` has no value"):
+        render("{% if is_gift %}A gift{% endif %}")
