@@ -69,6 +69,7 @@ def test_missing_unsubscribe_links_are_reported() -> None:
         ("<%= user.name %>", "(ERB or EJS), which is sent unchanged. Write {{ user.name }}"),
         ('[[data:firstname:"you"]]', "(Mailjet), which is sent unchanged. Write {{ firstname"),
         ("https://a.bc@TrackLink", "(listmonk), which is sent unchanged. Write the address without it"),
+        ("/%7B%7Btoken%7D%7D", "(a URL-encoded tag), which is sent unchanged. Write {{ token }}"),
         ("${plan}", "Write {{ plan }}"),
         ("{{ UnsubscribeURL }}", "(listmonk), which Tidings does not fill in. Write {{ unsubscribe_url }}"),
     ],
@@ -80,6 +81,33 @@ def test_merge_tags_of_other_services_are_reported(tag: str, words: str) -> None
     (found,) = render_warnings(template, result, {}, required_category=False)
     assert (found.code, found.field) == ("merge_tag", "$.content.en.email.subject")
     assert words in found.message
+
+
+@pytest.mark.parametrize(
+    ("field", "source", "is_reported"),
+    [
+        ("html", '<a href="https://a.bc/?email={{ person.email }}">x</a>', True),
+        ("html", '<a href="{{ site }}/orders?id={{ id }}&amp;to={{person.email|lower}}">x</a>', True),
+        ("text", "Open https://a.bc/?email={{ person.email }}", True),
+        ("html", '<a href="https://a.bc/?email={{ person.email|urlencode }}">x</a>', False),
+        ("html", '<a href="https://a.bc/{{ person.email }}?email={{ email }}">{{ person.email }}</a>', False),
+        ("html", '<a href="mailto:help@a.bc?cc={{ person.email }}">x</a>', False),
+        ("markdown", "[x](https://a.bc/?email={{ person.email }})", False),
+    ],
+)
+def test_unencoded_email_in_a_query_is_reported(field: str, source: str, is_reported: bool) -> None:
+    """Only the recipient's address is certain to need `urlencode`, and Markdown adds the filter."""
+    found = warnings(compiled(**{"text": "x", field: source}), required=True)
+    assert found.get(f"$.content.en.email.{field}") == ("unencoded_email" if is_reported else None)
+
+
+@pytest.mark.parametrize(
+    ("forms", "is_reported"), [('"plik", "pliki", "plików"', True), ('"a, b", "c, d"', False)]
+)
+def test_pluralize_with_three_forms_is_reported(forms: str, is_reported: bool) -> None:
+    """The filter takes two forms, and fails with a third."""
+    found = warnings(compiled(text=f"{{{{ count|pluralize({forms}) }}}}"), required=True)
+    assert [*found.values()] == ["not_compiled"] * is_reported
 
 
 def test_ordinary_text_is_not_a_merge_tag() -> None:

@@ -25,6 +25,8 @@ from tidings.rendering.syntax.tags import normalize_source
         ("<p><%asm_group_unsubscribe_url%></p>", '<p><a href="{{ unsubscribe_url }}">Unsubscribe</a></p>'),
         ('<a href="<%asm_preferences_raw_url%>">', '<a href="{{ preferences_url }}">'),
         ("{$plan} «Shoe_Size» &laquo;Hat_Size&raquo;", "{{ plan }} {{ Shoe_Size }} {{ Hat_Size }}"),
+        ("/%7B%7Btoken%7D%7D?a=%7b%7b%20order.id%7Cupper%20%7d%7d", "/{{ token }}?a={{ order.id|upper }}"),
+        ("/%7B%7B%7Btoken%7D%7D%7D", "/{{ token }}"),
         ("*|EMAIL|*", "{{ email|default(person.email|text) }}"),
         ("{{ UnsubscribeURL }}{{ TrackView }}", "{{ unsubscribe_url }}"),
     ],
@@ -41,6 +43,7 @@ def test_placeholders_become_variables_and_conditions(source, here):
         "{{ '*|A|*' }} {% if a %}",
         "a{color:red}",
         "*|INTERESTED:Tea:Green|*",
+        "?filter=%7B%22a%22%3A%7B%22b%22%3A1%7D%7D",
         "«Hallo» 50%OFF 100%",
     ],
 )

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+from urllib.parse import unquote
 
 from tidings.rendering.lint.contact_fields import attribute_for, fallback_for, with_fallback
 from tidings.rendering.lint.date_patterns import fix_date_patterns
@@ -11,6 +12,7 @@ from tidings.rendering.syntax.tags import TAGS
 MAX_NAMED = 10
 """Tags that are named after a single field."""
 MAILCHIMP_TAG = re.compile(r"\*\|[^|*\s][^|*]*+\|\*")
+_ENCODED = re.compile(r"(?:%7B){2,3}(?:(?!%7[BD])[^\s\"'<>]){1,200}(?:%7D){2,3}", re.IGNORECASE)
 
 # The pages that describe them:
 # https://mailchimp.com/help/all-the-merge-tags-cheat-sheet/
@@ -39,6 +41,7 @@ _TAGS = (
     (re.compile(r"(?:«|&laquo;)[^\W_]++(?:_[^\W_]++)++(?:»|&raquo;)"), "Word"),
     (re.compile(r"\$\{[A-Za-z_][\w.]*+\}"), "JavaScript, Java or the shell"),
     (re.compile(r"(?<![\w${#@)\]])\{ ?+[A-Za-z_]\w*+ ?+\}(?!\})"), "one brace instead of two"),
+    (_ENCODED, "a URL-encoded tag"),
 )
 _NAME = re.compile(r"[A-Za-z_]\w*+(?:\.[A-Za-z_]\w*+)*+")
 _CONDITION = re.compile(r"\*\|(?:IF|ELSE|END|INTERESTED)\w*+")
@@ -162,8 +165,14 @@ def _suggest_replacement(tag: str, *, attributes: bool = False) -> str:
         return "{% if … %}…{% endif %}"
     if tag == TRACK_LINK:
         return "the address without it"
+    if _ENCODED.match(tag):
+        return f"{{{{ {unquote(tag).strip('{} ')} }}}}"
     if tag in _OF_SENDER:
         return _OF_SENDER[tag]
+    return _suggest_variable(tag, attributes=attributes)
+
+
+def _suggest_variable(tag: str, *, attributes: bool) -> str:
     lowered = tag.lower()
     if "preferences" in lowered or "update_profile" in lowered:
         return PREFERENCES

@@ -13,6 +13,7 @@ CONVERT: Final = "`tidings templates convert` translates it"
 _JOIN_OR_CONVERT = f"write {{{{ first_name }}}}. Or if it calls a helper of Handlebars, {CONVERT}"
 _LANGUAGES = "each language has its own files in Tidings"
 _ADDRESS = "the address is a variable: {{ link }}"
+_LINE_BREAKS = r'write replace("\n", "<br>"|safe), which keeps the text escaped'
 
 
 class Mistake(NamedTuple):
@@ -85,10 +86,15 @@ _FILTERS = {
     "size": ("Liquid", "write length"),
     "money": ("Liquid", 'write currency("EUR")'),
     "strip": ("Liquid", "write trim"),
+    "newline_to_br": ("Liquid", _LINE_BREAKS),
+    "url_encode": ("Liquid or Twig", "write urlencode"),
     "capfirst": ("Django", "write capitalize"),
     "floatformat": ("Django", "write number(2)"),
     "intcomma": ("Django", "write number"),
     "default_if_none": ("Django", "write default(…)"),
+    "linebreaks": ("Django", _LINE_BREAKS),
+    "linebreaksbr": ("Django", _LINE_BREAKS),
+    "nl2br": ("Twig", _LINE_BREAKS),
     "number_format": ("Twig", "write number(2)"),
     "format_number": ("Twig", "write number"),
     "format_currency": ("Twig", 'write currency("EUR")'),
@@ -112,6 +118,7 @@ _HINTS: Final = (
 _LINK_OF_POSTMARK = re.compile(r"\{\{\{\s*+pm:")
 _FORMAT_WIDTH = re.compile(r"%[-+ #0]*(\d{4,})|:[^}\d]{0,3}(\d{4,})[a-zA-Z]?\}|%[-+ #0]*\*")
 _STRING = re.compile(STRING)
+_THREE_PLURAL_FORMS = re.compile(r"\|\s*+pluralize\s*+\((?:\s*+''\s*+,){2}\s*+''")
 _COUNT = re.compile(r"(?:\*|[(,]|(?<![=!<>])=)\s*([\d_]+)(?![\d_.])|(?<![\d_.])([\d_]+)\s*\*")
 
 
@@ -143,6 +150,14 @@ def find_unnoticed_mistake(source: str) -> Mistake | None:
             f"line {_line_number_at(source, begin)}: {what} could use too much memory. "
             "Compute the value in your application"
         )
+    return None
+
+
+def line_of_third_plural_form(source: str) -> int | None:
+    """The first line that gives `pluralize` more than its two forms. The source must compile."""
+    for begin, inner in tag_contents(source):
+        if _THREE_PLURAL_FORMS.search(_STRING.sub("''", inner)):
+            return _line_number_at(source, begin)
     return None
 
 

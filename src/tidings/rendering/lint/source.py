@@ -14,9 +14,15 @@ from tidings.rendering.faults import Fault, name_part
 from tidings.rendering.lint.date_patterns import mistaken_patterns
 from tidings.rendering.lint.empty_links import describe_empty_links
 from tidings.rendering.lint.merge_tags import find_merge_tags
-from tidings.rendering.lint.mistakes import Mistake, explain_error, find_unnoticed_mistake
+from tidings.rendering.lint.mistakes import (
+    Mistake,
+    explain_error,
+    find_unnoticed_mistake,
+    line_of_third_plural_form,
+)
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
+from tidings.rendering.lint.unencoded_emails import has_unencoded_email
 from tidings.rendering.lint.unnamed_zones import find_unzoned_times, line_of_unnamed_zone
 from tidings.rendering.lint.usage import find_variable_uses, paths_in_links
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
@@ -246,12 +252,8 @@ class TemplateReader:
             for problem in describe_empty_links(html, from_markdown=field.name == "markdown"):
                 message = f"{part} {problem}"
                 yield RenderWarning(code="empty_link", field=field.path, message=message)
-            if self._variable_uses(field.source) and (lines := lines_without_coercion(field.source)):
-                message = (
-                    f"a tag in line {lines[0]} of {part} is too complex to read "
-                    "nulls, imported cells and numbers in texts correctly. Split it with `set`"
-                )
-                yield RenderWarning(code="not_compiled", field=field.path, message=message)
+            if self._variable_uses(field.source):
+                yield from _value_warnings(field, part)
             if line := line_of_ambiguous_sum(field.source):
                 message = (
                     f"line {line} of {part} uses a `+` that can make 205 or 25 "
@@ -373,6 +375,28 @@ def _is_used_as_provided_object(name: str, uses: Collection[VariableUse]) -> boo
     if name == "sender" and not fields.issubset(TEMPLATE_FIELDS):
         return False
     return bool(fields) or all(use.example is True for use in uses)
+
+
+def _value_warnings(field: _Field, part: str) -> Iterator[RenderWarning]:
+    """Warnings about tags that misread or misprint their values. The field's source must compile."""
+    if lines := lines_without_coercion(field.source):
+        message = (
+            f"a tag in line {lines[0]} of {part} is too complex to read "
+            "nulls, imported cells and numbers in texts correctly. Split it with `set`"
+        )
+        yield RenderWarning(code="not_compiled", field=field.path, message=message)
+    if line := line_of_third_plural_form(field.source):
+        message = (
+            f"line {line} of {part} fails, because `pluralize` takes only two forms. "
+            "Choose between more forms with {% if … %}…{% elif … %}…{% endif %}"
+        )
+        yield RenderWarning(code="not_compiled", field=field.path, message=message)
+    if has_unencoded_email(field.source):
+        message = (
+            f"{part} has `person.email` in the query of a link, so the website reads "
+            "`ada+shop@example.com` with a space. Write `person.email|urlencode`"
+        )
+        yield RenderWarning(code="unencoded_email", field=field.path, message=message)
 
 
 def _foreign_syntax_warnings(source: str) -> Iterator[str]:
