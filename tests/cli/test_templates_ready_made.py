@@ -229,6 +229,19 @@ def test_activity_digest_takes_any_events(names, actor_count, subject) -> None:
     assert "10 earlier updates are not listed" in rendered.email.html
 
 
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+@pytest.mark.parametrize("name", ["activity-digest", "digest", "invoice"])
+def test_texts_keep_their_lines(name, end) -> None:
+    """A comment, a summary and a description keep their lines, and their HTML stays text."""
+    text = f"Try this:{end}Remove <b>"
+    item = {"title": "Tea", "link": "https://a.bc", "quantity": 1, "amount": 1}
+    variables = {"events": [_event(text=text)], "items": [item | {"summary": text, "description": text}]}
+    for locale in LANGUAGES:
+        email = compile_ready_made(name).render(locale, variables).email
+        assert re.search(r"Try this:\s*<br>Remove &lt;b&gt;", email.html)
+        assert text in email.text
+
+
 @pytest.mark.parametrize(("other", "is_named"), [("bo", True), (None, False)])
 def test_activity_digest_names_no_actor_for_events_without_one(other, is_named) -> None:
     """The heading names an actor only if each event has one."""
