@@ -187,7 +187,7 @@ async def test_contact_fields_are_printed_and_leave_the_sample(convert):
     assert template.content.sample == {"offer": "Tea"}
     assert "first_name from person.first_name" in shown
     assert "Sender_Address from sender.postal_address" in shown
-    assert "has Sender_City, which stay empty" in shown
+    assert "has Sender_City, which Tidings does not fill in" in shown
 
 
 @pytest.mark.parametrize("generation", ["legacy", "dynamic"])
@@ -203,10 +203,11 @@ async def test_legacy_template_gets_a_warning(convert, generation):
     [
         ('Hi -name-, <a href="-link-">%plan%</a> -order_id-', "-name-, -link-, %plan%, -order_id-"),
         ('<p style="-webkit-box:0;width:50%">tea -or- a-name-b /%c3%a4%e2%80 <!--name--></p>', None),
+        ('<a href="<%asm_global_unsubscribe_raw_url%>">Leave</a> <%body%>', "%body%"),
     ],
 )
 async def test_legacy_placeholders_are_named(convert, html, tags):
-    """They are found without the export's word, and prose, styles and encoded addresses are not."""
+    """They are found without the export's word, and prose, styles, addresses and converted tags are not."""
     _, shown = await convert(sendgrid("Old", html))
 
     assert f"has {tags}, which recipients see unchanged" in shown if tags else "see unchanged" not in shown

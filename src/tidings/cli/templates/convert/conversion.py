@@ -227,8 +227,9 @@ def _find_warnings(export: Export, purpose: Purpose) -> Iterator[FileFault]:
         yield FileFault(str(export.path), message)
     if purpose.address_parts:
         message = (
-            f"has {', '.join(purpose.address_parts)}, which stay empty. Delete them and their commas from "
-            "the converted files, because `sender.postal_address` contains the whole address"
+            f"has {', '.join(purpose.address_parts)}, which Tidings does not fill in, so they stay empty "
+            "or requests get 422. Delete them and their commas from the converted files, "
+            "because `sender.postal_address` contains the whole address"
         )
         yield FileFault(str(export.path), message)
 

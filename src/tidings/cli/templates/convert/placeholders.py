@@ -9,7 +9,8 @@ from tidings.cli.templates.files.faults import FileFault
 from tidings.rendering.lint.contact_fields import fallback_for
 from tidings.rendering.lint.merge_tags import MAX_NAMED
 
-_SUBSTITUTION: Final = re.compile(r"(?<![\w%/-])([-%])([A-Za-z]\w{1,40}+)\1(?![\w%-])")
+_SUBSTITUTION: Final = re.compile(r"(?<![\w%/-])(?!(?<=<)%asm_)([-%])([A-Za-z]\w{1,40}+)\1(?![\w%-])")
+"""A word between two signs, apart from SendGrid's `<%asm_…%>`, which is converted."""
 _LEGACY: Final = (
     "is a legacy template of SendGrid, so its placeholders cannot be recognised, and are sent unchanged. "
     "Replace each one, such as -name- or <%body%>, with a variable, such as {{ name }}"
