@@ -67,6 +67,24 @@ async def test_correcting_columns_and_rejected_lines(page, check, stack):
     assert sorted((one.name, one.attributes) for one in people) == [("=<b>Tim", {}), ("Bea", {}), ("Zoë", {})]
 
 
+@pytest.mark.parametrize("is_wanted", [False, True])
+async def test_unknown_columns_only_on_request(page, check, stack, is_wanted):
+    """Unknown columns, which may contain secrets, only become attributes if the person chooses that."""
+    address = f"{uuid4().hex}@example.com"
+    await page.goto("/import-people")
+    await choose(page, "accounts.csv", f"id,email,token\nseven,{address},secret".encode())
+    await page.get_by_text("The column 'id' is left out").wait_for()
+    await check()
+    if is_wanted:
+        await page.get_by_label("Unknown columns").select_option("Store as attributes")
+        await page.get_by_text("Attribute token").wait_for()
+    await page.get_by_role("button", name="Import 1 user").click()
+    await page.get_by_role("heading", name="Import finished").wait_for()
+    response = await stack.http.get(f"{stack.gateway}/v1/users", params={"email": address})
+    (user,) = response.json()["users"]
+    assert user["attributes"] == ({"id": "seven", "token": "secret"} if is_wanted else {})
+
+
 async def test_local_phone_numbers(page):
     """Local numbers are counted as left out, until their country is chosen."""
     await page.goto("/import-people")
@@ -190,6 +208,7 @@ async def test_empty_cells(page, check, stack):
         user = await tidings.users.add(NewUser(email=address, attributes={"plan": "gold"}))
         await page.goto("/import-people")
         await choose(page, "plans.csv", f"Email,Plan\n{address},".encode())
+        await page.get_by_label("Read Plan as").select_option("Attribute")
         await page.get_by_role("link", name="Clear stored values").click()
         await expect(page.get_by_label("Empty cells")).to_be_focused()
         await page.get_by_label("Empty cells").select_option("Clear stored values")

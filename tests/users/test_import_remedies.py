@@ -28,7 +28,7 @@ async def faults_of(users: httpx.AsyncClient, file: str, **query: object) -> lis
     [
         (
             "email,id\nADDRESS,7",
-            ["column=id=external_id", "other_columns=attributes", "other_columns=ignore"],
+            ["column=id=external_id", "other_columns=ignore", "other_columns=attributes"],
         ),
         ("email,attributes.paid\nADDRESS,11/5/2026", ["date_order=day_first", "date_order=month_first"]),
         ("email,phone\nADDRESS,07900 900123", ["phone_country=<country>"]),

@@ -91,8 +91,9 @@ def users() -> None:
 )
 @click.option(
     "--other-columns",
-    type=click.Choice(["refuse", "attributes", "ignore"]),
-    help="What to do with unknown columns.  [default: refuse]",
+    type=click.Choice(["refuse", "ignore", "attributes"]),
+    help="What to do with unknown columns. Use `ignore` for a table of accounts, which may contain password "
+    "hashes and other secrets.  [default: refuse]",
 )
 @click.option("--sheet", metavar="NAME", help="Sheet of an .xlsx file that has several with data.")
 @click.option("--encoding", metavar="NAME", help="Encoding of a CSV file, such as windows-1252.")

@@ -234,7 +234,7 @@ class _ImportPage:
 
 
 def _suggest_corrections(outline: ImportOutline) -> list[str]:
-    """The first choice for each column. The page keeps other columns, so it has to name `confirmed`."""
+    """The first choice for each column. The page allows other columns, so it has to name `confirmed`."""
     names = [one.name.lower() for one in outline.columns]
     corrections = [one.suggested or "" for one in outline.columns]
     if "external_id" in names and "confirmed" in names:

@@ -88,13 +88,14 @@ class Upload:
     def options(self, corrections: list[str]) -> TableOptions:
         """The options of the import. `corrections` has an entry for each column, which may be empty."""
         clears = self.adds_users and self.form.text("empty_cells") == EmptyCells.CLEAR
+        keeps_others = self.adds_users and self.form.text("other_columns") == "attributes"
         category = self.form.text("category") if MEANINGS[self.means].category_hint else ""
         columns = {f"#{number}": one for number, one in enumerate(corrections, 1)} | self.keys
         return TableOptions(
             means=self.means,
             category=category or None,
             empty_cells=EmptyCells.CLEAR if clears else None,
-            other_columns="attributes",
+            other_columns="attributes" if keeps_others else "ignore",
             columns={name: one for name, one in columns.items() if one},
             sheet=self.sheet,
             encoding=self.encoding,
@@ -115,7 +116,7 @@ def _current_choices(form: Form, mark: str) -> Form:
         outdated = set(form.fields) - {"list", "means"}
     elif has_changed("sheet", "means"):
         outdated = {"column", "key", "do"}
-    elif has_changed("category", "empty_cells"):
+    elif has_changed("category", "empty_cells", "other_columns"):
         outdated = {"do"}
     else:
         return form

@@ -63,8 +63,8 @@ class OtherColumns(StrEnum):
     """How to treat columns that are not fields of Tidings."""
 
     REFUSE = "refuse"
-    ATTRIBUTES = "attributes"
     IGNORE = "ignore"
+    ATTRIBUTES = "attributes"
 
 
 @dataclass(frozen=True)
@@ -123,8 +123,8 @@ def with_fields(header: ColumnNames, others: OtherColumns) -> ColumnNames:
         if cell and field_of(cell) is None
     }
     unknown = [place for place, warning in warnings.items() if not warning]
-    if others is OtherColumns.ATTRIBUTES and "external_id" not in header.fields:
-        warnings |= {place: _id_warning(header.cells[place]) for place in unknown}
+    if "external_id" not in header.fields:
+        warnings |= {place: _id_warning(header.cells[place], others) for place in unknown}
     uses_phone = any("phone" in (field or "").splitlines() for field in header.fields)
     phones = phone_column_indexes(header.cells) if uses_phone else []
     return replace(header, warnings=list(filter(None, warnings.values())), unknown=unknown, phones=phones)
@@ -324,14 +324,14 @@ def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, 
 
 
 def _describe_unknown(columns: Sequence[str]) -> FieldFault:
-    keep = suggest("other_columns", OtherColumns.ATTRIBUTES, "add ?other_columns=attributes to the URL")
-    ignore = suggest("other_columns", OtherColumns.IGNORE, "add ?other_columns=ignore")
+    ignore = suggest("other_columns", OtherColumns.IGNORE, "add ?other_columns=ignore to the URL")
+    keep = suggest("other_columns", OtherColumns.ATTRIBUTES, "add ?other_columns=attributes")
     message = (
-        f"To store such columns as attributes ({', '.join(map(attribute_named, columns))}), {keep}. To leave "
-        f"them out, {ignore}. {_describe_known_columns()}"
+        f"To leave such columns out, {ignore}. If none contains a secret, and you want them all as "
+        f"attributes ({', '.join(map(attribute_named, columns))}), {keep}. {_describe_known_columns()}"
     )
     named = advise(f"Unknown column: {', '.join(map(repr, columns))}")
-    return join_faults([named, *filter(None, map(_suggest_meaning, columns)), advise(message, keep, ignore)])
+    return join_faults([named, *filter(None, map(_suggest_meaning, columns)), advise(message, ignore, keep)])
 
 
 def _suggest_meaning(column: str) -> FieldFault | None:
@@ -345,13 +345,14 @@ def _suggest_meaning(column: str) -> FieldFault | None:
     return None
 
 
-def _id_warning(column: str) -> FieldFault | None:
-    """The warning for an attribute that may identify accounts; None for other columns."""
+def _id_warning(column: str, others: OtherColumns) -> FieldFault | None:
+    """The warning for an unknown column that may identify accounts; None for other columns."""
     if not _ACCOUNT_ID.fullmatch(column):
         return None
     remedy = read_as(column, "external_id")
+    state = "left out" if others is OtherColumns.IGNORE else "only an attribute"
     message = (
-        f"The column {column!r} is only an attribute, so you cannot send to these ids. If it has the ids of "
+        f"The column {column!r} is {state}, so you cannot send to these ids. If it has the ids of "
         f"your accounts, {remedy}"
     )
     return advise(message, remedy)
