@@ -249,6 +249,22 @@ async def test_columns_of_several_categories(users: httpx.AsyncClient) -> None:
     assert stopped == [{"newsletter"}, {"updates"}, {"newsletter", "updates"}]
 
 
+@pytest.mark.parametrize("means", ["subscribers", "unsubscribes"])
+async def test_column_does_not_apply_to_ndjson(users, means):
+    """A file of NDJSON gets one warning if the request says how to read a column."""
+    file = "\n".join(json.dumps({"user_id": uuid4().hex, "email": fresh_address()}) for _ in range(2))
+    query = {"means": means, "other_columns": "attributes"}
+    warned = await imported(users, file, NDJSON, column="user_id=external_id", **query)
+    assert warned["warnings"].count("only applies to tables") == 1
+    assert "only applies to tables" not in (await imported(users, file, NDJSON, **query))["warnings"]
+
+
+async def test_ignored_ids_cause_a_warning(users):
+    """Leaving out the unknown columns does not turn accounts into guests silently."""
+    file = f"id,email\n{uuid4().hex},{fresh_address()}"
+    assert "add column=id=external_id" in (await imported(users, file, other_columns="ignore"))["warnings"]
+
+
 async def test_effects(users: httpx.AsyncClient) -> None:
     """A dry run counts each person once, under the widest thing that stops their emails."""
     ada, bo, cy, di = (fresh_address() for _ in range(4))
@@ -257,7 +273,8 @@ async def test_effects(users: httpx.AsyncClient) -> None:
     assert (await imported(users, file, category="newsletter", dry_run=True))["effects"] == [
         (
             "This file imports 1 person without unsubscribing them. Earlier opt-outs and the suppression "
-            "list still apply."
+            "list still apply, but an opt-out from one category, such as marketing, does not stop a list "
+            "with another category."
         ),
         "1 person no longer gets optional emails. They still get password resets and other required emails.",
         "1 person no longer gets Newsletter by email. They still get password resets and other categories.",

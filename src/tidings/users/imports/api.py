@@ -9,7 +9,7 @@ from litestar.params import QueryParameter
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
-from tidings.contracts.users import ImportMeaning, ImportOutline, SuppressionReason
+from tidings.contracts.users import ImportFault, ImportMeaning, ImportOutline, SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY
 from tidings.kit.concurrency.fair_queuing import time_sliced
 from tidings.kit.errors import UnsupportedMediaType, invalid_field
@@ -76,8 +76,8 @@ AboutCategory = Annotated[
 Others = Annotated[
     OtherColumns,
     QueryParameter(
-        description="What to do with unknown columns, or keys in NDJSON: `refuse` the file, store "
-        "them as `attributes`, or `ignore` them",
+        description="What to do with unknown columns, or keys in NDJSON: `refuse` the file, `ignore` "
+        "them, or store them as `attributes`. Ignore them in a table of accounts, which may contain secrets",
     ),
 ]
 List = Annotated[
@@ -340,6 +340,12 @@ def _read_rows(
     request: AuthenticatedRequest, lines: AsyncIterator[Line], options: Options, report: Report
 ) -> AsyncIterator[Row | None]:
     is_ndjson = request.content_type[0] == NDJSON
+    if is_ndjson and options.corrections:
+        message = (
+            "`column` only applies to tables, so the keys of NDJSON are read by their own names. Rename or "
+            "remove the keys in the file, or send it as CSV"
+        )
+        report.warnings.append(ImportFault(line=1, field="$", message=message))
     if options.subject.adds_users:
         return (read_ndjson if is_ndjson else read_csv)(lines, options, report)
     reader = LeaverReader(options, report)

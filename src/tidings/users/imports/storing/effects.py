@@ -74,7 +74,10 @@ class Effects:
             if self._subject.adds_users
             else f"changes nothing for {_format_people(count)}"
         )
-        yield f"This file {effect}. Earlier opt-outs and the suppression list still apply."
+        yield (
+            f"This file {effect}. Earlier opt-outs and the suppression list still apply, but an opt-out "
+            "from one category, such as marketing, does not stop a list with another category."
+        )
         category = self._subject.categories.get(self._subject.category or "")
         if category and not category.email:
             yield f"They do not get {category.name}, because it is off by default. Imports turn nothing on."
