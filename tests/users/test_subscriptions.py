@@ -198,6 +198,31 @@ async def test_former_address_unsubscribes_the_account_and_subscribes_a_guest(us
     assert [await obstacles_of(users, one) for one in (ada, guest)] == [{"marketing": OFF}, {}]
 
 
+@pytest.mark.parametrize("account", ["new", "without addresses", "with a phone", "merged"])
+async def test_first_address_ends_no_opt_out(users, account):
+    """An account's first address is unconfirmed, so the guest who has left the list there stays off."""
+    name = uuid4().hex
+    address = new_address()
+    guest = (await change(users, "subscribe", address))["user_id"]
+    await change(users, "unsubscribe", address)
+    if account != "new":
+        await identify(users, name, phone=fresh_phone() if account == "with a phone" else None)
+    if account == "merged":
+        remaining = await identify(users, uuid4().hex)
+        (await users.post(f"/users/{remaining}/merge", json={"from": name})).raise_for_status()
+    subscription = await change(users, "subscribe", {"external_id": name, "email": address})
+    assert subscription["obstacle"]
+    assert await obstacles_of(users, guest) == {"marketing": OFF}
+
+
+async def test_stored_address_keeps_its_state(users):
+    """An account that was stored with its address, and without `confirmed`, can subscribe again."""
+    account = {"external_id": uuid4().hex, "email": new_address()}
+    (await users.post("/users", json=account)).raise_for_status()
+    await change(users, "unsubscribe", account["email"])
+    assert (await change(users, "subscribe", account))["obstacle"] is None
+
+
 async def test_unconfirmed_account_subscribes_only_itself(users):
     """An account can stop the guest at its unconfirmed address, but cannot end a suppression there."""
     name = uuid4().hex

@@ -42,11 +42,10 @@ from tidings.users.validation import refuse
 
 _IS_BEING_ERASED = f"select {is_being_erased()} from users where id = $1"
 # A placeholder gives way to the guest at an address, so its id still counts as new.
-_IS_NEW_ID = """
-    select not exists (
-        select from users
-        where external_id = $1 and not exists (select from placeholders where user_id = users.id)
-    )
+_ADDRESSES_OF_ID = """
+    select account.email, account.phone
+    from users join users account on account.id = coalesce(users.merged_into, users.id)
+    where users.external_id = $1 and not exists (select from placeholders where user_id = users.id)
 """
 _UNCONFIRMED_MEMBERS = """
     select id from users_at($2, $3) as users
@@ -235,11 +234,18 @@ class SubscriptionStore:
         return named
 
     async def _read_subscriber(self, to: To, actor: str) -> NamedUser | UUID:
-        """Read a recipient. With a new id, `confirmed` defaults to false, so no guest is taken over."""
+        """Read a recipient. For a new id or an account's first address, `confirmed` defaults to false.
+
+        Otherwise the account would take over the guest at the address, or end the opt-outs there.
+        """
         named = await self._read_recipient(to, actor)
-        if isinstance(to, str) or to.external_id is None or to.confirmed is not None:
+        if isinstance(to, str) or isinstance(named, UUID):
             return named
-        if await self.database.fetchval(_IS_NEW_ID, to.external_id):
+        if to.external_id is None or to.confirmed is not None:
+            return named
+        stored = await self.database.fetchrow(_ADDRESSES_OF_ID, to.external_id)
+        kinds = named.person.addresses
+        if stored is None or (kinds and not any(stored[kind.name] for kind in kinds)):
             return await self._read_recipient(replace(to, confirmed=False), actor)
         return named
 
