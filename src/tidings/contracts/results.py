@@ -73,7 +73,8 @@ class ResultShares(Outgoing, frozen=True, kw_only=True):
     """Shares from 0 to 1; null if there is nothing to divide by.
 
     `sent`, `delivered`, `bounced` and `failed` are shares of `attempted`. The others are shares of the
-    `sent` notifications on the channels that can report them.
+    `sent` notifications on the channels that can report them. Push notifications only count if one of them
+    was seen, because only browsers report that.
     """
 
     sent: float | None = None

@@ -87,6 +87,27 @@ async def test_shares_groups_and_periods(gateway, workers, new_body):
     assert (await results_of(gateway, sender=sender, mailbox_provider="yahoo"))["shares"]["bounced"] == 1
 
 
+async def test_pushes_count_only_if_one_was_seen(gateway, workers, new_body):
+    """A group whose push notifications report nothing, as in an app, has no shares `seen` and `clicked`."""
+    sender = uuid4().hex
+    app, browser = (ResultLabels(0, name, sender, "", "") for name in ("app", "browser"))
+    pushes = [new_body(channel="push", template_id=None, variables={}, content=PUSH) for _ in range(4)]
+    bodies = [*pushes, new_body()]
+    ids = [UUID((await gateway.post("/v1/notifications", json=one)).json()["id"]) for one in bodies]
+    events = [
+        *(event(one, Status.SENT, labels=browser) for one in ids[:2]),
+        *(event(one, Status.SENT, labels=app) for one in ids[2:]),
+        event(ids[0], Status.DELIVERED, Reason.DISPLAYED),
+        event(ids[4], Status.DELIVERED, Reason.COMPLAINED),
+    ]
+    await reported(workers, events, gateway, sender=sender)
+
+    found = await results_of(gateway, sender=sender, split="category")
+    shares = {one["name"]: (one["shares"]["seen"], one["shares"]["clicked"]) for one in found["groups"]}
+    assert shares == {"app": (None, None), "browser": (1 / 2, 0)}
+    assert found["shares"]["seen"] == 1 / 4
+
+
 async def test_results_of_test_keys(gateway, workers, trying, new_body):
     """Notifications of test keys are counted separately, and test keys see no others."""
     category = uuid4().hex

@@ -8,6 +8,7 @@ from typing import Final
 import asyncpg
 
 from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel
 from tidings.contracts.results import Reaction, ResultCounts, ResultShares, ResultSplit
 from tidings.gateway.history.results.reactions import BITS
 from tidings.gateway.history.statistics.periods import DAY, HOUR, Span
@@ -130,11 +131,17 @@ def _format_columns(pattern: str, names: Sequence[str] = _COLUMNS) -> str:
 
 
 def _reaction_denominator_sql(reaction: Reaction) -> str:
-    """SQL that counts the sent notifications whose channel can report this reaction, such as a click."""
+    """SQL that counts the sent notifications that can report this reaction, such as a click."""
     channels = _format_columns("'{}'", [name for name, one in CHANNELS.items() if reaction in one.reactions])
-    return f"sum(sent - returned) filter (where channel in ({channels})) as could_be_{reaction}"
+    unable = _UNSEEN_PUSHES if reaction in CHANNELS[Channel.PUSH].reactions else "0"
+    return f"sum(sent - returned) filter (where channel in ({channels})) - {unable} as could_be_{reaction}"
 
 
+_UNSEEN_PUSHES = """
+    case when sum(seen) filter (where channel = 'push') = 0
+        then sum(sent - returned) filter (where channel = 'push') else 0 end
+"""
+"""A group's push notifications if none was seen. Only browsers report that, and results lack the provider."""
 _FIELDS = ", ".join(ResultSplit)
 _COUNTS = ", ".join(_COLUMNS)
 _SUMS = _format_columns("sum({0}) as {0}")
