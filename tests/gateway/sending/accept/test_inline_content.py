@@ -81,11 +81,19 @@ async def test_invalid_content_names_its_fields(
     assert [fault["field"] for fault in response.json()["errors"]] == fields.split()
 
 
-async def test_nul_in_content_is_refused(gateway: httpx.AsyncClient, new_inline: NewBody) -> None:
-    """U+0000 cannot be stored, in a subject or elsewhere."""
-    body = new_inline(content={"email": EMAIL | {"subject": "Hello\0"}})
-    response = await gateway.post("/v1/notifications", json=body)
+@pytest.mark.parametrize(
+    ("changed", "field"),
+    [
+        ({"content": {"email": EMAIL | {"subject": "Hello\0"}}}, "$.content.email.subject"),
+        ({"content": {"email": {"subject": "\\u0000", "html": "Sch\\\0ön"}}}, "$.content.email.html"),
+        ({"metadata": {"order\0": "7"}}, "$.metadata"),
+    ],
+)
+async def test_nul_is_refused(gateway, new_inline, changed, field):
+    """U+0000 cannot be stored, and the error names the field that contains it."""
+    response = await gateway.post("/v1/notifications", json=new_inline(**changed))
     assert (response.status_code, response.json()["code"]) == (422, "invalid_request")
+    assert [fault["field"] for fault in response.json()["errors"]] == [field]
 
 
 async def test_too_long_html_does_not_delay_other_requests(

@@ -119,7 +119,7 @@ async def test_invalid_notifications_do_not_refuse_the_batch(
         (new_body(channel="fax"), "invalid_request", ["$.channel"]),
         (new_body(chanel="email"), "invalid_request", ["$.chanel"]),
         (new_body(email={"cc": ["no address"]}), "invalid_request", ["$.email.cc[0]"]),
-        (new_body(variables={"name": "nul\0"}), "invalid_request", []),
+        (new_body(variables={"name": "nul\0"}), "invalid_request", ["$.variables.name"]),
         (new_body(request_id=None), "missing_request_id", ["$.request_id"]),
         (new_body(user_id="nobody"), "unknown_user", ["$.user_id"]),
         (new_body(template_id="no-such-template"), "unknown_template", ["$.template_id"]),

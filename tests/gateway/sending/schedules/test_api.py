@@ -95,7 +95,7 @@ async def test_schedules_are_stored_in_standard_spelling(add: Add) -> None:
         ),
         ({"notification": {"also": ["push"]}}, "missing_variable", "$.notification.variables.link"),
         ({"notification": {"request_id": "mine"}}, "invalid_request", "$.notification.request_id"),
-        ({"notification": {"metadata": {"a": "\0"}}}, "invalid_request", None),
+        ({"notification": {"metadata": {"a": "\0"}}}, "invalid_request", "$.notification.metadata.a"),
         ({"name": "\0"}, "invalid_request", "$.name"),
         (
             {"notification": {"email": {"attachments": [{"filename": "a.txt", "content": "YQ=="}]}}},

@@ -13,7 +13,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.digests import NEVER_HELD
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import ORDERED_FIELDS, NewNotification
-from tidings.kit.errors import ContentTooLarge, Unprocessable
+from tidings.kit.errors import ContentTooLarge, Unprocessable, invalid_field
 from tidings.kit.http.service import MAX_BODY_BYTES
 
 MAX_ZEROS = 64 * 1024
@@ -22,7 +22,8 @@ _SHORT = MAX_ZEROS // 64
 """A request of this size cannot exceed `MAX_ZEROS`, because each number needs at least five bytes."""
 _TEXT = re.compile(rb'"[^"\\]*+(?:\\.[^"\\]*+)*+(?:"|\Z)')
 _EXPONENT = re.compile(rb"\de[+-]?(\d{1,3})")
-_NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
+_MAX_NAMED_DEPTH = 4
+"""An error names a field down to this depth, because each level reads the request again."""
 
 _Ordered = msgspec.defstruct("_Ordered", [*ORDERED_FIELDS, "others"])
 """A request in the form of its fingerprint. `others` contains all further fields that were given, by name."""
@@ -70,7 +71,7 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     }
     encoded = encode_storable(_Ordered(*_ordered_values(request), others or msgspec.UNSET))
     if "\0" in key:
-        raise _nul_character_error()
+        raise _nul_character_error("$.request_id")
     for ending in _ENDINGS:
         if encoded.endswith(ending):
             encoded = encoded.removesuffix(ending) + b"}"
@@ -104,8 +105,8 @@ def encode_storable(request: msgspec.Struct) -> bytes:
             f"{MAX_BODY_BYTES:,} (2 MiB)",
             code="body_too_large",
         )
-    if b"\\u0000" in encoded and _NUL.search(encoded):  # the pattern alone takes 45 ms per MiB
-        raise _nul_character_error()
+    if _contains_nul(encoded):
+        raise _nul_character_error(_find_field_with_nul(encoded))
     if (
         len(encoded) > _SHORT
         and _count_exponent_zeros(encoded) > MAX_ZEROS
@@ -127,10 +128,27 @@ def _count_exponent_zeros(encoded: bytes) -> int:
     return sum(map(int, _EXPONENT.findall(encoded)))
 
 
-def _nul_character_error() -> Unprocessable:
-    return Unprocessable(
-        "The request contains the character U+0000, which cannot be stored", code="invalid_request"
-    )
+def _contains_nul(encoded: bytes) -> bool:
+    return b"\\u0000" in encoded and b"\\u0000" in encoded.replace(b"\\\\", b"")
+
+
+def _find_field_with_nul(encoded: bytes) -> str:
+    """The path of the first field in a JSON object that contains U+0000, such as `$.content.email.html`."""
+    names = list[str]()
+    while encoded.startswith(b"{") and len(names) < _MAX_NAMED_DEPTH:
+        fields = msgspec.json.decode(encoded, type=dict[str, msgspec.Raw])
+        name = next((name for name, value in fields.items() if _contains_nul(bytes(value))), None)
+        if name is None or "\0" in name:
+            break
+        if names or name != "others":  # Only `_Ordered` has this field.
+            names.append(name)
+        encoded = bytes(fields[name])
+    return ".".join(["$", *names])
+
+
+def _nul_character_error(field: str) -> Unprocessable:
+    name = field.removeprefix("$.")
+    return invalid_field(field, f"`{name}` contains the character U+0000, which cannot be stored. Remove it")
 
 
 def encode_with_file_digests(email: EmailOptions) -> msgspec.Raw:
