@@ -16,11 +16,11 @@ pytestmark = pytest.mark.journey
 
 
 async def test_invalid_setting(home: Path) -> None:
-    """A setting that a service cannot use is named without a log, and everything is stopped."""
+    """A setting that a service cannot use is named without earlier mistakes, and everything is stopped."""
     arguments = up_arguments(home, free_port_base())
     (home / "logs").mkdir(parents=True)
     for service in SERVICES:
-        (home / "logs" / f"{service}.log").write_text('{"event": "yesterday"}\n')
+        (home / "logs" / f"{service}.log").write_text('{"event": "yesterday"}\nA mistake of yesterday\n')
     code, shown = await run_process(home, *arguments, env={"TIDINGS_MAX_ATTEMPTS": "none"})
     assert code == 1
     assert "TIDINGS_MAX_ATTEMPTS is malformed" in shown

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import takewhile
+from textwrap import indent
 from time import monotonic
 from typing import Protocol
 
@@ -66,6 +67,7 @@ class Stack:
         self._engines: dict[str, tuple[Supervised, Engine]] = {}
         self._was_ready: set[str] = set()
         self._starting: set[str] = set()
+        self._log_starts: dict[str, int] = {}
         self._keepers: set[asyncio.Task[None]] = set()
 
     @property
@@ -98,7 +100,9 @@ class Stack:
         Raises:
             CannotContinue: it is not ready within half an hour, or a server belongs to another installation.
         """
-        spawn = partial(self._forks.start, name, environment, self._home.log_file(name))
+        log_file = self._home.log_file(name)
+        self._log_starts[name] = log_file.stat().st_size if log_file.exists() else 0
+        spawn = partial(self._forks.start, name, environment, log_file)
         patient_until = 0.0
         self._starting.add(name)
 
@@ -178,12 +182,20 @@ class Stack:
         name = process.name
         log = self._home.last_lines(name)
         if code == EXIT_SETTINGS:
-            raise CannotContinue(f"{name} cannot start with these settings:\n{_plain_end(log)}")
+            mistakes = _plain_end(self._read_new_log(name) or log)
+            raise CannotContinue(f"{name} cannot start with these settings:\n{mistakes}")
         if name not in self._was_ready and process.quick_ends >= FIRST_TRIES:
             raise CannotContinue(f"{name} cannot start ({_describe_exit(code)}). The end of its log:\n{log}")
         self._say(f"{name} ended ({_describe_exit(code)}) and is restarting")
         if process.quick_ends > 1 and code != -signal.SIGKILL:
             self._say(f"{name} ended {process.quick_ends} times within seconds. The end of its log:\n{log}")
+
+    def _read_new_log(self, name: str) -> str:
+        """A service's log without the lines of earlier starts, whose mistakes may have been corrected."""
+        with suppress(KeyError, OSError), (self._home.logs / f"{name}.log").open("rb") as file:
+            file.seek(self._log_starts[name])
+            return indent(file.read().decode(errors="replace"), "  ")
+        return ""
 
     def _supervise_process(self, process: Supervised) -> None:
         keeper = asyncio.create_task(process.keep_running())
