@@ -120,3 +120,7 @@ fi
 say "installing packages into $venv"
 # Without its list of some hundred packages.
 UV_PROJECT_ENVIRONMENT=$venv "$uv" sync --frozen --python "$python" "$@" 2>&1 | sed -u '/^ [-+~] /d' >&2
+# The tests of upgrades also run releases before 1.2, which cannot start with css-inline 1.0.
+if [ $# -eq 0 ]; then
+  "$uv" pip install --quiet --python "$venv" --target "$venv/earlier-releases" css-inline==0.28.0
+fi

@@ -35,6 +35,8 @@ SEVENTH_FORMAT = "8dd2b9c2b"
 """Release 1.2.0, with a later correction of its manual."""
 PREVIOUS = SEVENTH_FORMAT
 """The only release that can run beside the current one. Older ones are stopped before that starts."""
+NEED_OLD_CSS_INLINE = {RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT}
+"""scripts/setup.sh installs a version for them."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"
@@ -107,6 +109,8 @@ def extract_release(tmp_path_factory, release):
             pytest.skip(f"this clone lacks the commit {release}: {archive.stderr.decode()}")
         folder.mkdir()
         subprocess.run(["tar", "--extract", "--directory", folder], input=archive.stdout, check=True)
+        if release in NEED_OLD_CSS_INLINE:
+            (folder / "src/css_inline").symlink_to(Path(sys.prefix, "earlier-releases/css_inline"))
     return folder
 
 

@@ -11,6 +11,7 @@ from standardwebhooks import Webhook
 from chat.providers.posting import ACCEPTED, PATH, PROVIDERS, SECRET, TOKEN, Poster, chat, posted
 from support.answering import answering, http
 from support.documented_answers import AMBIGUOUS, CONTENT, CREDENTIAL, OUTAGE, RECIPIENT
+from support.google_discovery import find_faults, read_description
 from support.outbound_messages import new_message
 from support.ports import free_port
 from tidings.contracts.codes import Channel
@@ -196,6 +197,19 @@ async def test_google_chat_keeps_the_thread():
 
     assert server.requests[0].startswith(f"POST {path}&requestId=".encode())
     assert b"fixed" not in server.requests[0]
+
+
+async def test_google_chat_fits_googles_description():
+    """The fields of the message and the added parameter are in Google's discovery document."""
+    link = "https://shop.example/7"
+    for content in ({}, {"body": "Two\nlines", "link": link, "actions": [{"title": "Pay", "link": link}]}):
+        _, [request] = await posted("google_chat", **content)
+        assert find_faults("chat", "Message", request) == []
+    create = read_description("chat")["resources"]["spaces"]["resources"]["messages"]["methods"]["create"]
+    assert (create["request"], create["parameters"]["requestId"]["location"]) == (
+        {"$ref": "Message"},
+        "query",
+    )
 
 
 async def test_google_chat_has_no_room_for_links():

@@ -14,6 +14,7 @@ from structlog.testing import capture_logs
 from push.outside import fired, misbehave, pushes_to
 from push.ways import CONTENT, Outside, device, open_way
 from simulator.running import Simulator, running, settings_in
+from support.google_discovery import find_faults
 from support.outbound_messages import new_message
 from support.ports import free_port
 from tidings.contracts.codes import Channel, ErrorOwner
@@ -82,6 +83,26 @@ async def test_fcm_request_matches_documentation(send: Send, simulator: Simulato
             "fcm_options": {"link": "https://e.example/7"},
         },
     }
+
+
+@pytest.mark.parametrize("android_data_messages", [False, True])
+async def test_fcm_requests_fit_googles_description(outside, simulator, token, android_data_messages):
+    """Each field and value is in Google's discovery document, whatever the push contains."""
+    manners = [StoredManner(urgency=one) for one in ("very-low", "low", "normal", "high")]
+    manners += [StoredManner(silent=True), StoredManner(sound="chime", android_channel="orders")]
+    link = "https://e.example/7"
+    fields = {"body": "Da", "image": link, "link": link, "badge": 2, "collapse_key": "k", "data": {"a": "7"}}
+    actions = [RenderedAction(id="open", title="Open", link=link)]
+    async with open_way("fcm", outside, android_data_messages=android_data_messages) as way:
+        await way.send(RenderedPush(title="Hi"), to=device("fcm", token))
+        for manner in manners:
+            content = RenderedPush(title="Hi", actions=actions, manner=manner, **fields)
+            message = new_message(Channel.PUSH, expires_at=now() + timedelta(hours=1))
+            await way.send(content, to=device("fcm", token), message=message)
+    messages = [push["message"] for push in await pushes_to(simulator, token)]
+    assert [find_faults("fcm", "Message", one) for one in messages] == [[]] * (len(manners) + 1)
+    wrong = {"android": {"priority": "high", "ttl": 60, "sound": "chime"}}
+    assert len(find_faults("fcm", "Message", wrong)) == len(wrong["android"])
 
 
 async def test_fcm_options_for_each_platform(send: Send, simulator: Simulator, token: str) -> None:
