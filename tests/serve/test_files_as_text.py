@@ -1,5 +1,7 @@
 """Each file that a setting names can be given as text, with every command that runs a service."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import jwt
@@ -68,11 +70,19 @@ def test_providers_as_text(text):
     assert email_settings(TIDINGS_EMAIL_PROVIDERS=text).providers().configs["resend"].api_key == "hunter2"
 
 
-def test_python_without_memfd_create(monkeypatch):
+WITHOUT_MEMFD_CREATE = """
+import os
+vars(os).pop("memfd_create", None)
+from tidings.kit.settings import read_setting
+print(open(read_setting("email_providers_file", os.environ)).read())
+"""
+
+
+def test_python_without_memfd_create():
     """Builds of Python from uv and conda read the text too."""
-    monkeypatch.delattr("os.memfd_create", raising=False)
-    text = RESEND.replace("providers.resend", "providers.portable")
-    assert email_settings(TIDINGS_EMAIL_PROVIDERS=text).providers().configs["portable"].api_key == "hunter2"
+    command = [sys.executable, "-c", WITHOUT_MEMFD_CREATE]
+    done = subprocess.run(command, env={"TIDINGS_EMAIL_PROVIDERS": RESEND}, capture_output=True, check=True)
+    assert done.stdout.decode().strip() == RESEND
 
 
 def test_precedence(tmp_path):
