@@ -32,6 +32,17 @@ async def test_dry_run_counts_recipients_without_a_value(caster: Caster, audienc
     assert "unchecked_values" not in {one["code"] for one in plan["warnings"]}
 
 
+async def test_attribute_in_a_condition_may_be_missing(caster: Caster, audience: Audience, world: World):
+    """The dry run does not say that these notifications fail."""
+    text = "{% if person.plan %}Your plan is {{ person.plan }}{% endif %}"
+    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await audience.fill(*people(1, attributes={"group": audience.id, "plan": "pro"}), *people(2))
+    notification = {"content": None, "template_id": f"hi-{audience.id}"}
+    plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
+    assert plan["lacking"] == {"plan": 2}
+    assert "missing_value" not in {one["code"] for one in plan["warnings"]}
+
+
 async def test_first_name_counts_as_the_name(caster: Caster, audience: Audience, world: World):
     """`person|first_name` needs no attribute, and the warning about an empty attribute names that form."""
     await audience.fill(*people(1, name="Ada King"), *people(2))
