@@ -65,7 +65,7 @@ def resting(reason, name="relay", workers=("a", "b")):
         (
             [resting(Reason.BUDGET_SPENT)],
             (
-                "The problem is on your side: relay has used up the budget that you set. "
+                "The problem is on your side: relay has used up its budget. "
                 "Emails wait, which does not count as a failed attempt."
             ),
         ),

@@ -81,6 +81,16 @@ def test_printed_missing_field_is_an_error(render, printed):
         render(f"{{% if item.gift %}}{{% endif %}}\n{{{{ {printed} }}}}")
 
 
+@pytest.mark.parametrize(
+    "printed", ["item.gift and item.gift.note", "'a' ~ (1 and item.gift and 2)", "(item.gift and 1)|upper"]
+)
+def test_missing_field_before_and_is_not_printed(render, printed):
+    """It is an error, as with a null, unless it gets a default."""
+    with pytest.raises(RenderError, match="undefined"):
+        render(f"{{{{ {printed} }}}}")
+    assert render("{{ (item.gift and item.gift.note)|default('None given') }}") == "None given"
+
+
 def test_printed_null_after_a_missing_field_is_an_error(render):
     """A missing field in a condition does not hide a null that would be printed."""
     with pytest.raises(RenderError, match=r"`item\.title` is null"):

@@ -34,9 +34,7 @@ BY_REASON: Final = {
     ),
     Reason.PROVIDER_UNAVAILABLE: ProviderMark("Unavailable", "✕", "bad", THEIRS, "is down"),
     Reason.PROVIDER_THROTTLED: ProviderMark("Rate limited", "‖", "late", THEIRS, "asked for a pause"),
-    Reason.BUDGET_SPENT: ProviderMark(
-        "Budget used up", "‖", "late", OURS, "has used up the budget that you set"
-    ),
+    Reason.BUDGET_SPENT: ProviderMark("Budget used up", "‖", "late", OURS, "has used up its budget"),
 }
 """The states, the worst first."""
 NO_SENDER: Final = ProviderMark("Sender rejected", "✕", "bad", OURS, "rejects a sender")

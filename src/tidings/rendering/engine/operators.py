@@ -148,9 +148,21 @@ class TagRewriter:
         return node
 
     def _parse_or(self) -> Node:
-        return self._parse_boolean_chain(
-            "or", lambda: self._parse_boolean_chain("and", self._parse_comparison)
-        )
+        return self._parse_boolean_chain("or", self._parse_and)
+
+    def _parse_and(self) -> Node:
+        """Parse `a and b`. If `a` is missing, so is the result, so that printing it stays an error."""
+        if not self._needs.missing:
+            return self._parse_boolean_chain("and", self._parse_comparison)
+        left = self._parse_comparison()
+        if self._peek_token() != "and":
+            return left
+        chain = self._as_condition(left).code + self._take_token() + self._parse_and().code
+        if has_side_effect(left.code):
+            return Node(chain, needs_brackets=True)
+        if len(left.code) > MAX_CODE_LENGTH // 3:
+            raise OverflowError
+        return Node(f" ({left.bracketed()} if {left.bracketed()} is undefined else {chain})")
 
     def _parse_boolean_chain(self, word: str, operand: Callable[[], Node]) -> Node:
         node = operand()
@@ -164,7 +176,7 @@ class TagRewriter:
 
     def _as_condition(self, node: Node) -> Node:
         """Rewrite an expression that is tested for truth, so that `"0.00"` and a missing field are false."""
-        node = self._replace_missing(node, '""')  # `a and b` can print it
+        node = self._replace_missing(node, '""')
         if self._needs.zeros and node.kind == "unknown":
             return coerce_if_string(Node(node.bracketed()), "truth")._replace(is_unwrapped=False)
         return node

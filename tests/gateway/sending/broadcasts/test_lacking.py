@@ -32,15 +32,17 @@ async def test_dry_run_counts_recipients_without_a_value(caster: Caster, audienc
     assert "unchecked_values" not in {one["code"] for one in plan["warnings"]}
 
 
-async def test_attribute_in_a_condition_may_be_missing(caster: Caster, audience: Audience, world: World):
-    """The dry run does not say that these notifications fail."""
+@pytest.mark.parametrize("is_printed_after", [False, True])
+async def test_attribute_in_a_condition_may_be_missing(caster, audience, world, is_printed_after):
+    """The dry run says that these notifications fail only if the template also prints it for everyone."""
     text = "{% if person.plan %}Your plan is {{ person.plan }}{% endif %}"
+    text += "{{ person.plan }}" if is_printed_after else ""
     await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     await audience.fill(*people(1, attributes={"group": audience.id, "plan": "pro"}), *people(2))
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
     assert plan["lacking"] == {"plan": 2}
-    assert "missing_value" not in {one["code"] for one in plan["warnings"]}
+    assert ("missing_value" in {one["code"] for one in plan["warnings"]}) == is_printed_after
 
 
 async def test_first_name_counts_as_the_name(caster: Caster, audience: Audience, world: World):

@@ -300,6 +300,7 @@ def find_person_fields(
             bool(use.path[1:]) or not (use.is_tested or use.has_fallback) for use in uses
         ) > len(named)
         allowed = {name for name, use in named if use.has_fallback or use.is_tested}
+        allowed -= {name for name, use in named if use.is_unconditional}
         for name, _ in named:
             detail = "name" if name == _STAND_IN else name
             needs[detail] = needs.get(detail, False) or name not in allowed
