@@ -14,6 +14,7 @@ from support.servers import ValkeyNode
 from tidings.contracts.codes import Channel, Priority
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.delivery.routing.budget import MAX_BUDGET_WAIT, Budget
+from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.kit.redis.cache import open_redis
 
 
@@ -42,6 +43,29 @@ async def test_daily_budget_is_shared_by_workers(workers: list[Redis]) -> None:
     assert [await budget.reserve(30) for budget in budgets] == [None] * 3
     assert all(0 < budget.seconds_until_ready(Priority.CRITICAL) <= 86_400 for budget in budgets)
     assert budgets[0].detail[Priority.CRITICAL] == "its budget of 10 a day is spent"
+
+
+@pytest.mark.parametrize(("host", "continues"), [("smtp.gmail.com", False), ("smtp.example.com", True)])
+async def test_newsletter_at_midnight(workers, host, continues):
+    """Gmail counts any 24 hours, so a newsletter waits for as long there. Other emails are still sent."""
+    name = f"provider-{uuid4().hex[:8]}"
+    before, after = (
+        Budget(one, Channel.EMAIL, name, SmtpConfig(host=host, per_day=10)) for one in workers[:2]
+    )
+    assert [await before.reserve(30) for _ in range(7)] == [0.0] * 7
+    await workers[0].hincrby(f"budget:email:{name}", "day", -1)  # these were sent yesterday
+    assert (await after.reserve(30) is not None) == continues
+    assert (after.seconds_until_ready(Priority.BULK) > 80_000) != continues
+    assert [await after.reserve(30, one) for one in (Priority.NORMAL, Priority.CRITICAL)] == [0.0, 0.0]
+
+
+async def test_newsletter_through_gmail_continues_after_a_day(workers):
+    """Each email frees its place 24 hours after it was sent."""
+    name = f"provider-{uuid4().hex[:8]}"
+    budget = Budget(workers[0], Channel.EMAIL, name, SmtpConfig(preset="gmail", per_day=10))
+    seconds, _ = await workers[0].time()
+    await workers[0].rpush(f"budget:{{budget:email:{name}}}:bulk", *[seconds] * 5, *[seconds - 86_401] * 2)
+    assert [await budget.reserve(30) for _ in range(3)] == [0.0, 0.0, None]
 
 
 async def test_budget_per_second_spaces_reservations(workers: list[Redis]) -> None:

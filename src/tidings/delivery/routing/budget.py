@@ -30,7 +30,8 @@ _LOG_EVERY = 1.0
 # The generic cell rate algorithm: `free` is the time of the next slot at an even pace, and a slot can be
 # used `slack` seconds earlier. All workers share the clock of Redis. Each priority has its own next slot,
 # which only higher priorities and itself move. `ahead` counts the slots that were taken before those of a
-# lower priority, which then move by as many.
+# lower priority, which then move by as many. If the provider counts any 24 hours, KEYS[2] lists the times of
+# the newest bulk sends. Otherwise a broadcast would take its share again at midnight, and use the reserves.
 _RESERVE = """
 local time = redis.call('TIME')
 local now = tonumber(time[1]) + tonumber(time[2]) / 1000000
@@ -44,10 +45,18 @@ local free = {math.max(now, number(1)), math.max(now, number(2)), math.max(now, 
 local ahead = {0, number(4), number(5)}
 local count, changed = number(6) == today and number(7) or 0, false
 local function reserve(lane, max_wait, share, counts, paced)
+  local is_rolling = #KEYS == 2 and lane == #free and share > 0
+  local oldest = is_rolling and tonumber(redis.call('LINDEX', KEYS[2], share - 1))
+  if oldest and oldest + 86400 > now then return {'day', oldest + 86400 - now, share} end
   if share > 0 and count >= share then return {'day', (today + 1) * 86400 - now, count} end
   local wait = math.max(0, free[lane] - slack - now)
   if wait > max_wait then return {'second', wait, 0} end
   if counts then count = count + 1 end
+  if counts and is_rolling then
+    redis.call('LPUSH', KEYS[2], written(now))
+    redis.call('LTRIM', KEYS[2], 0, share - 1)
+    redis.call('EXPIRE', KEYS[2], ARGV[3])
+  end
   if paced then
     for other = lane, #free do
       free[other] = free[other] + interval
@@ -141,6 +150,9 @@ class Budget:
         self._calls = Batcher(self._run_script)
         self._batches = {one: BatchAccumulator(partial(self._pace_batch, one)) for one in RANKED}
         self._key = f"budget:{channel}:{provider}"
+        self._keys = [self._key]
+        if getattr(config, "has_rolling_day", False):
+            self._keys.append(f"budget:{{{self._key}}}:bulk")  # in a cluster, both keys are on one node
         self._labels = (channel, provider)
         self._per_second = config.per_second
         self._per_day = config.per_day
@@ -259,7 +271,7 @@ class Budget:
         """Reserve the slots of several requests in one call to Redis."""
         slack = max(0.0, BURST_SECONDS - self.interval) if self.interval else 0.0
         arguments = (self.interval, slack, _KEPT_SECONDS, msgspec.json.encode(requests))
-        return _RESERVATIONS.decode(await self._script(keys=[self._key], args=arguments))
+        return _RESERVATIONS.decode(await self._script(keys=self._keys, args=arguments))
 
     async def remaining(self) -> BudgetLeft | None:
         """The remaining budget of all workers together; None without a limit, or without Redis."""

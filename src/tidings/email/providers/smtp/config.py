@@ -52,6 +52,11 @@ class SmtpConfig(ProviderConfig, frozen=True, kw_only=True, tag="smtp"):
         return find_preset(self.preset).accepts_return_path and not is_gmail(self.preset, self.host)
 
     @property
+    def has_rolling_day(self) -> bool:
+        """Whether bulk emails get their share of `per_day` in any 24 hours, instead of each UTC day."""
+        return is_gmail(self.preset, self.host)
+
+    @property
     def reports_by_webhook(self) -> bool:
         """Whether this is a hosted relay, which calls a webhook instead of sending bounces by email."""
         return self.reports is not None or "reports" in find_preset(self.preset).defaults
