@@ -135,3 +135,17 @@ def test_oversized_pushes_are_reported() -> None:
     )
     (found,) = render_warnings(compiled(text=LINK), result, {}, required_category=False)
     assert (found.code, found.field) == ("push_too_large", "$.content.en.push")
+
+
+@pytest.mark.parametrize(
+    ("filters", "is_reported"),
+    [
+        (r'replace("\n", "<br>")|safe', True),
+        (r"replace('\r\n','<br />') | safe", True),
+        (r'replace("\n", "<br>"|safe)', False),
+    ],
+)
+def test_safe_after_line_breaks_is_reported(filters, is_reported):
+    """This usual form lets the user's HTML through, so publishing warns."""
+    found = warnings(compiled(html=f"<p>{{{{ comment|{filters} }}}}</p>", text="x"), required=True)
+    assert [*found.values()] == ["not_compiled"] * is_reported

@@ -19,6 +19,7 @@ from tidings.rendering.lint.mistakes import (
     explain_error,
     find_unnoticed_mistake,
     line_of_third_plural_form,
+    line_of_unsafe_line_breaks,
 )
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
@@ -389,6 +390,12 @@ def _value_warnings(field: _Field, part: str) -> Iterator[RenderWarning]:
         message = (
             f"line {line} of {part} fails, because `pluralize` takes only two forms. "
             "Choose between more forms with {% if … %}…{% elif … %}…{% endif %}"
+        )
+        yield RenderWarning(code="not_compiled", field=field.path, message=message)
+    if line := line_of_unsafe_line_breaks(field.source):
+        message = (
+            f"line {line} of {part} marks a whole text as `safe`, so any HTML in it is sent. "
+            r'To keep only its lines, write replace("\n", "<br>"|safe)'
         )
         yield RenderWarning(code="not_compiled", field=field.path, message=message)
     if has_unencoded_email(field.source):
