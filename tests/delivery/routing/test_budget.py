@@ -52,8 +52,9 @@ async def test_newsletter_at_midnight(workers, host, continues):
     before, after = (
         Budget(one, Channel.EMAIL, name, SmtpConfig(host=host, per_day=10)) for one in workers[:2]
     )
-    assert [await before.reserve(30) for _ in range(7)] == [0.0] * 7
+    assert [await before.reserve(30, one) for one in [Priority.NORMAL] * 3 + [Priority.BULK] * 4] == [0.0] * 7
     await workers[0].hincrby(f"budget:email:{name}", "day", -1)  # these were sent yesterday
+    assert (await after.remaining()).left_today_for[Priority.BULK] == 7 * continues
     assert (await after.reserve(30) is not None) == continues
     assert (after.seconds_until_ready(Priority.BULK) > 80_000) != continues
     assert [await after.reserve(30, one) for one in (Priority.NORMAL, Priority.CRITICAL)] == [0.0, 0.0]
@@ -64,7 +65,7 @@ async def test_newsletter_through_gmail_continues_after_a_day(workers):
     name = f"provider-{uuid4().hex[:8]}"
     budget = Budget(workers[0], Channel.EMAIL, name, SmtpConfig(preset="gmail", per_day=10))
     seconds, _ = await workers[0].time()
-    await workers[0].rpush(f"budget:{{budget:email:{name}}}:bulk", *[seconds] * 5, *[seconds - 86_401] * 2)
+    await workers[0].rpush(f"budget:{{budget:email:{name}}}:times", *[seconds] * 5, *[seconds - 86_401] * 2)
     assert [await budget.reserve(30) for _ in range(3)] == [0.0, 0.0, None]
 
 

@@ -31,7 +31,7 @@ _LOG_EVERY = 1.0
 # used `slack` seconds earlier. All workers share the clock of Redis. Each priority has its own next slot,
 # which only higher priorities and itself move. `ahead` counts the slots that were taken before those of a
 # lower priority, which then move by as many. If the provider counts any 24 hours, KEYS[2] lists the times of
-# the newest bulk sends. Otherwise a broadcast would take its share again at midnight, and use the reserves.
+# the newest sends. Otherwise a broadcast would take its share again at midnight, and use the reserves.
 _RESERVE = """
 local time = redis.call('TIME')
 local now = tonumber(time[1]) + tonumber(time[2]) / 1000000
@@ -45,16 +45,16 @@ local free = {math.max(now, number(1)), math.max(now, number(2)), math.max(now, 
 local ahead = {0, number(4), number(5)}
 local count, changed = number(6) == today and number(7) or 0, false
 local function reserve(lane, max_wait, share, counts, paced)
-  local is_rolling = #KEYS == 2 and lane == #free and share > 0
+  local is_rolling = KEYS[2] and lane == #free and share > 0
   local oldest = is_rolling and tonumber(redis.call('LINDEX', KEYS[2], share - 1))
   if oldest and oldest + 86400 > now then return {'day', oldest + 86400 - now, share} end
   if share > 0 and count >= share then return {'day', (today + 1) * 86400 - now, count} end
   local wait = math.max(0, free[lane] - slack - now)
   if wait > max_wait then return {'second', wait, 0} end
   if counts then count = count + 1 end
-  if counts and is_rolling then
+  if counts and KEYS[2] then
     redis.call('LPUSH', KEYS[2], written(now))
-    redis.call('LTRIM', KEYS[2], 0, share - 1)
+    redis.call('LTRIM', KEYS[2], 0, ARGV[5])
     redis.call('EXPIRE', KEYS[2], ARGV[3])
   end
   if paced then
@@ -152,7 +152,7 @@ class Budget:
         self._key = f"budget:{channel}:{provider}"
         self._keys = [self._key]
         if getattr(config, "has_rolling_day", False):
-            self._keys.append(f"budget:{{{self._key}}}:bulk")  # in a cluster, both keys are on one node
+            self._keys.append(f"budget:{{{self._key}}}:times")  # in a cluster, both keys are on one node
         self._labels = (channel, provider)
         self._per_second = config.per_second
         self._per_day = config.per_day
@@ -270,7 +270,7 @@ class Budget:
     async def _run_script(self, requests: list[_SlotRequest]) -> list[_Reservation]:
         """Reserve the slots of several requests in one call to Redis."""
         slack = max(0.0, BURST_SECONDS - self.interval) if self.interval else 0.0
-        arguments = (self.interval, slack, _KEPT_SECONDS, msgspec.json.encode(requests))
+        arguments = (self.interval, slack, _KEPT_SECONDS, msgspec.json.encode(requests), self._per_day or 0)
         return _RESERVATIONS.decode(await self._script(keys=self._keys, args=arguments))
 
     async def remaining(self) -> BudgetLeft | None:
@@ -282,17 +282,20 @@ class Budget:
                 pipe.time()
                 pipe.hmget(self._key, "free", "day", "count")
                 (seconds, microseconds), (free, day, count) = await pipe.execute()
+            times = [one for key in self._keys[1:] for one in await self._redis.lrange(key, 0, -1)]
         except UNREACHABLE:
             return None
         moment = seconds + microseconds / 1e6
         taken = min(1.0, max(0.0, float(free or 0) - moment))
         used = int(count) if day is not None and int(day) == int(moment // 86400) else 0
+        recent = sum(float(one) > moment - 86400 for one in times)
+        used_for = dict.fromkeys(RANKED, used) | {Priority.BULK: max(used, recent)}
         return BudgetLeft(
             per_second=self._per_second,
             left_this_second=None if self._per_second is None else round(self._per_second * (1 - taken), 2),
             per_day=self._per_day,
             left_today=None if self._per_day is None else max(0, self._per_day - used),
-            left_today_for={one: max(0, share - used) for one, share in self.shares.items()},
+            left_today_for={one: max(0, share - used_for[one]) for one, share in self.shares.items()},
         )
 
     def _note_day_spent(self, used: int, seconds: float) -> None:
