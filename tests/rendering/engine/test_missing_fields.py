@@ -56,6 +56,12 @@ def test_missing_field_in_a_condition(render, condition, holds):
     assert render(source) == ("abcd." if holds else ".")
 
 
+def test_long_condition_with_missing_fields(render):
+    """It also works beside a value such as "0.00", which makes the rewritten condition longer."""
+    source = "{% if (a.g and a.g.n) or (a.h and a.h.n) or (a.k and a.k.n) or a.t %}yes{% endif %}"
+    assert render(source, a={"t": "T"}, total="0.00") == "yes"
+
+
 def test_optional_field_of_some_items(render):
     """Items with the field show it, also in an imported macro."""
     macro = (

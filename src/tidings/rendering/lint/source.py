@@ -394,7 +394,7 @@ def _value_warnings(field: _Field, part: str) -> Iterator[RenderWarning]:
         yield RenderWarning(code="not_compiled", field=field.path, message=message)
     if line := line_of_unsafe_line_breaks(field.source):
         message = (
-            f"line {line} of {part} marks a whole text as `safe`, so any HTML in it is sent. "
+            f"line {line} of {part} marks a whole text as `safe`, which can send any HTML in it. "
             r'To keep only its lines, write replace("\n", "<br>"|safe)'
         )
         yield RenderWarning(code="not_compiled", field=field.path, message=message)
