@@ -98,10 +98,14 @@ async def backdate(users_settings, address):
         ([OPTIONAL, {"category": "general"}], "required", "marketing"),
         ([OPTIONAL, DROP], "required", "marketing"),
         ([{"is_category_pending": True}, OPTIONAL], "required", "marketing"),
-        ([{"is_category_pending": True}, REQUIRED], None, "transactional"),
-        ([REQUIRED], None, "transactional"),
-        ([OPTIONAL, REQUIRED], None, "transactional"),
-        ([REQUIRED, OPTIONAL], None, "transactional"),
+        ([{"is_category_pending": True}, REQUIRED], "one_security_a_day", "transactional"),
+        ([REQUIRED], "one_security_a_day", "transactional"),
+        ([OPTIONAL, REQUIRED], "one_security_a_day", "transactional"),
+        ([REQUIRED, OPTIONAL], "one_security_a_day", "transactional"),
+        ([{"category": "security"}], None, "security"),
+        ([REQUIRED, {"category": "security"}], None, "security"),
+        ([{"category": "security"}, REQUIRED], None, "security"),
+        ([REQUIRED, {}], None, None),
         ([{}], None, None),
         ([DROP], None, None),
         ([OPTIONAL, {}], None, None),
@@ -114,7 +118,8 @@ async def test_widest_complaint_decides(users, address, causes, allows, category
         await report(users, address, "complaint", **cause)
     (entry,) = await entries(users, address)
     assert (entry.get("allows"), entry.get("category")) == (allows, category)
-    assert await stopped(users, address) == (["marketing"] if allows else list(CATEGORIES))
+    passing = {"required": {"security", "transactional"}, "one_security_a_day": {"security"}}.get(allows, ())
+    assert await stopped(users, address) == [one for one in CATEGORIES if one not in passing]
 
 
 @pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
@@ -385,7 +390,7 @@ async def test_imported_bounce_allows_required_emails_until_one_bounces(users, a
     assert await stopped(users, address) == ["marketing"]
     await report(users, address, "hard_bounce")
     assert await stopped(users, address) == ALL_BUT_SECURITY
-    assert "has also bounced in Tidings" in await import_bounce(users, address)
+    assert "has also bounced or reported spam in Tidings" in await import_bounce(users, address)
     assert await stopped(users, address) == ALL_BUT_SECURITY
     (entry,) = await entries(users, address)
     assert not entry.get("expires_at")
