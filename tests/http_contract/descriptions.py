@@ -65,8 +65,9 @@ class Operation:
 
     def codes(self, status):
         """The codes that problems of a status may have, in the order of the description."""
-        contents = self.spec["responses"].get(str(status), {}).get("content", {})
-        return [example["code"] for content in contents.values() for example in examples_of(content)]
+        sentences = self.spec["responses"].get(str(status), {}).get("description", "").split(". ")
+        lists = [one.partition(":")[0] for one in sentences if one.startswith("`")]
+        return [code for one in lists for code in re.findall(r"`(\w+)`", one)]
 
     def bodies(self):
         """All example bodies, with their media types."""

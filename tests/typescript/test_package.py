@@ -57,7 +57,7 @@ def test_signature_of_the_gateway(tmp_path: Path) -> None:
     program = write_project(tmp_path)
     program.write_text(route + calls, "utf-8")
     printed = run(tmp_path, NODE, program, TIDINGS_CALLBACK_SECRET=secret, NO_COLOR="1").stdout
-    assert printed.split() == ["e1", "jörg@example.com", "204", "401"]
+    assert printed.split() == ["e1", "notification.bounced", "jörg@example.com", "204", "401"]
 
 
 async def test_chat_message_of_a_webhook(tmp_path: Path) -> None:
