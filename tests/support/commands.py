@@ -1,6 +1,7 @@
 """Runs `tidings …` like a user, and returns its output."""
 
 import asyncio
+import logging
 import os
 import sys
 import tempfile
@@ -63,12 +64,22 @@ async def run_command(*arguments: str, env: Mapping[str, str] | None = None) -> 
     """
     unset = dict.fromkeys(name for name in os.environ if name.startswith("TIDINGS_"))
     runner = CliRunner(env={**unset, **(env or {})}, catch_exceptions=False)
-    logging_of_tests = structlog.get_config()  # commands turn off the log of their process
-    try:
+    with _logging_restored():
         done = await asyncio.to_thread(runner.invoke, app, arguments, prog_name="tidings")
-    finally:
-        structlog.configure(**logging_of_tests)
     return done.exit_code, done.output
+
+
+@contextmanager
+def _logging_restored() -> Iterator[None]:
+    """Commands turn off the log of their process, but later tests read it."""
+    root = logging.getLogger()
+    configuration, level, handlers = structlog.get_config(), root.level, list(root.handlers)
+    try:
+        yield
+    finally:
+        structlog.configure(**configuration)
+        root.setLevel(level)
+        root.handlers = handlers
 
 
 async def run_process(home: Path, *arguments: str, env: Mapping[str, str] | None = None) -> tuple[int, str]:
