@@ -97,6 +97,13 @@ def test_missing_field_before_and_is_not_printed(render, printed):
     assert render("{{ (item.gift and item.gift.note)|default('None given') }}") == "None given"
 
 
+def test_long_printed_condition_with_missing_fields(render):
+    """The length of a tag does not turn the error into an empty text."""
+    printed = " or ".join(f"(item.{name} and item.{name}.note)" for name in "abcde")
+    with pytest.raises(RenderError, match="undefined"):
+        render(f"{{{{ {printed} }}}}")
+
+
 def test_printed_null_after_a_missing_field_is_an_error(render):
     """A missing field in a condition does not hide a null that would be printed."""
     with pytest.raises(RenderError, match=r"`item\.title` is null"):

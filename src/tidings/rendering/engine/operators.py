@@ -93,7 +93,7 @@ class TagRewriter:
         self._tokens: list[str] = _TOKEN.findall(code)[::-1]
         self._line = line
         self._needs = needs
-        self._repeats_missing = needs.missing and not once
+        self._may_print_missing = needs.missing and self._peek_token() not in {"if", "elif"}
         self._has_wrapped = needs.cells or needs.marks
 
     def rewrite(self, *, is_statement: bool) -> str:
@@ -153,7 +153,7 @@ class TagRewriter:
 
     def _parse_and(self) -> Node:
         """Parse `a and b`. If `a` is missing, so is the result, so that printing it stays an error."""
-        if not self._repeats_missing:
+        if not self._may_print_missing:
             return self._parse_boolean_chain("and", self._parse_comparison)
         left = self._parse_comparison()
         if self._peek_token() != "and":
