@@ -142,7 +142,9 @@ def test_oversized_pushes_are_reported() -> None:
     [
         (r'replace("\n", "<br>")|safe', True),
         (r"replace('\r\n','<br />') | safe", True),
+        (r'replace("\n", "<BR>")|safe', True),
         (r'replace("\n", "<br>"|safe)', False),
+        (r'e|replace("\n", "<br>")|safe', False),
     ],
 )
 def test_safe_after_line_breaks_is_reported(filters, is_reported):

@@ -119,7 +119,8 @@ _LINK_OF_POSTMARK = re.compile(r"\{\{\{\s*+pm:")
 _FORMAT_WIDTH = re.compile(r"%[-+ #0]*(\d{4,})|:[^}\d]{0,3}(\d{4,})[a-zA-Z]?\}|%[-+ #0]*\*")
 _STRING = re.compile(STRING)
 _THREE_PLURAL_FORMS = re.compile(r"\|\s*+pluralize\s*+\((?:\s*+''\s*+,){2}\s*+''")
-_UNSAFE_LINE_BREAKS = re.compile(r"""\\n["']\s*+,\s*+["']<br[^"']{0,9}["']\s*+\)\s*+\|\s*+safe\b""")
+_UNSAFE_LINE_BREAKS = re.compile(r"""(?i)\\n["']\s*+,\s*+["']<br[^"']{0,9}["']\s*+\)\s*+\|\s*+safe\b""")
+_ESCAPING = re.compile(r"\|\s*+(?:e|escape)\b")
 _COUNT = re.compile(r"(?:\*|[(,]|(?<![=!<>])=)\s*([\d_]+)(?![\d_.])|(?<![\d_.])([\d_]+)\s*\*")
 
 
@@ -155,9 +156,9 @@ def find_unnoticed_mistake(source: str) -> Mistake | None:
 
 
 def line_of_unsafe_line_breaks(source: str) -> int | None:
-    """The first line that turns line breaks into `<br>`, and then marks the whole text as safe."""
+    """The first line that turns line breaks into `<br>`, and marks unescaped text as safe."""
     for begin, inner in tag_contents(source):
-        if _UNSAFE_LINE_BREAKS.search(inner):
+        if _UNSAFE_LINE_BREAKS.search(inner) and not _ESCAPING.search(inner):
             return _line_number_at(source, begin)
     return None
 
