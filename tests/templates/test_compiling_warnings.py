@@ -143,6 +143,7 @@ def test_oversized_pushes_are_reported() -> None:
         (r'replace("\n", "<br>")|safe', True),
         (r"replace('\r\n','<br />') | safe", True),
         (r'replace("\n", "<BR>")|safe', True),
+        (r'replace("\n", "<br>")|safe if comment else title|e', True),
         (r'replace("\n", "<br>"|safe)', False),
         (r'e|replace("\n", "<br>")|safe', False),
     ],

@@ -120,7 +120,7 @@ _FORMAT_WIDTH = re.compile(r"%[-+ #0]*(\d{4,})|:[^}\d]{0,3}(\d{4,})[a-zA-Z]?\}|%
 _STRING = re.compile(STRING)
 _THREE_PLURAL_FORMS = re.compile(r"\|\s*+pluralize\s*+\((?:\s*+''\s*+,){2}\s*+''")
 _UNSAFE_LINE_BREAKS = re.compile(r"""(?i)\\n["']\s*+,\s*+["']<br[^"']{0,9}["']\s*+\)\s*+\|\s*+safe\b""")
-_ESCAPING = re.compile(r"\|\s*+(?:e|escape)\b")
+_ESCAPING = re.compile(r"\|\s*+(?:e|escape)\s*+\|\s*+replace\b")
 _COUNT = re.compile(r"(?:\*|[(,]|(?<![=!<>])=)\s*([\d_]+)(?![\d_.])|(?<![\d_.])([\d_]+)\s*\*")
 
 
