@@ -181,7 +181,7 @@ nav:
           - Email providers: reference/email.md
           - Microsoft 365: reference/microsoft-365.md
           - Postfix and Exim: reference/own-mail-server.md
-          - What providers do by default: reference/provider-defaults.md
+          - Provider defaults: reference/provider-defaults.md
           - Copies and headers: reference/email-messages.md
           - Bounces and complaints: reference/bounces.md
           - Reports of SMTP relays: reference/relay-reports.md

@@ -66,7 +66,7 @@ async def test_health_warns_of_paused_provider(
 
 @pytest.mark.parametrize("status", [200, 401, 500])
 async def test_health_checks_share_one_request(settings, tmp_path, status):
-    """Whatever the provider responds, health checks ask it once a minute. The doctor asks again."""
+    """Health checks call a provider once a minute, even after a failure. The doctor always calls it."""
     async with answering(http_response(status, "{}")) as provider:
         file = tmp_path / "email.toml"
         file.write_text(f'providers.main = {{kind = "sendgrid", api_key = "a key", url = "{provider.url}"}}')
