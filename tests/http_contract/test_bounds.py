@@ -5,10 +5,10 @@ from inspect import get_annotations
 from pathlib import Path
 from re import _parser as patterns
 
-from litestar.routes import HTTPRoute
 from msgspec import inspect
 
 from tidings.gateway.front.schema.documents import SERVICES
+from tidings.kit.http.lazy_routes import prepared_routes
 
 LIMITS = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
 BY_THE_REQUEST = "## Other fields and parameters"
@@ -59,11 +59,10 @@ def is_short(pattern):
 
 def described_operations():
     for service in ("gateway", *SERVICES):
-        for route in import_module(f"tidings.{service}.routes").API.built.app.routes:
-            if isinstance(route, HTTPRoute):
-                for handler, parameters in route.route_handler_map.values():
-                    if handler.resolve_include_in_schema():
-                        yield handler, parameters
+        for route in prepared_routes(import_module(f"tidings.{service}.routes").API.built.app):
+            for handler, parameters in route.route_handler_map.values():
+                if handler.resolve_include_in_schema():
+                    yield handler, parameters
 
 
 def _owner(struct, field):

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import aclosing, asynccontextmanager
 from typing import Any
 
-from litestar import Litestar, Request, Router
+from litestar import Litestar, Request
 from litestar.di import Provide
 from litestar.exceptions import MethodNotAllowedException, NotFoundException
 
@@ -57,7 +57,7 @@ from tidings.console.templates import editor, partial_publishing, partials, publ
 from tidings.console.templates import previews as template_previews
 from tidings.console.variables import previews as variables
 from tidings.kit.http.process import Service, serving
-from tidings.kit.http.service import HttpApi, build_app
+from tidings.kit.http.service import HttpApi, SingleUseRouter, build_app
 from tidings.kit.security.auth import Authenticator, ServiceTokens
 
 PAGES = [
@@ -129,8 +129,8 @@ async def _prepare_request(request: Request[Any, Any, Any]) -> None:
     await read_form(request)
 
 
-_SIGNED_IN = Router(path="/", route_handlers=PAGES, dependencies={"context": Provide(context_of)})
-_ROUTER = Router(
+_SIGNED_IN = SingleUseRouter(path="/", route_handlers=PAGES, dependencies={"context": Provide(context_of)})
+_ROUTER = SingleUseRouter(
     path="/",
     route_handlers=[*layout.routes, *sessions.routes, *openid_api.routes, _SIGNED_IN],
     before_request=_prepare_request,

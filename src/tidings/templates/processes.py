@@ -39,7 +39,6 @@ class TemplateProcesses:
 
 @asynccontextmanager
 async def open_processes() -> AsyncIterator[TemplateProcesses]:
-    """Open the processes. The first one starts immediately, before a template needs it."""
+    """Open the pool. Its first process starts when a template needs it."""
     async with open_pool(LIMITS, preload=["tidings.templates.previews.rendered"]) as pool:
-        await pool.start()
         yield TemplateProcesses(pool)

@@ -19,14 +19,14 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.processes.entry_point import run_service
 from tidings.cli.processes.messages import Ended, Event, Forked, Request, Result, RunJob
 from tidings.cli.processes.prctl import dies_with_parent, show_as
+from tidings.kit.imports import importing_at_start
 
 _SHARED = (
     "aiohttp",
     "aiosmtpd.smtp",
     "asyncpg",
-    "dns.asyncresolver",
     "email_validator",
-    "h2.connection",
+    "litestar._kwargs",
     "phonenumbers",
     "redis.asyncio",
     "regex",
@@ -34,12 +34,11 @@ _SHARED = (
     "uvicorn.lifespan.off",
     "uvicorn.protocols.http.httptools_impl",
     "uvloop",
-    "tidings.client.api.authoring",
-    "tidings.client.http",
     "tidings.client.internal.credentials",
     "tidings.client.internal.links",
     "tidings.client.internal.templates",
     "tidings.client.internal.users",
+    "tidings.client.sdk",
     "tidings.contracts.callbacks",
     "tidings.contracts.dead_letters",
     "tidings.contracts.explaining",
@@ -47,6 +46,8 @@ _SHARED = (
     "tidings.contracts.messages",
     "tidings.contracts.providers",
     "tidings.contracts.queues",
+    "tidings.cli.installation.start_log",
+    "tidings.delivery.worker",
     "tidings.kit.audit.api",
     "tidings.kit.broker.port",
     "tidings.kit.redis.cache",
@@ -58,6 +59,7 @@ _SHARED = (
     "tidings.kit.mail.headers",
     "tidings.kit.security.outbound",
     "tidings.kit.subprocesses.pool",
+    "tidings.providers",
     "tidings.rendering",
     "tidings.rendering.plaintext.list_marks",
     "tidings.rendering.syntax.markup",
@@ -75,17 +77,14 @@ def preload() -> None:
 
     The services share this memory until one of them writes to it. If a library is missing here, it only costs
     time and memory. The services' own modules are not loaded, so that each process only exports its own
-    metrics.
+    metrics. Those of `delivery` have no values until a channel uses them.
     """
-    gc.disable()
-    for name in _SHARED:
-        import_module(name)
-    # The framework imports many of its modules only when the first application is created.
-    _ = import_module("tidings.kit.http.service").HttpApi(name="preload", version="0", routes=[]).built
-    # These objects are never deleted, and garbage collection would copy every page that it visits.
-    gc.freeze()
+    with importing_at_start():
+        for name in _SHARED:
+            import_module(name)
+        # The framework imports many of its modules only when the first application is created.
+        _ = import_module("tidings.kit.http.service").HttpApi(name="preload", version="0", routes=[]).built
     gc.set_threshold(COLLECT_AT_START_EVERY)
-    gc.enable()
 
 
 class Zygote:

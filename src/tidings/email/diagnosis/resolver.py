@@ -2,16 +2,14 @@
 
 import asyncio
 from ipaddress import ip_address
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
-
-from dns.asyncresolver import Resolver
-from dns.exception import DNSException
-from dns.name import from_text
-from dns.rdatatype import RdataType
-from dns.resolver import NXDOMAIN, Answer, NoAnswer
 
 from tidings.kit.production import is_reserved
 from tidings.kit.settings import CannotStart
+
+if TYPE_CHECKING:
+    from dns.resolver import Answer
 
 ANSWER_SECONDS = 4.0
 """The time limit for all queries of one check, and so for each query."""
@@ -40,7 +38,7 @@ class DnsRecords:
         Raises:
             DnsUnresponsive: no response.
         """
-        answer = await self._query_records(name, RdataType.TXT)
+        answer = await self._query_records(name, "TXT")
         return [b"".join(one.strings).decode(errors="replace") for one in answer or ()]
 
     async def mail_servers(self, name: str) -> list[str]:
@@ -49,28 +47,27 @@ class DnsRecords:
         Raises:
             DnsUnresponsive: no response.
         """
-        answer = await self._query_records(name, RdataType.MX)
+        answer = await self._query_records(name, "MX")
         return [one.exchange.to_text(omit_final_dot=True).strip(".") for one in answer or ()]
 
-    async def _query_records(self, name: str, kind: RdataType) -> Answer | None:
+    async def _query_records(self, name: str, kind: str) -> "Answer | None":
         if is_reserved(name):  # it cannot be registered, so there is no need to ask resolvers
             return None
+        import dns.asyncresolver  # noqa: PLC0415 - slow, and only diagnoses need it
+
         try:
             async with self._semaphore:
-                return await self._create_resolver().resolve(from_text(name), kind, search=False)
-        except (NXDOMAIN, NoAnswer):
+                # Create one each time, because the system's resolvers may have changed.
+                resolver = dns.asyncresolver.Resolver(configure=self._nameserver is None)
+                resolver.lifetime = ANSWER_SECONDS
+                if self._nameserver is not None:
+                    host, resolver.port = self._nameserver
+                    resolver.nameservers = [host]
+                return await resolver.resolve(dns.name.from_text(name), kind, search=False)
+        except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
             return None
-        except (DNSException, OSError) as error:
+        except (dns.exception.DNSException, OSError) as error:
             raise DnsUnresponsive(f"The DNS is not responding for {name} ({type(error).__name__})") from error
-
-    def _create_resolver(self) -> Resolver:
-        # Create one each time, because the system's resolvers may have changed.
-        resolver = Resolver(configure=self._nameserver is None)
-        resolver.lifetime = ANSWER_SECONDS
-        if self._nameserver is not None:
-            host, resolver.port = self._nameserver
-            resolver.nameservers = [host]
-        return resolver
 
 
 def _parse_nameserver(server: str) -> tuple[str, int]:

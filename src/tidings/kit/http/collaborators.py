@@ -49,15 +49,13 @@ def link_collaborators(handlers: Iterable[HTTPRouteHandler]) -> dict[type, str]:
     return required
 
 
-def resolve_dependencies_sequentially(app: Litestar) -> None:
-    """Let the handlers get their dependencies one after the other.
+def resolve_dependencies_sequentially(route: HTTPRoute) -> None:
+    """Let a route's handlers get their dependencies one after the other.
 
     Litestar would start a task for each, which takes longer than the rest of a small request.
     """
-    for route in app.routes:
-        if isinstance(route, HTTPRoute):
-            for _, model in route.route_handler_map.values():
-                model.dependency_batches = [{one} for batch in model.dependency_batches for one in batch]
+    for _, model in route.route_handler_map.values():
+        model.dependency_batches = [{one} for batch in model.dependency_batches for one in batch]
 
 
 def check_collaborators(required: Mapping[type, str], provided: Mapping[type, object]) -> None:

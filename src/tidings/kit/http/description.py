@@ -18,6 +18,7 @@ from litestar.routes import HTTPRoute
 from litestar.serialization import encode_json
 
 from tidings.kit.http.api_page.page import CONTENT_SECURITY_POLICY, page_of
+from tidings.kit.http.lazy_routes import prepared_routes
 from tidings.kit.http.problems import error_responses, merge_error_responses
 from tidings.kit.http.query_parameters import has_known_parameters
 from tidings.kit.http.schemas import client_name, fix_for_generators
@@ -92,6 +93,10 @@ class _RenderedOnce(OpenAPIRenderPlugin):
 
 def document_of(app: Litestar, webhooks: Mapping[str, DescribedWebhook]) -> dict[str, Any]:
     """The description for generated clients as plain JSON values, including the types of `webhooks`."""
+    for route in prepared_routes(app):
+        _complete_descriptions(route)
+        for plugin in app.plugins.receive_route:
+            plugin.receive_route(route)
     document = app.openapi_schema.to_schema()
     components = document["components"]
     schemas = {
@@ -109,25 +114,18 @@ def operation_id_of(handler: HTTPRouteHandler, _method: object, _path: object) -
     return first + "".join(word.title() for word in others)
 
 
-def complete_descriptions(app: Litestar) -> None:
-    """Complete the OpenAPI description of each route with its required credentials and common errors.
-
-    It also turns off Litestar's generated examples, which are random and change with each start.
-    """
-    for route in app.routes:
-        if isinstance(route, HTTPRoute):
-            for handler, _ in route.route_handler_map.values():
-                if has_known_parameters(handler):
-                    handler.responses = merge_error_responses(handler.responses, {422: _OF_ALL[422]})
-                handler.response_description = (
-                    handler.response_description or HTTPStatus(handler.status_code).phrase
-                )
-                guards = handler.resolve_guards()
-                for guard in guards:
-                    if isinstance(guard, ScopeGuard):
-                        handler.security = guard.security(SERVICE if only_services in guards else BEARER)
-                for response in (handler.responses or {}).values():
-                    response.generate_examples = False  # they are random, and change with each start
+def _complete_descriptions(route: HTTPRoute) -> None:
+    """Complete the OpenAPI description of a route with its required credentials and common errors."""
+    for handler in route.route_handlers:
+        if has_known_parameters(handler):
+            handler.responses = merge_error_responses(handler.responses, {422: _OF_ALL[422]})
+        handler.response_description = handler.response_description or HTTPStatus(handler.status_code).phrase
+        guards = handler.resolve_guards()
+        for guard in guards:
+            if isinstance(guard, ScopeGuard):
+                handler.security = guard.security(SERVICE if only_services in guards else BEARER)
+        for response in (handler.responses or {}).values():
+            response.generate_examples = False  # they are random, and change with each start
 
 
 @cache

@@ -41,7 +41,7 @@ def _known_parameters(handler: BaseRouteHandler) -> frozenset[str]:
         for route in handler.app.routes
         if isinstance(route, HTTPRoute)
         for owner, model in route.route_handler_map.values()
-        if owner is handler
+        if owner is handler and model is not None  # the handler's other paths may not be prepared yet
         for parameter in model.expected_query_params
     )
 

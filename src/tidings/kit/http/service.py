@@ -15,15 +15,12 @@ from litestar.types import ControllerRouterHandler, ExceptionHandlersMap, Scope
 
 from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.http import monitoring
-from tidings.kit.http.collaborators import (
-    check_collaborators,
-    link_collaborators,
-    resolve_dependencies_sequentially,
-)
-from tidings.kit.http.description import SCHEMA_PATH, complete_descriptions, document_of, openapi_config
+from tidings.kit.http.collaborators import check_collaborators, link_collaborators
+from tidings.kit.http.description import SCHEMA_PATH, document_of, openapi_config
 from tidings.kit.http.durability import confirm_writes
 from tidings.kit.http.fast_path import FastPath
 from tidings.kit.http.json_bodies import JsonRequest
+from tidings.kit.http.lazy_routes import LazyApplication
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.query_parameters import refuse_unknown_parameters
 from tidings.kit.http.request_spans import trace_requests
@@ -42,6 +39,13 @@ MAX_BODY_BYTES = 2 * 1024 * 1024
 
 Check = Callable[[], Awaitable[None]]
 log = structlog.get_logger(__name__)
+
+
+class SingleUseRouter(Router):
+    """A router that skips Litestar's deep copy of all its handlers, because only one application uses it."""
+
+    def __deepcopy__(self, _: dict[int, object]) -> Self:
+        return self
 
 
 class BuiltRoutes(NamedTuple):
@@ -77,11 +81,11 @@ class HttpApi:
 
         If a process reads it before it forks, its forks share the result.
         """
-        router = _RootRouter("/", route_handlers=[*self.routes, *monitoring.routes])
+        router = SingleUseRouter("/", route_handlers=[*self.routes, *monitoring.routes])
         routes = [route for route in router.routes if isinstance(route, HTTPRoute)]
         _replace_options_handlers(routes)
         required = link_collaborators({handler for route in routes for handler in route.route_handlers})
-        app = Litestar(
+        app = LazyApplication(
             route_handlers=[router],
             exception_handlers={Exception: render_problem, **self.exception_handlers},
             after_exception=self.after_exception,
@@ -99,8 +103,6 @@ class HttpApi:
             request_max_body_size=self.max_body_bytes,
             logging_config=None,
         )
-        resolve_dependencies_sequentially(app)
-        complete_descriptions(app)
         return BuiltRoutes(app, required)
 
     @cached_property
@@ -177,13 +179,6 @@ def production_checks(settings: HttpSettings, **more: Check) -> dict[str, Check]
 async def _raise_settings_warning(concern: str) -> None:
     """A health check that always fails with this warning about a setting."""
     raise ValueError(concern)
-
-
-class _RootRouter(Router):
-    """A router that skips Litestar's deep copy of all its handlers, because only one application uses it."""
-
-    def __deepcopy__(self, _: dict[int, object]) -> Self:
-        return self
 
 
 def _replace_options_handlers(routes: Iterable[HTTPRoute]) -> None:

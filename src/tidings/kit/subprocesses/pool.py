@@ -46,11 +46,6 @@ class ProcessPool:
         result: T = await asyncio.shield(call)
         return result
 
-    async def start(self) -> None:
-        """Start a process, so that the first call does not wait for its imports."""
-        if not self._all:
-            self._idle.append(await self._start_process())
-
     async def close(self) -> None:
         """End all processes, including busy ones."""
         for call in self._calls:

@@ -3,7 +3,6 @@
 It forks a process for the calls, and a new one if a call kills it.
 """
 
-import gc
 import os
 import pickle
 import resource
@@ -13,6 +12,7 @@ import traceback
 from importlib import import_module
 from typing import BinaryIO, NoReturn
 
+from tidings.kit.imports import importing_at_start
 from tidings.kit.subprocesses.errors import pickled_failure
 from tidings.kit.subprocesses.limits import HEAD, Cause, LimitExceeded, ProcessLimits, cause_of
 
@@ -34,11 +34,9 @@ def main() -> None:
     responses = os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)  # for the output of libraries
     os.nice(5)  # delivering messages has priority
-    gc.disable()  # imports leave little garbage
-    for name in modules:
-        import_module(name)
-    gc.freeze()  # the memory that all forks share
-    gc.enable()
+    with importing_at_start():
+        for name in modules:
+            import_module(name)
     while True:
         forked = os.fork()
         if forked == 0:
