@@ -37,6 +37,7 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import DATABASE_TIMEOUT, Connection, Database, sparse
+from tidings.kit.postgres.parameters import NamedStatement
 
 ATTACHMENTS_TIMEOUT = 5.0
 """How long a caller may wait for attachments to be stored."""
@@ -200,9 +201,8 @@ class NotificationStore:
         keys = [one.key for one in requests]
         fingerprints = [one.fingerprint for one in requests]
         columns = _notification_columns(rows)
-        refused = set(
-            await self._database.fetchval(_CLAIM_AND_INSERT, *columns, keys, fingerprints, self.lifetime)
-        )
+        bound = _CLAIM_AND_INSERT.bind(**columns, key=keys, fingerprint=fingerprints, lifetime=self.lifetime)
+        refused = set(await self._database.fetchval(*bound))
         return [one for one in ordered if one.first.notification_id in refused] if refused else []
 
     async def _claim_keys_and_insert(
@@ -331,7 +331,7 @@ async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> N
 
     If they are not published within 10 s, the sweeper publishes them.
     """
-    await connection.execute(_INSERT_NOTIFICATIONS, *_notification_columns(rows))
+    await connection.execute(*_INSERT_NOTIFICATIONS.bind(**_notification_columns(rows)))
 
 
 def _keys_of(request: ResolvedRequest) -> set[str]:
@@ -433,22 +433,24 @@ def _stored_messages(rows: Sequence[NewRow]) -> Iterator[str]:
         yield f'{body[:-1]},"{KEY_ORDER}":{msgspec.json.encode(order).decode()}}}' if order else body
 
 
-def _notification_columns(rows: Sequence[NewRow]) -> list[Any]:
+def _notification_columns(rows: Sequence[NewRow]) -> dict[str, Any]:
     """The SQL parameters that insert notifications."""
     messages = [one.message for one in rows]
-    return [
-        [message.notification_id for message in messages],
-        [one.owner for one in rows],
-        [message.request_id for message in messages],
-        [message.channel for message in messages],
-        [message.user_id for message in messages],
-        [message.template_id for message in messages],
-        list(_stored_messages(rows)),
-        [msgspec.json.encode(one.all_headers()).decode() for one in rows],
-        [message.accepted_at for message in messages],
-        DISPATCH_GRACE,
-        *(sparse(list(map(attrgetter(name), rows))) for name in _LINKS),
-    ]
+    return {
+        "id": [message.notification_id for message in messages],
+        "owner": [one.owner for one in rows],
+        "request_id": [message.request_id for message in messages],
+        "channel": [message.channel for message in messages],
+        "user_id": [message.user_id for message in messages],
+        "template_id": [message.template_id for message in messages],
+        "message": list(_stored_messages(rows)),
+        "headers": [msgspec.json.encode(one.all_headers()).decode() for one in rows],
+        "accepted_at": [message.accepted_at for message in messages],
+        "dispatch_grace": DISPATCH_GRACE,
+        "topic": sparse([message.topic for message in messages]),
+        "actor_id": sparse([message.actor_id for message in messages]),
+        **{name: sparse(list(map(attrgetter(name), rows))) for name in _LINKS},
+    }
 
 
 _LINKS = (
@@ -462,8 +464,6 @@ _LINKS = (
     "broadcast_id",
     "shared_part",
     "digest_key",
-    "message.topic",
-    "message.actor_id",
     "replace_key",
     "replace_fingerprint",
     "written_at",
@@ -505,8 +505,8 @@ with kept as (
 insert into stored_responses select owner, key, expires_at, response
 from kept join idempotency_keys using (owner, key)
 """
-# $10 is `DISPATCH_GRACE`. Each line of parameters belongs to the same line of names below it.
-_INSERT_NOTIFICATIONS = """
+# Each line of parameters belongs to the same line of names below it.
+_INSERT_ROWS = """
 insert into notifications
     (id, owner, request_id, channel, user_id, template_id, message, headers,
      accepted_at, updated_at, status, dispatch_at,
@@ -515,43 +515,64 @@ insert into notifications
      replace_key, replace_fingerprint, written_at)
 select id, owner, request_id, channel, user_id, template_id, message::jsonb, headers::jsonb,
      accepted_at, accepted_at, case when send_at is null then 'accepted' else 'scheduled' end,
-     coalesce(send_at, accepted_at + $10::interval),
+     coalesce(send_at, accepted_at + $dispatch_grace::interval),
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
      broadcast_id, shared_part, digest_key, topic, actor_id,
      replace_key, replace_fingerprint, written_at
 from unnest(
-    $1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[],
-    $6::text[], $7::text[], $8::text[], $9::timestamptz[],
-    $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[],
-    $16::uuid[], $17::uuid[], $18::uuid[], $19::bigint[], $20::bytea[],
-    $21::text[], $22::text[], $23::text[], $24::bytea[], $25::timestamptz[]
+    $id::uuid[], $owner::text[], $request_id::text[], $channel::text[], $user_id::text[],
+    $template_id::text[], $message::text[], $headers::text[], $accepted_at::timestamptz[],
+    $replay_of::uuid[], $send_at::timestamptz[], $group_id::uuid[],
+    $fallback_of::uuid[], $fallback_unless::text[], $fallback_id::uuid[],
+    $schedule_id::uuid[], $broadcast_id::uuid[], $shared_part::bigint[],
+    $digest_key::bytea[], $topic::text[], $actor_id::text[],
+    $replace_key::text[], $replace_fingerprint::bytea[], $written_at::timestamptz[]
 ) as incoming (
     id, owner, request_id, channel, user_id,
     template_id, message, headers, accepted_at,
-    replay_of, send_at, group_id, fallback_of, fallback_unless,
-    fallback_id, schedule_id, broadcast_id, shared_part, digest_key,
-    topic, actor_id, replace_key, replace_fingerprint, written_at
+    replay_of, send_at, group_id,
+    fallback_of, fallback_unless, fallback_id,
+    schedule_id, broadcast_id, shared_part,
+    digest_key, topic, actor_id,
+    replace_key, replace_fingerprint, written_at
 )
 """
-# Both in one statement, which spares the accept path three round trips. $1 to $25 are the parameters of
-# `_INSERT_NOTIFICATIONS`, and $28 is the lifetime of keys. Only the first row of each request has a key in
-# $26, and its other rows share that claim. The result lists the first rows whose keys were taken.
-_CLAIM_AND_INSERT = f"""
+_INSERT_NOTIFICATIONS = NamedStatement(
+    _INSERT_ROWS,
+    first=(
+        "id",
+        "owner",
+        "request_id",
+        "channel",
+        "user_id",
+        "template_id",
+        "message",
+        "headers",
+        "accepted_at",
+    ),
+)
+# Both in one statement, which spares the accept path three round trips. Only the first row of each request
+# has a `$key`, and its other rows share that claim. The result lists the first rows whose keys were taken.
+_CLAIM_AND_INSERT = NamedStatement(
+    f"""
 with claimed as (
     insert into idempotency_keys
         (owner, key, fingerprint, notification_id, accepted_at, request_id, expires_at)
-    select owner, key, fingerprint, id, accepted_at, request_id, accepted_at + $28::interval
-    from unnest($2::text[], $26::text[], $27::bytea[], $1::uuid[], $9::timestamptz[], $3::text[])
+    select owner, key, fingerprint, id, accepted_at, request_id, accepted_at + $lifetime::interval
+    from unnest($owner::text[], $key::text[], $fingerprint::bytea[],
+                $id::uuid[], $accepted_at::timestamptz[], $request_id::text[])
         as incoming (owner, key, fingerprint, id, accepted_at, request_id)
     where key is not null
     {_TAKE_OVER_IF_EXPIRED}
     returning notification_id
 ), added as (
-    {_INSERT_NOTIFICATIONS}
+    {_INSERT_ROWS}
     where coalesce(group_id, id) in (select notification_id from claimed)
 )
 select array(
-    select id from unnest(($1::uuid[])[:cardinality($26::text[])]) as id
+    select id from unnest(($id::uuid[])[:cardinality($key::text[])]) as id
     where id not in (select notification_id from claimed)
 )
-"""
+""",
+    first=(*_INSERT_NOTIFICATIONS.names, "key", "fingerprint"),
+)

@@ -16,6 +16,7 @@ from tidings.gateway.notifications.progress import FROM_PROVIDERS, StateTransiti
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.short_rows import StoredTrace, stored_traces
 from tidings.kit.postgres.database import Connection, sparse
+from tidings.kit.postgres.parameters import NamedStatement
 
 
 async def add(
@@ -28,7 +29,7 @@ async def add(
     """
     if events:
         traces = await stored_traces(connection, events, parts)
-        await connection.execute(_INSERT_EVENTS, *_event_columns(events, traces))
+        await connection.execute(*_INSERT_EVENTS.bind(**_event_columns(events, traces)))
 
 
 async def add_reports(connection: Connection, progress: StateTransitions) -> None:
@@ -42,15 +43,15 @@ async def add_reports(connection: Connection, progress: StateTransitions) -> Non
         await connection.execute(_REMARK_REPEATS, *_duplicate_send_parameters(repeats))
 
 
-def _event_columns(events: Sequence[StatusEvent], traces: Sequence[StoredTrace]) -> list[list[Any]]:
+def _event_columns(events: Sequence[StatusEvent], traces: Sequence[StoredTrace]) -> dict[str, list[Any]]:
     """The SQL parameters that insert events, as one array for each column."""
-    return [
-        *(sparse(list(map(attrgetter(name), events))) for name in _PLAIN_FIELDS),
-        *(_strip_nul(sparse(list(map(attrgetter(name), events)))) for name in _TEXT_FIELDS),
-        [event.recipient and msgspec.json.encode(event.recipient).decode() for event in events],
-        [one.trace for one in traces],
-        sparse([one.subject for one in traces]),
-    ]
+    return {
+        **{name: sparse(list(map(attrgetter(name), events))) for name in _PLAIN_FIELDS},
+        **{name: _strip_nul(sparse(list(map(attrgetter(name), events)))) for name in _TEXT_FIELDS},
+        "recipient": [event.recipient and msgspec.json.encode(event.recipient).decode() for event in events],
+        "trace": [one.trace for one in traces],
+        "subject": sparse([one.subject for one in traces]),
+    }
 
 
 _PLAIN_FIELDS = ("notification_id", "attempt", "status", "at", "reason", "next_attempt_at")
@@ -99,17 +100,18 @@ def _duplicate_send_note(event: StatusEvent) -> str:
     )
 
 
-_INSERT_EVENTS = """
+_INSERT_EVENTS = NamedStatement("""
 insert into events (
     notification_id, attempt, status, at, reason, next_attempt_at, detail, provider, provider_ref, target,
     recipient, trace, subject
 )
 select * from unnest(
-    $1::uuid[], $2::smallint[], $3::text[], $4::timestamptz[], $5::text[], $6::timestamptz[], $7::text[],
-    $8::text[], $9::text[], $10::text[], $11::text[]::jsonb[], $12::text[]::jsonb[], $13::text[]
+    $notification_id::uuid[], $attempt::smallint[], $status::text[], $at::timestamptz[], $reason::text[],
+    $next_attempt_at::timestamptz[], $detail::text[], $provider::text[], $provider_ref::text[],
+    $target::text[], $recipient::text[]::jsonb[], $trace::text[]::jsonb[], $subject::text[]
 )
 on conflict do nothing
-"""
+""")
 # If a worker finds a send in the ledger, it reports the send again with the same time. Another time means
 # another send, and the timeline only has one step for both.
 _REMARK_REPEATS = """

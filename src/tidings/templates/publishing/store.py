@@ -8,6 +8,7 @@ from tidings.contracts.templates import Publication, Template, TemplateContent
 from tidings.kit.audit.store import record
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.stores import SqlStore
 from tidings.templates.catalogue.store import SOURCE, StoredSource, read_draft, read_version, source_of
 from tidings.templates.compiling.content import Compiled
@@ -45,15 +46,15 @@ class HeldTemplate:
         """Add the next version. `detail` is added to the entry in the audit log."""
         version = self.newest.template.version + 1 if self.newest else 1
         await self.connection.execute(_SET_NEWEST, self.id, version)
-        (row,) = await self.connection.fetch(
-            _ADD_VERSION,
-            *_build_column_values(self.id, content, compiled),
-            version,
-            compiled.forms,
-            now(),
-            self.publication.note,
-            self._author,
+        bound = _ADD_VERSION.bind(
+            **_build_column_values(self.id, content, compiled),
+            version=version,
+            forms=compiled.forms,
+            created_at=now(),
+            note=self.publication.note,
+            published_by=self._author,
         )
+        (row,) = await self.connection.fetch(*bound)
         action = "template.created" if self.is_new else "template.published"
         note = {"note": self.publication.note} if self.publication.note else {}
         await self._record_audit_entry(action, {"version": version, **note, **(detail or {})})
@@ -68,9 +69,9 @@ class HeldTemplate:
         self, content: TemplateContent, compiled: Compiled, detail: Mapping[str, object] | None = None
     ) -> Template:
         """Store the draft, replacing an existing one. `detail` as for `publish`."""
-        (row,) = await self.connection.fetch(
-            _SAVE_DRAFT, *_build_column_values(self.id, content, compiled), now(), self._author
-        )
+        columns = _build_column_values(self.id, content, compiled)
+        bound = _SAVE_DRAFT.bind(**columns, saved_at=now(), saved_by=self._author)
+        (row,) = await self.connection.fetch(*bound)
         action = "template.created" if self.is_new else "template.draft_saved"
         await self._record_audit_entry(action, {"draft": True, **(detail or {})} if self.is_new else {})
         return source_of(row).template
@@ -139,24 +140,22 @@ class PublishingStore(SqlStore):
                 await record(connection, actor, "template.deleted", template_id)
 
 
-def _build_column_values(
-    template_id: str, content: TemplateContent, compiled: Compiled
-) -> tuple[object, ...]:
-    return (
-        template_id,
-        content.default_locale,
-        content.content,
-        content.category,
-        content.when_ambiguous,
-        content.schema,
-        content.sample,
-        compiled.required(content),
-        compiled.partials,
-        content.channels or [],
-        content.fallback or None,
-        compiled.provided,
-        content.expires_after or None,
-    )
+def _build_column_values(template_id: str, content: TemplateContent, compiled: Compiled) -> dict[str, object]:
+    return {
+        "template_id": template_id,
+        "default_locale": content.default_locale,
+        "content": content.content,
+        "category": content.category,
+        "when_ambiguous": content.when_ambiguous,
+        "schema": content.schema,
+        "sample": content.sample,
+        "variables": compiled.required(content),
+        "partials": compiled.partials,
+        "chosen_channels": content.channels or [],
+        "fallback": content.fallback or None,
+        "provided": compiled.provided,
+        "expires_after": content.expires_after or None,
+    }
 
 
 _ADD_TEMPLATE = "insert into templates (id, newest) values ($1, 0) on conflict do nothing returning true"
@@ -168,19 +167,22 @@ _REMOVE = "delete from templates where id = $1"
 _REMOVE_VERSIONS = "delete from versions where template_id = $1"
 _REMOVE_LEASE = "delete from newest_leases where template_id = $1"
 
-_ADD_VERSION = f"""
+_ADD_VERSION = NamedStatement(f"""
     insert into versions
         (template_id, default_locale, content, category, when_ambiguous, schema, sample, variables,
          partials, chosen_channels, fallback, provided, expires_after,
          version, forms, created_at, note, published_by)
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18)
+    values ($template_id, $default_locale, $content, $category, $when_ambiguous, $schema, $sample, $variables,
+         $partials, $chosen_channels, $fallback, $provided, $expires_after,
+         $version, $forms, $created_at, $note, $published_by)
     returning {SOURCE}, version, created_at, note, published_by, 'published' as state
-"""
-_SAVE_DRAFT = f"""
+""")
+_SAVE_DRAFT = NamedStatement(f"""
     insert into drafts
         (template_id, default_locale, content, category, when_ambiguous, schema, sample, variables,
          partials, chosen_channels, fallback, provided, expires_after, saved_at, saved_by)
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)
+    values ($template_id, $default_locale, $content, $category, $when_ambiguous, $schema, $sample, $variables,
+         $partials, $chosen_channels, $fallback, $provided, $expires_after, $saved_at, $saved_by)
     on conflict (template_id) do update set
         default_locale = excluded.default_locale, content = excluded.content,
         category = excluded.category, when_ambiguous = excluded.when_ambiguous,
@@ -189,5 +191,5 @@ _SAVE_DRAFT = f"""
         fallback = excluded.fallback, provided = excluded.provided, expires_after = excluded.expires_after,
         saved_at = excluded.saved_at, saved_by = excluded.saved_by
     returning {SOURCE}, saved_at as created_at, saved_by as published_by, 'draft' as state,
-              (select newest + 1 from templates where id = $1) as version
-"""
+              (select newest + 1 from templates where id = $template_id) as version
+""")

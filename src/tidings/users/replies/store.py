@@ -13,6 +13,7 @@ from tidings.contracts.replies import NewReply, Reply
 from tidings.kit.audit.store import record
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.parameters import NamedStatement
 
 BATCH: Final = 2_000
 
@@ -22,14 +23,15 @@ _LOCK_USERS = f"""
     select id, {_HOLDS} as holds from users where phone = $1 and erased_at is null order by id for share
 """
 _PARTNER = "select phone_partner(users) from users where id = $1"
-_ADD = """
+_ADD = NamedStatement("""
     insert into replies (
         id, digest, phone, "to", text, provider, received_at, media, treated_as, advertising_sender,
         user_id, sharer_ids, unconfirmed_ids
     )
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)
+    values ($id, $digest, $phone, $to, $text, $provider, $received_at, $media, $treated_as,
+        $advertising_sender, $user_id, $sharer_ids, $unconfirmed_ids)
     on conflict (digest) do nothing
-"""
+""")
 _PAGE = """
     select * from replies
     where deleted_at is null and ($1::text is null or phone = $1) and ($2::uuid is null or id < $2)
@@ -101,11 +103,22 @@ class ReplyStore:
     async def add(self, new: NewReply) -> None:
         """Store a reply. Storing it twice changes nothing."""
         digest = sha256(f"{new.provider}:{new.event_id}".encode()).digest()
-        values = (new.phone, new.to, new.text, new.provider, new.at)
-        details = (new.media or None, new.treated_as, new.advertising_sender)
         async with self._database.transaction() as connection:
             owners = await _lock_owners(connection, new.phone)
-            await connection.execute(_ADD, new_id(), digest, *values, *details, *owners)
+            bound = _ADD.bind(
+                id=new_id(),
+                digest=digest,
+                phone=new.phone,
+                to=new.to,
+                text=new.text,
+                provider=new.provider,
+                received_at=new.at,
+                media=new.media or None,
+                treated_as=new.treated_as,
+                advertising_sender=new.advertising_sender,
+                **owners._asdict(),
+            )
+            await connection.execute(*bound)
 
     async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
         """Replies, newest first, from the one that follows `before`."""

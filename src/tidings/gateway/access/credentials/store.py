@@ -16,6 +16,7 @@ from tidings.kit.audit.store import record
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.stores import SqlStore
 
 API_KEY = Resource("API key", code="unknown_api_key")
@@ -115,12 +116,24 @@ class KeyStore(SqlStore):
     async def add(self, key: ApiKey, secret: HashedSecret, *, actor: str) -> None:
         """Store a new key."""
         async with self._database.transaction() as connection:
-            await connection.execute(
-                _INSERT,
-                *(key.id, key.name, secret.prefix, secret.digest, _stored_scopes(key), key.role),
-                *(secret.sandbox, key.created_at, key.expires_at, key.created_by, actor, key.senders or []),
-                *(key.smtp_category, key.smtp_priority, key.smtp_confidential),
+            bound = _INSERT.bind(
+                id=key.id,
+                name=key.name,
+                prefix=secret.prefix,
+                digest=secret.digest,
+                scopes=_stored_scopes(key),
+                role=key.role,
+                sandbox=secret.sandbox,
+                created_at=key.created_at,
+                expires_at=key.expires_at,
+                created_by=key.created_by,
+                creator=actor,
+                senders=key.senders or [],
+                smtp_category=key.smtp_category,
+                smtp_priority=key.smtp_priority,
+                smtp_confidential=key.smtp_confidential,
             )
+            await connection.execute(*bound)
             detail = {name: getattr(key, name) for name in ("name", "scopes", "role", "mode")}
             optional = ("senders", "smtp_category", "smtp_priority", "smtp_confidential")
             detail |= {name: value for name in optional if (value := getattr(key, name))}
@@ -270,12 +283,13 @@ select exists (
         and created_at < now() - interval '7 days' and last_used_at > now() - interval '1 day'
 )
 """
-_INSERT = """
+_INSERT = NamedStatement("""
 insert into api_keys
     (id, name, prefix, digest, scopes, role, sandbox, created_at, expires_at, created_by, creator, senders,
     smtp_category, smtp_priority, smtp_confidential)
-values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)
-"""
+values ($id, $name, $prefix, $digest, $scopes, $role, $sandbox, $created_at, $expires_at, $created_by,
+    $creator, $senders, $smtp_category, $smtp_priority, $smtp_confidential)
+""")
 # The creator is the id of a key, or a person who signed in with the OpenID provider. If no sign-in of that
 # person is stored, the creation of the key counts as their last one.
 _READ = """

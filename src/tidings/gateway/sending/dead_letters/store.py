@@ -22,6 +22,7 @@ from tidings.gateway.sending.dead_letters.filters import GROUP, LETTERS, filter_
 from tidings.kit.audit.store import record as audit
 from tidings.kit.ids import now, uuid_of
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.planner import PLAN_ONCE
 
 
@@ -82,7 +83,7 @@ class DeadLetterStore:
         async with self._states.transaction(timeout=BACKGROUND_TIMEOUT) as connection:
             retried = {row["id"] for row in await connection.fetch(_RETRIED, *span)}
             kept = [one for one in ordered if not one.message or one.message.notification_id not in retried]
-            await connection.execute(_INSERT, *_to_column_arrays(kept))
+            await connection.execute(*_INSERT.bind(**_to_column_arrays(kept)))
             unreported = {
                 one.message.notification_id: one for one in letters if one.unreported and one.message
             }
@@ -177,10 +178,10 @@ class DeadLetterStore:
         return count
 
 
-def _to_column_arrays(letters: Sequence[FailedMessage]) -> list[list[Any]]:
-    own = [[getattr(letter, name) for letter in letters] for name in _FIELDS]
-    of_message = [[getattr(letter.message, name, None) for letter in letters] for name in _MESSAGE_FIELDS]
-    return own + of_message
+def _to_column_arrays(letters: Sequence[FailedMessage]) -> dict[str, list[Any]]:
+    own = {name: [getattr(letter, name) for letter in letters] for name in _FIELDS}
+    of_message = {name: [getattr(one.message, name, None) for one in letters] for name in _MESSAGE_FIELDS}
+    return own | of_message
 
 
 def _summary_from_row(row: asyncpg.Record) -> DeadLetter:
@@ -209,15 +210,16 @@ _FIELDS = (
     "secrets_until",
 )
 _MESSAGE_FIELDS = ("notification_id", "channel", "user_id", "template_id", "expires_at")
-_INSERT = """
+_INSERT = NamedStatement("""
 insert into dead_letters
     (id, fingerprint, queue, reason, detail, cause, body, headers, recorded_at, secrets_until,
      notification_id, channel, user_id, template_id, expires_at)
-select * from unnest($1::uuid[], $2::bytea[], $3::text[], $4::text[], $5::text[], $6::text[], $7::bytea[],
-                     $8::jsonb[], $9::timestamptz[], $10::timestamptz[], $11::uuid[], $12::text[],
-                     $13::text[], $14::text[], $15::timestamptz[])
+select * from unnest($id::uuid[], $fingerprint::bytea[], $queue::text[], $reason::text[], $detail::text[],
+                     $cause::text[], $body::bytea[], $headers::jsonb[], $recorded_at::timestamptz[],
+                     $secrets_until::timestamptz[], $notification_id::uuid[], $channel::text[],
+                     $user_id::text[], $template_id::text[], $expires_at::timestamptz[])
 on conflict (fingerprint) do nothing
-"""
+""")
 _RETRIED = """
 select id from notifications where id = any($1::uuid[]) and id between $2 and $3 and retried_in is not null
 """

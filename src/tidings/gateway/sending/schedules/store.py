@@ -22,6 +22,7 @@ from tidings.kit.audit.store import record as record_audit
 from tidings.kit.audit.store import record_all
 from tidings.kit.ids import new_id, now, spellings_of
 from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
 
@@ -60,16 +61,30 @@ class ScheduleStore(SqlStore):
         self, caller: Principal, new: NewSchedule, zone: str, first: Occurrence
     ) -> StoredSchedule | None:
         """Store a new schedule; None if its owner has reached the limit."""
-        fields = (caller.owner, caller.sandbox, new.name, new.rrule, new.start_at_local, new.time_zone)
         began_at = start_in_utc(new.start_at_local, ZoneInfo(zone))
         # Fields that were not given are left out, because older gateways reject fields that they do not know.
         notification = msgspec.to_builtins(given(new.notification))
-        times = (*first, now())
+        created_at = now()
         key_order = key_order_of(new.notification.variables, with_names=True)
         async with self._database.transaction() as connection:
-            row = await connection.fetchrow(
-                _INSERT, new_id(), *fields, notification, zone, *times, MAX_SCHEDULES, began_at, key_order
+            bound = _INSERT.bind(
+                id=new_id(),
+                owner=caller.owner,
+                sandbox=caller.sandbox,
+                name=new.name,
+                rrule=new.rrule,
+                start_at_local=new.start_at_local,
+                time_zone=new.time_zone,
+                notification=notification,
+                zone=zone,
+                next_local=first.wall,
+                next_at=first.at,
+                created_at=created_at,
+                max_schedules=MAX_SCHEDULES,
+                began_at=began_at,
+                key_order=key_order,
             )
+            row = await connection.fetchrow(*bound)
             if row is None:
                 return None
             detail = {"name": new.name, "rrule": new.rrule}
@@ -195,14 +210,32 @@ id, name, rrule, start_at_local, time_zone, notification, status, paused_because
 began_at, made, skipped, last_problem, sandbox, created_at, updated_at, senders_of(owner) as senders,
 key_order
 """
-_INSERT = f"""
+_INSERT = NamedStatement(
+    f"""
 insert into schedules
     (id, owner, sandbox, name, rrule, start_at_local, time_zone, notification, zone,
      next_local, next_at, due_at, status, created_at, updated_at, began_at, key_order)
-select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $11, 'active', $12, $12, $14, $15
-where (select count(*) from schedules where owner = $2 and status <> 'ended') < $13
+select $id, $owner, $sandbox, $name, $rrule, $start_at_local, $time_zone, $notification, $zone,
+     $next_local, $next_at, $next_at, 'active', $created_at, $created_at, $began_at, $key_order
+where (select count(*) from schedules where owner = $owner and status <> 'ended') < $max_schedules
 returning {_SHOWN}
-"""
+""",
+    first=(
+        "id",
+        "owner",
+        "sandbox",
+        "name",
+        "rrule",
+        "start_at_local",
+        "time_zone",
+        "notification",
+        "zone",
+        "next_local",
+        "next_at",
+        "created_at",
+        "max_schedules",
+    ),
+)
 _PAGE = f"""
 select {_SHOWN} from schedules
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
