@@ -25,9 +25,9 @@ from tidings.gateway.notifications.storage.business_keys import (
     find_holders,
 )
 from tidings.gateway.notifications.storage.resolved import (
-    AcceptReceipt,
     NewRow,
     ResolvedRequest,
+    StoredResult,
     fresh_receipt,
     receipt_with_response,
 )
@@ -59,7 +59,7 @@ DISPATCH_GRACE = timedelta(seconds=10)
 class IdempotencyKeyConflict(Exception):
     """An idempotency key was already used for a different request."""
 
-    def __init__(self, key: str, receipt: AcceptReceipt) -> None:
+    def __init__(self, key: str, receipt: StoredResult) -> None:
         super().__init__(key)
         self.key = key
         self.receipt = receipt
@@ -81,15 +81,15 @@ class NotificationStore:
         self._replacer = replacer
         self.barrier = database.barrier
         self.lifetime = lifetime
-        self._batchers: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
+        self._batchers: dict[float, Batcher[ResolvedRequest, StoredResult]] = {
             DATABASE_TIMEOUT: Batcher(self._commit_batch, isolating=True),
             REPLACING_TIMEOUT: Batcher(self._commit_batch, isolating=True),
             ATTACHMENTS_TIMEOUT: Batcher(self._commit_batch, max_size=WITH_FILES_AT_ONCE, isolating=True),
             LARGE_TIMEOUT: Batcher(self._commit_batch, max_size=1),
         }
-        self._look_ups: Batcher[tuple[str, str], AcceptReceipt | None] = Batcher(self._read_receipts)
+        self._look_ups: Batcher[tuple[str, str], StoredResult | None] = Batcher(self._read_receipts)
 
-    def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[AcceptReceipt]]:
+    def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[StoredResult]]:
         """Store each request with its idempotency key. A used key gives the result of its first request.
 
         Requests that come at the same time share a transaction. Those that may take longer wait in queues of
@@ -113,7 +113,7 @@ class NotificationStore:
             for one, timeout in pairs
         ]
 
-    async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[AcceptReceipt]:
+    async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[StoredResult]:
         """Commit all requests in one transaction, or none. Each has a key of its own.
 
         Raises:
@@ -126,7 +126,7 @@ class NotificationStore:
             earlier = await self._claim_keys_and_insert(connection, requests, all_or_nothing=True)
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
-    def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
+    def receipt(self, owner: str, key: str) -> asyncio.Future[StoredResult | None]:
         """Look up the result of the earlier request with an idempotency key; None if it is unused or expired.
 
         The standby database may not have that result yet, so wait for `Database.barrier` before you confirm
@@ -154,14 +154,14 @@ class NotificationStore:
         async with self._database.connection(timeout=_commit_timeout(request)) as connection:
             return await read_plan(connection, [request])
 
-    async def _commit_batch(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt | Unavailable]:
+    async def _commit_batch(self, batch: list[ResolvedRequest]) -> Sequence[StoredResult | Unavailable]:
         """Commit concurrent requests together; returns a receipt or an error for each."""
         # Two requests with one key may meet in a batch: the first is committed, the others repeat it.
         first: dict[tuple[str, str], ResolvedRequest] = {}
         for one in batch:
             first.setdefault((one.owner, one.key), one)
         ordered = list(first.values())
-        earlier: Mapping[tuple[str, str], AcceptReceipt | Unavailable] = {}
+        earlier: Mapping[tuple[str, str], StoredResult | Unavailable] = {}
         if rest := await self._commit_in_one_statement(ordered):
             try:
                 await self._replacer.catch_up(rest)
@@ -170,7 +170,7 @@ class NotificationStore:
             except Unavailable as error:  # the other requests are committed already
                 earlier = {(one.owner, one.key): error for one in rest}
         receipts = {key: earlier.get(key) or fresh_receipt(one) for key, one in first.items()}
-        results: list[AcceptReceipt | Unavailable] = []
+        results: list[StoredResult | Unavailable] = []
         for one in batch:
             key = (one.owner, one.key)
             receipt = receipts[key]
@@ -180,7 +180,7 @@ class NotificationStore:
                 results.append(replace(receipt, fresh=False, stored=None))
         return results
 
-    async def _read_receipts(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
+    async def _read_receipts(self, keys: list[tuple[str, str]]) -> Sequence[StoredResult | None]:
         """Read the receipt of the earlier request for each owner and idempotency key; None if unused."""
         owners = [owner for owner, _ in keys]
         names = [key for _, key in keys]
@@ -207,7 +207,7 @@ class NotificationStore:
 
     async def _claim_keys_and_insert(
         self, connection: Connection, ordered: Sequence[ResolvedRequest], *, all_or_nothing: bool = False
-    ) -> dict[tuple[str, str], AcceptReceipt]:
+    ) -> dict[tuple[str, str], StoredResult]:
         """Reserve each request's idempotency key and `dedupe_key`, and insert the requests that are new.
 
         Returns results by owner and idempotency key, but only for requests that repeat an earlier one by
@@ -254,8 +254,8 @@ class NotificationStore:
         self,
         connection: Connection,
         ordered: Sequence[ResolvedRequest],
-        earlier: Mapping[tuple[str, str], AcceptReceipt],
-    ) -> dict[tuple[str, str], AcceptReceipt]:
+        earlier: Mapping[tuple[str, str], StoredResult],
+    ) -> dict[tuple[str, str], StoredResult]:
         """Insert requests with a `replace_key`, and cancel what they replace; returns their results.
 
         `earlier` has the receipts of used idempotency keys. Such a request only has a result here if it
@@ -342,7 +342,7 @@ def _keys_of(request: ResolvedRequest) -> set[str]:
 
 async def _read_earlier_receipts(
     connection: Connection, taken: Sequence[ResolvedRequest], duplicates: Sequence[ResolvedRequest]
-) -> dict[tuple[str, str], AcceptReceipt]:
+) -> dict[tuple[str, str], StoredResult]:
     """Read the stored results for requests that repeat an earlier one, by owner and idempotency key.
 
     The requests in `taken` have a used idempotency key, and those in `duplicates` a used `dedupe_key`.
@@ -359,8 +359,8 @@ async def _read_earlier_receipts(
 
 
 async def _mark_cancelled_duplicates(
-    connection: Connection, receipts: Mapping[tuple[str, str], AcceptReceipt]
-) -> dict[tuple[str, str], AcceptReceipt]:
+    connection: Connection, receipts: Mapping[tuple[str, str], StoredResult]
+) -> dict[tuple[str, str], StoredResult]:
     """The receipts that name an earlier notification that has been cancelled, with `cancelled` set."""
     earlier = [one.notification_id for one in receipts.values() if one.deduplicated]
     cancelled = {row["id"] for row in await connection.fetch(_CANCELLED, earlier)} if earlier else set()
@@ -369,12 +369,12 @@ async def _mark_cancelled_duplicates(
     }
 
 
-def _receipts_by_key(rows: Sequence[asyncpg.Record]) -> dict[tuple[str, str], AcceptReceipt]:
+def _receipts_by_key(rows: Sequence[asyncpg.Record]) -> dict[tuple[str, str], StoredResult]:
     return {(row["owner"], row["key"]): _receipt_from_row(row) for row in rows}
 
 
-def _receipt_from_row(row: asyncpg.Record) -> AcceptReceipt:
-    return AcceptReceipt(
+def _receipt_from_row(row: asyncpg.Record) -> StoredResult:
+    return StoredResult(
         row["notification_id"],
         row["request_id"],
         row["accepted_at"],
@@ -388,7 +388,7 @@ def _receipt_from_row(row: asyncpg.Record) -> AcceptReceipt:
     )
 
 
-def _response_columns(kept: Mapping[tuple[str, str], AcceptReceipt]) -> list[Any]:
+def _response_columns(kept: Mapping[tuple[str, str], StoredResult]) -> list[Any]:
     """The SQL parameters that store the responses of requests, as one array for each column."""
     rows = [
         (*key, msgspec.json.encode(one.response), one.notification_id, one.deduplicated)

@@ -17,11 +17,11 @@ from tidings.contracts.notifications import MAX_IN_LIST
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.business_keys import DedupeHolder
 from tidings.gateway.notifications.storage.resolved import (
-    AcceptReceipt,
     NewRow,
     Replacement,
     ResolvedRecipient,
     ResolvedRequest,
+    StoredResult,
     receipt_with_response,
 )
 
@@ -293,7 +293,7 @@ def slot_of(request: ResolvedRequest, recipient: ResolvedRecipient, persons: Map
 
 def receipt_of(
     request: ResolvedRequest, decision: ReplaceDecision, cancelled: Collection[UUID]
-) -> AcceptReceipt:
+) -> StoredResult:
     """The result of a request, after the transaction has `cancelled` those notifications that it could."""
     stored = decision.to_store
     receipt = receipt_with_response(request, stored, decision.duplicates)

@@ -1,4 +1,4 @@
-"""Requests that are ready to be committed, and their receipts."""
+"""Requests that are ready to be committed, and their results."""
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -215,7 +215,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
         return ((email.notification_id, file) for email in emails for file in self.files)
 
 
-class AcceptReceipt(msgspec.Struct, frozen=True):
+class StoredResult(msgspec.Struct, frozen=True):
     """The result of committing a request: its new notification, or the earlier one for its idempotency key.
 
     `fresh`: no earlier request had this idempotency key. `deduplicated`: another request had the same
@@ -243,11 +243,11 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
         return self.fresh and not self.deduplicated
 
 
-def fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
+def fresh_receipt(one: ResolvedRequest) -> StoredResult:
     """The result of a request that was committed for the first time, with all its recipients."""
     row = one.first_row
     message = row.message
-    return AcceptReceipt(
+    return StoredResult(
         message.notification_id,
         message.request_id,
         message.accepted_at,
@@ -259,7 +259,7 @@ def fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
 
 def receipt_with_response(
     wanted: ResolvedRequest, stored: ResolvedRequest, holders: Mapping[str, DedupeHolder]
-) -> AcceptReceipt:
+) -> StoredResult:
     """The result of a commit, with the API response to store for repeated requests.
 
     If all recipients were duplicates, it names an earlier notification.

@@ -21,7 +21,7 @@ from tidings.gateway.access.limits.usage import (
 )
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
-from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, ResolvedRequest
+from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRequest, StoredResult
 from tidings.gateway.notifications.store import ROWS_AT_ONCE, IdempotencyKeyConflict, NotificationStore
 from tidings.gateway.sending.accept.email_options import ResolvedEmailOptions
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of, legacy_fingerprint_of
@@ -108,7 +108,7 @@ class Submission:
     counted: CountedNotifications | None = None
     counted_event: CountedEvent | None = None
     resolved: ResolvedRequest | None = None
-    receipt: AcceptReceipt | None = None
+    receipt: StoredResult | None = None
     error: Exception | None = None
 
     @property
@@ -478,7 +478,7 @@ class RequestAcceptor:
 
 
 async def _await_receipts(
-    submissions: Sequence[Submission], receipts: Sequence[Awaitable[AcceptReceipt | None]]
+    submissions: Sequence[Submission], receipts: Sequence[Awaitable[StoredResult | None]]
 ) -> None:
     """Wait for the store's result for each request, and set it as the request's receipt or error."""
     for one, receipt in zip(submissions, receipts, strict=True):
@@ -541,7 +541,7 @@ def idempotency_key_of(request: NewNotification, idempotency_key: str | None) ->
 
 
 def _build_response(
-    request: NewNotification, receipt: AcceptReceipt, warnings: Sequence[RequestWarning]
+    request: NewNotification, receipt: StoredResult, warnings: Sequence[RequestWarning]
 ) -> Accepted:
     status = Status.SCHEDULED if receipt.scheduled else Status.ACCEPTED
     others = [

@@ -19,10 +19,10 @@ from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
 from tidings.gateway.notifications.replacing.rules import NEWER_EXISTS, NOT_REPLACED_FOR_OTHER_KEY
 from tidings.gateway.notifications.storage.resolved import (
-    AcceptReceipt,
     NewRow,
     ResolvedRecipient,
     ResolvedRequest,
+    StoredResult,
 )
 from tidings.gateway.notifications.store import NotificationStore
 from tidings.gateway.sending.accept.acceptance import idempotency_key_of
@@ -183,7 +183,7 @@ class DryRunner:
         return await self._simulate_replacement(resolved, earlier, steps, max_checked)
 
     async def _may_count_as_new(
-        self, request: NewNotification, earlier: AcceptReceipt, fingerprint: bytes
+        self, request: NewNotification, earlier: StoredResult, fingerprint: bytes
     ) -> bool:
         """Whether a repeated request has a `replace_key`, and was replaced or cancelled since."""
         is_repeat = request.replace_key is not None and earlier.fingerprint == fingerprint
@@ -192,7 +192,7 @@ class DryRunner:
     async def _simulate_replacement(
         self,
         resolved: ResolvedRequest,
-        earlier: AcceptReceipt | None,
+        earlier: StoredResult | None,
         steps: list[ExplainedStep],
         max_checked: int,
     ) -> DryRun:
@@ -363,7 +363,7 @@ def _stopped_dry_run(
     )
 
 
-def _dry_run_for_used_key(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
+def _dry_run_for_used_key(earlier: StoredResult, fingerprint: bytes) -> DryRun:
     if earlier.fingerprint == fingerprint:
         code = None
         detail = f"The response would name notification {earlier.notification_id} again"
