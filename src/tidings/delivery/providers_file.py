@@ -250,9 +250,15 @@ def _parse_providers(raw: dict[str, Any], kinds: Any, plugins: FindPlugin) -> Pr
     configs = {name: _parse_provider(name, table, kinds, plugins) for name, table in tables.items()}
     lanes = _convert_table("lanes", raw.get("lanes", {}), Lanes)
     chosen = {Priority.NORMAL: lanes.normal, Priority.CRITICAL: lanes.critical, Priority.BULK: lanes.bulk}
-    given = {lane: _parse_lane(lane, steps, configs) for lane, steps in chosen.items() if steps is not None}
+    given = {
+        priority: _parse_lane(priority, steps, configs)
+        for priority, steps in chosen.items()
+        if steps is not None
+    }
     normal = given.get(Priority.NORMAL) or providers_in_order(configs).lanes[Priority.NORMAL]
-    return Providers(configs, {lane: given.get(lane, normal) for lane in Priority}, lanes.message_seconds)
+    return Providers(
+        configs, {priority: given.get(priority, normal) for priority in Priority}, lanes.message_seconds
+    )
 
 
 def _parse_domains(tables: Any, kind: type[DomainConfig], providers: Providers) -> dict[str, DomainConfig]:  # noqa: ANN401 - as above

@@ -6,8 +6,8 @@ from tidings.email.providers.smtp.scheduler import RAISED_AFTER_SECONDS, SlotReq
 CRITICAL = Priority.CRITICAL
 
 
-def add(scheduler: SmtpScheduler, number: int, lane: Priority = CRITICAL) -> list[SlotRequest]:
-    requests = [SlotRequest(lane) for _ in range(number)]
+def add(scheduler: SmtpScheduler, number: int, priority: Priority = CRITICAL) -> list[SlotRequest]:
+    requests = [SlotRequest(priority) for _ in range(number)]
     scheduler.add(*requests)
     return requests
 

@@ -79,7 +79,7 @@ def _find_partial_problems(subject: Subject, route: Route[Any, Any]) -> list[Fin
         return [subject.error(detail, remedy)]
     held = route.first_waiting_lane()
     if held.seconds_until_ready():
-        detail = f"Notifications with the priority `{held.lane}` or lower cannot use it: {held.detail}"
+        detail = f"Notifications with the priority `{held.priority}` or lower cannot use it: {held.detail}"
         return [subject.warning(detail, remedy_for(Reason.BUDGET_SPENT, "") or "")]
     return []
 

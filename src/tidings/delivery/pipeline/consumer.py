@@ -76,8 +76,8 @@ class DeliveryConsumer:
 
     def __post_init__(self) -> None:
         self._limits = {
-            lane: ConcurrencyLimit(limit, partial(self._slot_wait_seconds, limit))
-            for lane, limit in self.slots.items()
+            priority: ConcurrencyLimit(limit, partial(self._slot_wait_seconds, limit))
+            for priority, limit in self.slots.items()
         }
 
     def _slot_wait_seconds(self, limit: int, wanted: int, free: int) -> float:
@@ -125,15 +125,15 @@ class DeliveryConsumer:
     async def _admit_jobs(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: FinishJob) -> None:
         """Start delivering messages of one priority, once slots are free and a provider is available."""
         gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
-        lane = jobs[0].message.priority
+        priority = jobs[0].message.priority
         gate = self.backpressure
         count = len(jobs)
-        slots = self._limits[lane]
+        slots = self._limits[priority]
         skips_routing = jobs[0].message.skips_routing
 
         def is_open() -> bool:
             """Whether jobs may start: the worker is not stopping, and a provider is available."""
-            return not gate.is_stopping and (skips_routing or gate.is_open(lane))
+            return not gate.is_stopping and (skips_routing or gate.is_open(priority))
 
         while jobs and not gate.is_stopping:
             if is_open():
@@ -145,9 +145,9 @@ class DeliveryConsumer:
                 jobs = jobs[taken:]
                 continue
             ends_at = min(gives_up_at, *(job.message.expires_at or gives_up_at for job in jobs))
-            admission = await gate.enter(lane, (ends_at - now()).total_seconds(), len(jobs))
+            admission = await gate.enter(priority, (ends_at - now()).total_seconds(), len(jobs))
             if admission is GateResult.PROBING:
-                await self._start_jobs(jobs[:1], tasks, finish, partial(gate.leave, lane))
+                await self._start_jobs(jobs[:1], tasks, finish, partial(gate.leave, priority))
                 jobs = jobs[1:]
             elif admission is GateResult.HELD:
                 jobs = self._expire_or_park_jobs(jobs, finish, ends_at, gives_up=ends_at == gives_up_at)

@@ -81,7 +81,7 @@ class Pipeline(Generic[Content, Target]):
     def __post_init__(self) -> None:
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
-        self.send_limits = {lane: ConcurrencyLimit(limit) for lane, limit in self.slots.items()}
+        self.send_limits = {priority: ConcurrencyLimit(limit) for priority, limit in self.slots.items()}
 
     async def deliver(
         self,

@@ -45,34 +45,34 @@ class Backpressure:
         self._callers: Counter[Priority] = Counter()
         self.is_stopping = False
 
-    def is_open(self, lane: Priority) -> bool:
-        """Whether all messages of a lane may pass, so that `enter` is not needed."""
-        return self._routes.capacity(lane) == inf
+    def is_open(self, priority: Priority) -> bool:
+        """Whether all messages of a priority may pass, so that `enter` is not needed."""
+        return self._routes.capacity(priority) == inf
 
-    async def enter(self, lane: Priority, timeout: float, messages: int = 1) -> GateResult:
+    async def enter(self, priority: Priority, timeout: float, messages: int = 1) -> GateResult:
         """Wait for at most `timeout` seconds until a provider can be tried.
 
         Meanwhile, `messages` is added to the gauge of waiting messages.
         """
-        result = self._try_enter(lane)
+        result = self._try_enter(priority)
         if result is not None:
             return result
         self._waiting.inc(messages)
-        self._callers[lane] += 1
+        self._callers[priority] += 1
         try:
-            return await self._wait_for_provider(lane, timeout)
+            return await self._wait_for_provider(priority, timeout)
         finally:
             self._waiting.dec(messages)
-            self._callers[lane] -= 1
-            if any(self._callers[lower] for lower in RANKED[RANKED.index(lane) + 1 :]):
+            self._callers[priority] -= 1
+            if any(self._callers[lower] for lower in RANKED[RANKED.index(priority) + 1 :]):
                 self._routes.wake()
 
-    def leave(self, lane: Priority) -> None:
+    def leave(self, priority: Priority) -> None:
         """Report that a trial message to a recovering provider has finished, so that another may pass.
 
         Call this once for each time that `enter` has returned `PROBING`.
         """
-        self._probing[lane] -= 1
+        self._probing[priority] -= 1
         self._routes.wake()
 
     async def stop(self) -> None:
@@ -80,31 +80,31 @@ class Backpressure:
         self.is_stopping = True
         self._routes.wake()
 
-    async def _wait_for_provider(self, lane: Priority, timeout: float) -> GateResult:
+    async def _wait_for_provider(self, priority: Priority, timeout: float) -> GateResult:
         until = monotonic() + timeout
         while (remaining := until - monotonic()) > 0:
             # Read this before the state. Otherwise a pause could end between the two, and the wait would
             # miss it.
             next_pause_end = self._routes.next_pause_end()
-            result = self._try_enter(lane)
+            result = self._try_enter(priority)
             if result is not None:
                 return result
             await self._routes.wait_for_change(min(remaining, next_pause_end))
-        return self._try_enter(lane) or GateResult.HELD
+        return self._try_enter(priority) or GateResult.HELD
 
-    def _try_enter(self, lane: Priority) -> GateResult | None:
+    def _try_enter(self, priority: Priority) -> GateResult | None:
         """Pass the gate without waiting; None if the caller has to wait."""
-        if self.is_open(lane):
+        if self.is_open(priority):
             return GateResult.OPEN
         if self.is_stopping:
             return GateResult.STOPPING
-        higher = RANKED[: RANKED.index(lane)]
-        if not self._has_slot(lane) or any(self._callers[one] and self._has_slot(one) for one in higher):
+        higher = RANKED[: RANKED.index(priority)]
+        if not self._has_slot(priority) or any(self._callers[one] and self._has_slot(one) for one in higher):
             return None
-        self._probing[lane] += 1
+        self._probing[priority] += 1
         return GateResult.PROBING
 
-    def _has_slot(self, lane: Priority) -> bool:
+    def _has_slot(self, priority: Priority) -> bool:
         """Whether this priority and the higher ones leave a slot for another probe."""
-        probing = sum(self._probing[one] for one in RANKED[: RANKED.index(lane) + 1])
-        return probing < self._routes.capacity(lane)
+        probing = sum(self._probing[one] for one in RANKED[: RANKED.index(priority) + 1])
+        return probing < self._routes.capacity(priority)

@@ -39,24 +39,24 @@ class Dispatcher:
         self._running = TaskSet()
 
     @contextmanager
-    def collecting(self, lane: Priority) -> Iterator[None]:
+    def collecting(self, priority: Priority) -> Iterator[None]:
         """Hold back the sends of a priority until the block ends, so that they share a provider call."""
-        self._lists[lane] += 1
+        self._lists[priority] += 1
         try:
             yield
         finally:
-            self._lists[lane] -= 1
-            self._start_calls(lane)
+            self._lists[priority] -= 1
+            self._start_calls(priority)
 
     async def submit(self, send: InFlightSend) -> ProviderResponse | Outcome | None:
         """Queue a send for its provider, and wait for its result. Raises the error of a provider's bug."""
-        lane = send.outbound.message.priority
-        if lane not in self._calls:
-            self._calls[lane] = defaultdict(_ProviderCall)
-            if not self._lists[lane]:
-                self.loop.call_soon(self._start_calls, lane)
+        priority = send.outbound.message.priority
+        if priority not in self._calls:
+            self._calls[priority] = defaultdict(_ProviderCall)
+            if not self._lists[priority]:
+                self.loop.call_soon(self._start_calls, priority)
         # In a shared call, large files would delay the other sends, and stay in memory until they end.
-        call = self._calls[lane][send.provider, send if send.outbound.is_large else None]
+        call = self._calls[priority][send.provider, send if send.outbound.is_large else None]
         call.sends.append(send)
         try:
             return await send.result
@@ -66,9 +66,9 @@ class Dispatcher:
                 await asyncio.wait([call.task])
             raise
 
-    def _start_calls(self, lane: Priority) -> None:
+    def _start_calls(self, priority: Priority) -> None:
         """Start one task for each provider with the collected sends of a priority."""
-        for (provider, _), call in self._calls.pop(lane, {}).items():
+        for (provider, _), call in self._calls.pop(priority, {}).items():
             if sends := [send for send in call.sends if not send.result.done()]:
                 call.task = self.loop.create_task(
                     self._send_all(provider, sends), context=sends[0].context.copy()

@@ -140,7 +140,7 @@ class FailoverRouter(Generic[Content, Target]):
         self._for_sender: Callable[[Route[Content, Target], str], Route[Content, Target]]
         self._for_sender = lru_cache(KEPT_SENDER_ROUTES)(SenderRoute)
         self._bulkheads = {
-            lane: create_bulkheads(self.routes.by_name, slots) for lane, slots in self.slots.items()
+            priority: create_bulkheads(self.routes.by_name, slots) for priority, slots in self.slots.items()
         }
 
     async def send(
@@ -280,7 +280,7 @@ class FailoverRouter(Generic[Content, Target]):
         return self.routes.hold_outcome(order) if order else _no_provider_refusal(outbound)
 
     def _bulkhead_of(self, route: Route[Content, Target]) -> ProviderBulkhead:
-        return self._bulkheads[route.lane][route.provider.name]
+        return self._bulkheads[route.priority][route.provider.name]
 
     def _is_sandboxed(self, outbound: OutboundMessage[Content, Target]) -> bool:
         return outbound.message.sandbox or self.channel.is_magic(outbound.target)
@@ -291,7 +291,7 @@ class FailoverRouter(Generic[Content, Target]):
         True if several providers are configured, but this message can only use one. Waiting in the worker
         would then block messages that the other providers could send.
         """
-        return len(order) == 1 and sum(map(len, self.file.lanes[order[0].lane])) > 1
+        return len(order) == 1 and sum(map(len, self.file.lanes[order[0].priority])) > 1
 
     def _max_budget_wait(self, order: Sequence[Route[Content, Target]], index: int) -> float:
         """Seconds to wait for one provider's rate limit. The wait is short if there is an alternative."""
@@ -581,7 +581,7 @@ def _should_resend(
     return (
         isinstance(response, Refused)
         and is_provider_throttle(response)
-        and (route.lane is Priority.CRITICAL or route.queue.rate.limit is not None)
+        and (route.priority is Priority.CRITICAL or route.queue.rate.limit is not None)
         and not any(other.capacity() for other in alternatives)
     )
 

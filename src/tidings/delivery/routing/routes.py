@@ -48,7 +48,7 @@ CREDENTIAL_REFUSED = Gauge(
 class Route(Generic[Content, Target]):
     """One provider with its breaker, its budget, the senders that it rejects, and recent calls.
 
-    A route applies to messages of one `lane`, because lower priorities use up their budget sooner.
+    A route applies to messages of one `priority`, because lower priorities use up their budget sooner.
     """
 
     provider: Provider[Content, Target]
@@ -56,7 +56,7 @@ class Route(Generic[Content, Target]):
     budget: Budget
     calls: CallLog
     queue: ThrottleQueue
-    lane: Priority = Priority.CRITICAL
+    priority: Priority = Priority.CRITICAL
     sender: str = ""
     """The sender's address, in a `SenderRoute`."""
 
@@ -64,9 +64,9 @@ class Route(Generic[Content, Target]):
         self.breaker = self.scope.breaker
         self.senders = self.scope.senders
 
-    def for_lane(self, lane: Priority) -> "Route[Content, Target]":
+    def for_lane(self, priority: Priority) -> "Route[Content, Target]":
         """A copy of this route for another priority. Both share the provider, breaker and budget."""
-        return Route(self.provider, self.scope, self.budget, self.calls, self.queue, lane=lane)
+        return Route(self.provider, self.scope, self.budget, self.calls, self.queue, priority=priority)
 
     def first_waiting_lane(self) -> "Route[Content, Target]":
         """This provider's route for the highest priority that cannot send now; `self` if all can."""
@@ -80,13 +80,13 @@ class Route(Generic[Content, Target]):
 
     def _seconds_until_lane_ready(self) -> float:
         """Seconds for which this priority waits, even if higher ones can use the provider."""
-        held = self.scope.seconds_until_bulk() if self.lane is Priority.BULK else 0.0
-        return max(held, self.budget.seconds_until_ready(self.lane))
+        held = self.scope.seconds_until_bulk() if self.priority is Priority.BULK else 0.0
+        return max(held, self.budget.seconds_until_ready(self.priority))
 
     @property
     def _is_held_as_bulk(self) -> bool:
         """Whether this is the route of `bulk` at a provider that seems to reject every recipient."""
-        return self.lane is Priority.BULK and bool(self.scope.alert)
+        return self.priority is Priority.BULK and bool(self.scope.alert)
 
     def capacity(self) -> float:
         """How many sends the provider can take at the same time."""
@@ -97,7 +97,7 @@ class Route(Generic[Content, Target]):
         """The reason why the provider cannot be tried."""
         if self._is_held_as_bulk:
             return self.scope.hold_reason
-        if self.budget.seconds_until_ready(self.lane) > self.breaker.seconds_until_ready():
+        if self.budget.seconds_until_ready(self.priority) > self.breaker.seconds_until_ready():
             return Reason.BUDGET_SPENT
         if self.breaker.reason is None and self.queue.rate.limit is not None:
             return Reason.PROVIDER_THROTTLED
@@ -109,7 +109,7 @@ class Route(Generic[Content, Target]):
         if self._is_held_as_bulk:
             return self.scope.alert
         if self.reason is Reason.BUDGET_SPENT:
-            return self.budget.detail[self.lane]
+            return self.budget.detail[self.priority]
         return self.breaker.detail or AT_RATE_LIMIT
 
     @property
@@ -149,7 +149,9 @@ class Route(Generic[Content, Target]):
         if permit is None:
             return None
         try:
-            has_slot = await self.budget.acquire_slot(max_wait, self.lane, batch_size, is_counted=is_counted)
+            has_slot = await self.budget.acquire_slot(
+                max_wait, self.priority, batch_size, is_counted=is_counted
+            )
         except BaseException:
             permit.end(None)
             raise
@@ -161,13 +163,16 @@ class Route(Generic[Content, Target]):
     async def _wait_in_queue(self, max_wait: float) -> bool:
         """Wait for a throttling provider. A short `max_wait` means that the message has an alternative."""
         if max_wait >= MAX_BUDGET_WAIT:
-            return await self.queue.wait_for_slot(self.lane, MAX_QUEUE_WAIT)
-        return not self.breaker.seconds_until_ready() and await self.queue.wait_for_slot(self.lane, max_wait)
+            return await self.queue.wait_for_slot(self.priority, MAX_QUEUE_WAIT)
+        return not self.breaker.seconds_until_ready() and await self.queue.wait_for_slot(
+            self.priority, max_wait
+        )
 
     async def would_admit(self, max_wait: float) -> bool:
         """Whether `admit` would give permission now. Nothing is reserved."""
         return (
-            self.capacity() >= 1 and await self.budget.reserve(max_wait, self.lane, dry_run=True) is not None
+            self.capacity() >= 1
+            and await self.budget.reserve(max_wait, self.priority, dry_run=True) is not None
         )
 
     def record_response(self, response: ProviderResponse, seconds: float) -> None:
@@ -182,7 +187,7 @@ class SenderRoute(Route[Content, Target]):
 
     def __init__(self, route: Route[Content, Target], sender: str) -> None:
         super().__init__(
-            route.provider, route.scope, route.budget, route.calls, route.queue, route.lane, sender
+            route.provider, route.scope, route.budget, route.calls, route.queue, route.priority, sender
         )
 
     def seconds_until_ready(self) -> float:
@@ -236,7 +241,8 @@ class Routes(Generic[Content, Target]):
         """Starts the job that reports each change to other workers."""
         self.by_name = {one.name: self._create_route(channel, one, file, redis) for one in providers}
         self.by_lane = {
-            lane: {name: route.for_lane(lane) for name, route in self.by_name.items()} for lane in RANKED
+            priority: {name: route.for_lane(priority) for name, route in self.by_name.items()}
+            for priority in RANKED
         }
         self._pings = {one.name: CachedPing(one.ping) for one in providers}
         for route in self.by_name.values():
@@ -252,9 +258,9 @@ class Routes(Generic[Content, Target]):
         budget = Budget(redis, channel, name, file.configs[name], lanes, pace_batch=queue.pace_batch)
         return Route(provider, scope, budget, CallLog(), queue)
 
-    def capacity(self, lane: Priority) -> float:
-        """How many messages of a lane may be in progress at the same time, over all providers."""
-        return sum(route.capacity() for route in self.by_lane[lane].values())
+    def capacity(self, priority: Priority) -> float:
+        """How many messages of a priority may be in progress at the same time, over all providers."""
+        return sum(route.capacity() for route in self.by_lane[priority].values())
 
     def hold_outcome(self, among: Iterable[Route[Content, Target]]) -> Held:
         """Build the `Held` outcome that says why none of these routes can be tried, and for how long."""
@@ -305,7 +311,9 @@ class Routes(Generic[Content, Target]):
 
 def _lanes_of(name: str, file: Providers) -> set[Priority]:
     """The priorities that use the provider `name`."""
-    return {lane for lane, steps in file.lanes.items() for step in steps for one, _ in step if one == name}
+    return {
+        priority for priority, steps in file.lanes.items() for step in steps for one, _ in step if one == name
+    }
 
 
 def _register_gauges(channel: Channel, route: Route[Any, Any]) -> None:

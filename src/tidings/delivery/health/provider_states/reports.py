@@ -77,7 +77,7 @@ def _build_provider_report(route: Route[Any, Any], file: Providers) -> ProviderR
     if not is_paused and route.scope.alert:
         route = route.for_lane(Priority.BULK)
         is_paused = True
-    higher = RANKED[: RANKED.index(route.lane)]
+    higher = RANKED[: RANKED.index(route.priority)]
     return ProviderReport(
         name=name,
         kind=str(config.__struct_config__.tag),
@@ -98,10 +98,10 @@ def _build_provider_report(route: Route[Any, Any], file: Providers) -> ProviderR
 def lane_positions(name: str, lanes: Mapping[Priority, Lane]) -> list[LanePlace]:
     """The provider's position in the failover order, and its share of traffic, in each lane that uses it."""
     positions = []
-    for lane, steps in lanes.items():
+    for priority, steps in lanes.items():
         for position, step in enumerate(steps, 1):
             if weights := sum(weight for one, weight in step if one == name):
                 share = weights / sum(weight for _, weight in step)
-                positions.append(LanePlace(lane=lane, position=position, share=round(share, 3)))
+                positions.append(LanePlace(lane=priority, position=position, share=round(share, 3)))
                 break
     return positions

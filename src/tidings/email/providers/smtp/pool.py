@@ -127,7 +127,7 @@ class SmtpPool:
             raise
         finally:
             if not self.scheduler.withdraw(request):
-                self.scheduler.leave(request.lane)
+                self.scheduler.leave(request.priority)
 
     async def close(self) -> None:
         """Close every idle connection with QUIT. Others are closed after their email."""

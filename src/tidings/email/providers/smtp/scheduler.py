@@ -24,8 +24,8 @@ LATE_FACTOR: Final = 4
 class SlotRequest:
     """An email, or a check of the login, that asks for a slot. It `is_taken` when it leaves the queue."""
 
-    def __init__(self, lane: Priority) -> None:
-        self.lane = lane
+    def __init__(self, priority: Priority) -> None:
+        self.priority = priority
         self.is_taken = False
         self.number = 0
         self._changed: asyncio.Future[None] | None = None
@@ -82,7 +82,7 @@ class SmtpScheduler:
         self._clock = clock
         self._raise_at = 0.0
         self._numbers = count()
-        self._lanes = {lane: _Lane() for lane in Priority}
+        self._lanes = {priority: _Lane() for priority in Priority}
         self._critical = self._lanes[Priority.CRITICAL]
         self._bulk = self._lanes[Priority.BULK]
         self.taken = 0
@@ -95,14 +95,14 @@ class SmtpScheduler:
         """How many emails wait for a slot."""
         return sum(len(lane.waiting) for lane in self._lanes.values())
 
-    def late_after(self, lane: Priority) -> float:
+    def late_after(self, priority: Priority) -> float:
         """Seconds after which a reply is late, compared with the others."""
-        return self._lanes[lane].late_after
+        return self._lanes[priority].late_after
 
     @asynccontextmanager
-    async def admitting_large(self, lane: Priority) -> AsyncIterator[None]:
+    async def admitting_large(self, priority: Priority) -> AsyncIterator[None]:
         """Wait until a large email may ask for a connection. Those of a priority get a third of them."""
-        state = self._lanes[lane]
+        state = self._lanes[priority]
         while state.large >= max(1, self.limit // 3):
             state.large_left.clear()
             await state.large_left.wait()
@@ -117,28 +117,28 @@ class SmtpScheduler:
         """Let requests wait for a slot, in the order of arrival."""
         for request in requests:
             request.number = next(self._numbers)
-            self._lanes[request.lane].waiting.append(request)
+            self._lanes[request.priority].waiting.append(request)
         self._admit_waiters()
 
     def put_back(self, request: SlotRequest) -> None:
         """Put a request that has no slot at the head of its queue again."""
-        self._lanes[request.lane].waiting.appendleft(request)
+        self._lanes[request.priority].waiting.appendleft(request)
         self._admit_waiters()
 
     def withdraw(self, request: SlotRequest) -> bool:
         """Remove a request from its queue. False if it was not waiting."""
         try:
-            self._lanes[request.lane].waiting.remove(request)
+            self._lanes[request.priority].waiting.remove(request)
         except ValueError:
             return False
         return True
 
-    def successor(self, lane: Priority) -> SlotRequest | None:
+    def successor(self, priority: Priority) -> SlotRequest | None:
         """The request that would get a slot of this priority if it were released. None if that is another's.
 
         `take` lets it have the slot without a release.
         """
-        state = self._lanes[lane]
+        state = self._lanes[priority]
         if not state.waiting:
             return None
         self._count_slots(state, -1)
@@ -146,21 +146,21 @@ class SmtpScheduler:
         self._count_slots(state, 1)
         return state.waiting[0] if is_next else None
 
-    def take(self, lane: Priority) -> SlotRequest:
+    def take(self, priority: Priority) -> SlotRequest:
         """Remove the first request from its queue."""
-        request = self._lanes[lane].waiting.popleft()
+        request = self._lanes[priority].waiting.popleft()
         request.is_taken = True
         request.wake()
         return request
 
-    def leave(self, lane: Priority) -> None:
+    def leave(self, priority: Priority) -> None:
         """Release a slot."""
-        self._count_slots(self._lanes[lane], -1)
+        self._count_slots(self._lanes[priority], -1)
         self._admit_waiters()
 
-    def record_duration(self, lane: Priority, seconds: float) -> None:
+    def record_duration(self, priority: Priority, seconds: float) -> None:
         """Record how long an accepted email had its connection, and adjust the number of slots needed."""
-        state = self._lanes[lane]
+        state = self._lanes[priority]
         forgotten = state.times[0] if len(state.times) == REMEMBERED else inf
         state.times.append(seconds)
         if state.fastest < seconds and state.fastest < forgotten:
@@ -173,9 +173,9 @@ class SmtpScheduler:
         if state.needed > before:
             self._admit_waiters()
 
-    def count_late(self, lane: Priority, change: int) -> None:
+    def count_late(self, priority: Priority, change: int) -> None:
         """Count a reply as late (1), which admits another email, or as arrived (-1)."""
-        self._lanes[lane].late += change
+        self._lanes[priority].late += change
         self._admit_waiters()
 
     def reduce_limit(self, reductions: int) -> bool:
@@ -200,7 +200,7 @@ class SmtpScheduler:
     def _admit_waiters(self) -> None:
         while (state := self._next_lane()) is not None:
             self._count_slots(state, 1)
-            self.take(state.waiting[0].lane).begin()
+            self.take(state.waiting[0].priority).begin()
 
     def _next_lane(self) -> _Lane | None:
         """The queue whose first request can get a slot now: the critical one, or the longest wait."""

@@ -80,7 +80,7 @@ class SendLoop:
     def __init__(self, pool: SmtpPool, first: QueuedEmail, data_seconds: float) -> None:
         self._pool = pool
         self._scheduler = pool.scheduler
-        self._lane = first.lane
+        self._priority = first.priority
         self._data_seconds = data_seconds
         self._session: SmtpSession | None = None
         self._current: QueuedEmail | None = first
@@ -117,7 +117,7 @@ class SendLoop:
             self._timer.close()
             self._release_session()
             self._put_back_following()
-            self._scheduler.leave(self._lane)
+            self._scheduler.leave(self._priority)
 
     async def _send_each(self) -> None:
         is_announced = False
@@ -206,7 +206,7 @@ class SendLoop:
         following = self._take_next(session) if self._may_announce_behind(mail) else None
         self._following = following
         reply = await session.send_body(mail, self._data_seconds, following.mail if following else None)
-        self._scheduler.record_duration(self._lane, monotonic() - since)
+        self._scheduler.record_duration(self._priority, monotonic() - since)
         return accepted_response(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
 
     async def _will_be_denied(self, email: QueuedEmail) -> bool:
@@ -244,16 +244,16 @@ class SendLoop:
         The next email then waits for the reply to this one, however late it is. Only bulk emails can wait.
         """
         is_paused = self._pool.expects_cancels or not self._pool.sends_ahead
-        return self._lane is Priority.BULK and not mail.is_large and not is_paused
+        return self._priority is Priority.BULK and not mail.is_large and not is_paused
 
     def _take_next(self, session: SmtpSession | None = None) -> QueuedEmail | None:
         """The next email for this slot. With a `session`, only one that can be announced with its body."""
-        email = self._scheduler.successor(self._lane)
+        email = self._scheduler.successor(self._priority)
         if not isinstance(email, QueuedEmail):
             return None
         if session and (email.send.is_stopped or not session.can_follow(email.mail)):
             return None
-        self._scheduler.take(self._lane)
+        self._scheduler.take(self._priority)
         return email
 
     def _start_timer(self) -> None:
@@ -262,7 +262,7 @@ class SendLoop:
             self._is_in_grace = False
             # A large email is certain to be late, so others get another connection immediately.
             is_large = self._current is not None and self._current.mail.is_large
-            self._timer.set(0 if is_large else self._scheduler.late_after(self._lane))
+            self._timer.set(0 if is_large else self._scheduler.late_after(self._priority))
 
     def _on_timeout(self) -> None:
         """Mark the reply as late, after a short grace period."""
@@ -275,7 +275,7 @@ class SendLoop:
     def _mark_late(self) -> None:
         """Let the waiting emails use another connection."""
         self._is_late = True
-        self._scheduler.count_late(self._lane, 1)
+        self._scheduler.count_late(self._priority, 1)
 
     def _stop_timer(self) -> None:
         if self._is_timed:
@@ -283,7 +283,7 @@ class SendLoop:
             self._timer.clear()
         if self._is_late:
             self._is_late = False
-            self._scheduler.count_late(self._lane, -1)
+            self._scheduler.count_late(self._priority, -1)
 
     def _put_back_following(self) -> None:
         following = self._following
