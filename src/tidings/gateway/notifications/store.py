@@ -46,9 +46,9 @@ REPLACING_TIMEOUT = 4.0
 WITH_FILES_AT_ONCE = 4
 """How many requests with attachments or several recipients share a transaction: up to 40 MiB."""
 LARGE_TIMEOUT = 30.0
-"""How long a caller may wait for a large event to be stored."""
+"""How long a caller may wait for a large fan-out to be stored."""
 FEW_ROWS = 16
-"""An event of this size still shares the transaction of small requests."""
+"""A fan-out of this size still shares the transaction of small requests."""
 ROWS_AT_ONCE = 1_000
 BYTES_AT_ONCE = 8 * 1024 * 1024
 """The limits of a statement. Other requests wait while it is written."""
@@ -233,7 +233,7 @@ class NotificationStore:
         kept = {}
         for one in new:
             holders = one.holders_in(folded)
-            if holders and not one.is_event:
+            if holders and not one.is_fan_out:
                 duplicates.append(one)
                 continue
             stored = one.without(holders, "deduplicated")
@@ -289,7 +289,7 @@ class NotificationStore:
         files = [pair for one in created if one.files for pair in one.attachment_files()]
         if files:
             await add_files(connection, files)
-        # The row of an event for no one is ended afterwards, because triggers count outcomes and delete
+        # The row of a fan-out for no one is ended afterwards, because triggers count outcomes and delete
         # secret values when a state changes.
         endings = [
             StatusEvent(
@@ -493,7 +493,7 @@ update idempotency_keys k set expires_at = '-infinity'
 from unnest($1::text[], $2::text[]) as used (owner, key)
 where (k.owner, k.key) = (used.owner, used.key)
 """
-# The first recipients of an event may have been duplicates, so its key may have to name another notification.
+# A fan-out's first recipients may have been duplicates, so its key may have to name another notification.
 _KEEP_RESPONSES = """
 with kept as (
     select * from unnest($1::text[], $2::text[], $3::bytea[], $4::uuid[], $5::boolean[])

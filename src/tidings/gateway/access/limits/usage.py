@@ -112,9 +112,9 @@ class RateLimitUsage:
         """
         return await self.start_count(user_id, channels).finish()
 
-    async def count_event(
+    async def count_fan_out(
         self, user_ids: Sequence[str], channels: Sequence[Channel], *, dry_run: bool = False
-    ) -> "CountedEvent":
+    ) -> "CountedFanOut":
         """Charge a request with several recipients to the rate limits, once per user and channel.
 
         Users whose own limit is used up are not charged, and are listed in the result.
@@ -130,22 +130,22 @@ class RateLimitUsage:
             if charge.amount > charge.limit.quota:
                 raise _event_too_large_error(charge)
         await self.count_request()
-        event = CountedEvent(self, channels)
+        fan_out = CountedFanOut(self, channels)
         verdict = await self._count_charges([replace(one, amount=0) for one in of_key] if dry_run else of_key)
         for charge, status in zip(of_key, verdict.statuses, strict=True) if verdict and dry_run else ():
             if status.left < charge.amount:
                 raise _rate_limited_error(status)
-        event.for_key = verdict is not None and not dry_run
+        fan_out.for_key = verdict is not None and not dry_run
         for user_id, own in (await self.count_per_user(user_ids, channels, 0 if dry_run else 1)).items():
             used_up = next((one for one in own.statuses if one.left < 1), None) if dry_run else own.refused
             if used_up:
-                event.limited[user_id] = used_up
+                fan_out.limited[user_id] = used_up
             elif not dry_run:
-                event.for_users.add(user_id)
-        await event.refund(event.limited)
-        if len(event.limited) == len(user_ids):
-            raise _rate_limited_error(event.limited[user_ids[0]])
-        return event
+                fan_out.for_users.add(user_id)
+        await fan_out.refund(fan_out.limited)
+        if len(fan_out.limited) == len(user_ids):
+            raise _rate_limited_error(fan_out.limited[user_ids[0]])
+        return fan_out
 
     async def count_per_user(
         self, user_ids: Sequence[str], channels: Sequence[Channel], amount: int
@@ -239,7 +239,7 @@ class RateLimitUsage:
 
 
 @dataclass(slots=True)
-class CountedEvent:
+class CountedFanOut:
     """The rate limit charges of a request with several recipients, kept so that they can be refunded.
 
     `for_key`: the API key was charged. `for_users` were charged too. `limited` users are over their limit.

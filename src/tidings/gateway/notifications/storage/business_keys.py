@@ -1,7 +1,7 @@
 """SQL for business keys: only the first request with a `dedupe_key` creates a notification.
 
 If that request is part of a batch, each recipient of the batch gets one notification and holds the key. Each
-recipient of an event does so too, whichever request was the first.
+recipient of a fan-out does so too, whichever request was the first.
 """
 
 from collections.abc import Sequence

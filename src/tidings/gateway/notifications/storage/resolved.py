@@ -133,7 +133,7 @@ class Replacement(msgspec.Struct, frozen=True, kw_only=True):
 class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A validated send request with its recipients, channels, content and times, ready to be committed.
 
-    Only a request with a recipient list, topic or actor (`is_event`) can have several `recipients` or none,
+    Only a request with a recipient list, topic or actor (`is_fan_out`) can have several `recipients` or none,
     and excluded users (`left_out`). Without recipients, `unsent` holds a placeholder row that records the
     request. `files` are email attachments. `keeps_response`: the API response is stored for retries, because
     it cannot be rebuilt from the request.
@@ -148,7 +148,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
     files: tuple[AttachmentFile, ...] = ()
     warnings: Sequence[RequestWarning] = ()
     keeps_response: bool = False
-    is_event: bool = False
+    is_fan_out: bool = False
     left_out: Sequence[LeftOut] = ()
     unsent: Sequence[NewRow] = ()
 
@@ -293,7 +293,7 @@ def receipt_with_response(
         deduplicated=is_duplicate,
         warnings=list(stored.warnings),
     )
-    if stored.is_event:
+    if stored.is_fan_out:
         response = replace(
             response,
             group_id=None if is_duplicate else stored.first_row.group_id,

@@ -14,7 +14,7 @@ from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.limits.usage import (
-    CountedEvent,
+    CountedFanOut,
     CountedNotifications,
     RateLimitUsage,
     count_together,
@@ -106,7 +106,7 @@ class Submission:
     key: str = ""
     fingerprint: bytes = b""
     counted: CountedNotifications | None = None
-    counted_event: CountedEvent | None = None
+    counted_fan_out: CountedFanOut | None = None
     resolved: ResolvedRequest | None = None
     receipt: StoredResult | None = None
     error: Exception | None = None
@@ -355,7 +355,7 @@ class RequestAcceptor:
             await self._charge_rate_limits(submissions)
             for one in submissions:
                 if one.resolved and len(one.resolved.recipients) > 1 and one.is_pending:
-                    await _charge_event(one, one.resolved)
+                    await _charge_fan_out(one, one.resolved)
             ready = _pending_submissions(submissions)
             resolved = [one.resolved for one in ready if one.resolved]
             with span("commit"):
@@ -363,21 +363,21 @@ class RequestAcceptor:
                     await _await_receipts(ready, self._store.commit(resolved))
                 elif len(ready) == len(submissions):
                     await self._commit_all_or_nothing(ready, resolved)
-            events = [one.first for one in resolved if one.is_event and one.first.topic]
-            if events:
-                await self._removals.apply_missed_removals(events)
+            fan_outs = [one.first for one in resolved if one.is_fan_out and one.first.topic]
+            if fan_outs:
+                await self._removals.apply_missed_removals(fan_outs)
         finally:
             for one in submissions:
                 committed = one.committed
-                if one.counted_event is not None:
-                    await self._dispatch_and_refund_event(one, one.counted_event, committed)
+                if one.counted_fan_out is not None:
+                    await self._dispatch_and_refund_fan_out(one, one.counted_fan_out, committed)
                 elif committed is not None:
                     self.dispatch_rows(committed.rows if committed.recipients else ())
                 elif one.counted is not None:
                     one.counted.refund()
 
-    async def _dispatch_and_refund_event(
-        self, one: Submission, counted: CountedEvent, committed: ResolvedRequest | None
+    async def _dispatch_and_refund_fan_out(
+        self, one: Submission, counted: CountedFanOut, committed: ResolvedRequest | None
     ) -> None:
         """Dispatch the committed notifications of a fan-out, and refund the others to the rate limits."""
         rows = committed.rows if committed else ()
@@ -488,14 +488,14 @@ async def _await_receipts(
             one.error = error
 
 
-async def _charge_event(one: Submission, resolved: ResolvedRequest) -> None:
+async def _charge_fan_out(one: Submission, resolved: ResolvedRequest) -> None:
     """Charge a fan-out to the rate limits, and leave out the recipients whose own limit is used up."""
     try:
-        one.counted_event = await one.usage.count_event(resolved.user_ids, resolved.channels)
+        one.counted_fan_out = await one.usage.count_fan_out(resolved.user_ids, resolved.channels)
     except (TooManyRequests, ContentTooLarge) as error:
         one.error = error
     else:
-        one.resolved = resolved.without(one.counted_event.limited, "rate_limited")
+        one.resolved = resolved.without(one.counted_fan_out.limited, "rate_limited")
 
 
 def _pending_submissions(submissions: Sequence[Submission]) -> list[Submission]:

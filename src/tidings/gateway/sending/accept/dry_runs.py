@@ -44,9 +44,9 @@ from tidings.kit.ids import normalize_id, now
 from tidings.kit.security.auth import Principal
 
 MAX_TRIED = 100
-"""For how many recipients of an event the channels are asked."""
+"""For how many recipients of a fan-out the channels are asked."""
 MAX_TRIED_IN_BATCH = 2_000
-"""The events of a batch, which has up to 1,000, share this number equally."""
+"""The fan-outs of a batch, which has up to 1,000, share this number equally."""
 _BEST_FIRST = (Would.SEND, Would.WAIT, Would.UNKNOWN, Would.NOT_SEND)
 _IMMEDIATELY = datetime.min.replace(tzinfo=UTC)
 _NEVER = datetime.max.replace(tzinfo=UTC)
@@ -165,9 +165,9 @@ class DryRunner:
         if any(one.named.contact for one in resolved.recipients):
             message = "The user would be stored or updated with the details in `to`"
             steps.append(ExplainedStep(step=Step.CONTACT, verdict=Verdict.PASSED, detail=message))
-        if resolved.is_event and resolved.recipients:
+        if resolved.is_fan_out and resolved.recipients:
             try:
-                counted = await usage.count_event(resolved.user_ids, resolved.channels, dry_run=True)
+                counted = await usage.count_fan_out(resolved.user_ids, resolved.channels, dry_run=True)
             except TooManyRequests as error:
                 return _stopped_dry_run(steps, Step.LIMITS, error.detail, code=error.code)
             resolved = resolved.without(counted.limited, "rate_limited")
@@ -230,7 +230,7 @@ class DryRunner:
         self, resolved: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
     ) -> DryRun:
         """Predict deduplication and delivery, with dry runs on the channels for up to `max_checked` users."""
-        if not resolved.is_event:
+        if not resolved.is_fan_out:
             steps += _waiting_steps(resolved.first_row)
         if resolved.claims:
             holders = await self.keys.holders(resolved)
@@ -239,12 +239,12 @@ class DryRunner:
                 earlier, is_other = next(iter(holders.values()))
                 message = f"An earlier notification has this `dedupe_key`: {earlier}"
                 stopped = _stopped_dry_run(steps, Step.DEDUPE, message, replay_of=earlier)
-                warnings = [OTHER_RECIPIENT] if is_other and not resolved.is_event else []
+                warnings = [OTHER_RECIPIENT] if is_other and not resolved.is_fan_out else []
                 return _with_warnings_and_recipients(
                     msgspec.structs.replace(stopped, warnings=warnings), resolved
                 )
             steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
-        if not resolved.is_event:
+        if not resolved.is_fan_out:
             return _with_warnings_and_recipients(
                 accepted_dry_run(steps, await self._dry_run_channels(resolved.recipients[0])), resolved
             )
@@ -258,15 +258,17 @@ class DryRunner:
         )
 
     async def _find_best_outcome(
-        self, event: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
+        self, fan_out: ResolvedRequest, steps: list[ExplainedStep], max_checked: int
     ) -> DryRun:
         """Dry-run up to `max_checked` recipients, earliest first; returns the outcome closest to a send."""
         tried: list[DryRun] = []
-        for one in sorted(event.recipients, key=_earliest_send_time)[:max_checked]:
+        for one in sorted(fan_out.recipients, key=_earliest_send_time)[:max_checked]:
             if any(_can_skip_recipient(outcome, one) for outcome in tried):
                 break
             check_caller()
-            detail = f"{_describe_recipient_counts(event)}. The channels are those of the user {one.user_id}"
+            detail = (
+                f"{_describe_recipient_counts(fan_out)}. The channels are those of the user {one.user_id}"
+            )
             step = ExplainedStep(step=Step.RECIPIENTS, verdict=Verdict.PASSED, detail=detail)
             tried.append(
                 accepted_dry_run(
@@ -274,7 +276,7 @@ class DryRunner:
                 )
             )
         best = min(tried, key=_outcome_sort_key)
-        if best.would is Would.NOT_SEND and len(tried) < len(event.recipients):
+        if best.would is Would.NOT_SEND and len(tried) < len(fan_out.recipients):
             detail = f"{len(tried):,} recipients were checked, and none would get it. The others may get it"
             return msgspec.structs.replace(best, would=Would.UNKNOWN, reason=None, detail=detail)
         return best
@@ -399,7 +401,7 @@ def _within_limits_step(usage: RateLimitUsage) -> ExplainedStep:
 def _with_warnings_and_recipients(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
     """Add the request's warnings to a dry run's result, and for a fan-out, who is included or left out."""
     outcome = msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
-    if not resolved.is_event:
+    if not resolved.is_fan_out:
         return outcome
     return msgspec.structs.replace(
         outcome,
@@ -420,10 +422,10 @@ def _without_subjects(outcome: DryRun) -> DryRun:
     return msgspec.structs.replace(outcome, channels=channels)
 
 
-def _describe_recipient_counts(event: ResolvedRequest) -> str:
-    reasons = Counter(one.reason for one in event.left_out)
+def _describe_recipient_counts(fan_out: ResolvedRequest) -> str:
+    reasons = Counter(one.reason for one in fan_out.left_out)
     left_out = ", ".join(f"{count:,} {reason}" for reason, count in reasons.items())
-    return f"Recipients: {len(event.recipients):,}. Left out: {left_out or 'no one'}"
+    return f"Recipients: {len(fan_out.recipients):,}. Left out: {left_out or 'no one'}"
 
 
 def _template_check_step(message: DeliveryMessage) -> ExplainedStep:

@@ -1,4 +1,4 @@
-"""Decides which people get an event, and copies its messages for each of them."""
+"""Decides which people get a fan-out, and copies its messages for each of them."""
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
@@ -16,7 +16,7 @@ from tidings.contracts.users import Contact
 from tidings.gateway.notifications.storage.resolved import LeftOutReason, ResolvedRecipient, leave_out
 from tidings.gateway.sending.accept.ids import group_id_of, sibling_id
 from tidings.gateway.sending.accept.quota import FanOutQuota
-from tidings.gateway.sending.accept.recipients import EventParticipants, RecipientFinder
+from tidings.gateway.sending.accept.recipients import FanOutParticipants, RecipientFinder
 from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.time_zones import DEFAULT_ZONE, is_assumed, zone_in
 
@@ -30,7 +30,7 @@ class RecipientCopy(NamedTuple):
 
 
 class FanOut:
-    """Copies the `common` messages of an event (a request with a list, topic or actor) for each recipient.
+    """Copies the `common` messages of a fan-out (a request with a list, topic or actor) for each recipient.
 
     `everyone` lists the recipients. It excludes the actor (the user who caused the event), duplicates and
     unknown users, who become the first entries of `left_out`. `assumes_utc` says whether a local time was
@@ -43,7 +43,7 @@ class FanOut:
         request: NewNotification,
         category_id: str | None,
         common: Sequence[DeliveryMessage],
-        people: EventParticipants,
+        people: FanOutParticipants,
     ) -> None:
         self._finder = finder
         self._request = request
@@ -102,7 +102,7 @@ class FanOut:
     async def build_copies(
         self, part: Sequence[ResolvedRecipient], contacts: Mapping[str, Contact]
     ) -> list[RecipientCopy]:
-        """Copy the event's messages for some recipients, each with their own ids, address and send time.
+        """Copy the fan-out's messages for some recipients, each with their own ids, address and send time.
 
         Raises:
             ProblemError: the times do not fit, or cannot be found.

@@ -56,7 +56,7 @@ class FanOutQuota:
         self._size = size
         if is_large(count, size):
             self._acquiring = self._acquiring or asyncio.create_task(self._acquire_slot())
-            await self._acquiring  # the events of a batch share one wait, and its error
+            await self._acquiring  # the fan-outs of a batch share one wait, and its error
 
     async def _acquire_slot(self) -> None:
         """Wait, with a timeout, until no other large request is being accepted."""

@@ -1,7 +1,8 @@
 """Cancels the notifications that wait for users who were removed from a topic.
 
-An event may read the followers before a removal, and be committed after it. Each side therefore commits first
-and then looks for the other, so at least one of them finds it. If that gateway dies, a job checks again.
+A fan-out may read the followers before a removal, and be committed after it. Each side therefore commits
+first and then looks for the other, so at least one of them finds it. If that gateway dies, a job checks
+again.
 """
 
 from collections.abc import Sequence
@@ -24,7 +25,7 @@ from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
 
 WATCHED: Final = timedelta(minutes=1)
-"""Longer than an event can take from reading the followers to its commit."""
+"""Longer than a fan-out can take from reading the followers to its commit."""
 
 
 class RemovalCanceller:
@@ -54,16 +55,16 @@ class RemovalCanceller:
         await self._store.add(removal)
         return sum(item.problem is None for item in await self._cancel_waiting(removal))
 
-    async def apply_missed_removals(self, events: Sequence[DeliveryMessage]) -> None:
+    async def apply_missed_removals(self, fan_outs: Sequence[DeliveryMessage]) -> None:
         """Cancel just accepted notifications whose users were removed from their topic at the same time.
 
-        `events` are the messages of the new requests to topics. Call this between their commit and their
+        `fan_outs` are the messages of the new requests to topics. Call this between their commit and their
         publishing. An outage raises nothing, because the requests are already accepted. The background job
         then cancels the notifications.
         """
         with suppress(Unavailable):
-            for removal in await self._store.since(min(event.accepted_at for event in events)):
-                if any(covers(removal.topic, event.topic or "") for event in events):
+            for removal in await self._store.since(min(fan_out.accepted_at for fan_out in fan_outs)):
+                if any(covers(removal.topic, fan_out.topic or "") for fan_out in fan_outs):
                     await self._cancel_waiting(removal)
 
     async def recheck_next_due(self) -> bool:
@@ -87,8 +88,9 @@ class RemovalCanceller:
             REASON, only_tests=False, actor=removal.actor, subject="followers", whole_digests=False
         )
         items: list[CancelItem] = []
-        # Until nothing is found, because an event may go into a digest just before it is cancelled. Replacing
-        # comes first: it waits for another gateway that is replacing a digest and does not know this removal.
+        # Until nothing is found, because a fan-out may go into a digest just before it is cancelled.
+        # Replacing comes first: it waits for another gateway that is replacing a digest and does not know
+        # this removal.
         while True:
             await self._digests.replace_outdated(removal.user_ids)
             waiting = await self._store.waiting(removal, without=[one.id for one in items if one.problem])
