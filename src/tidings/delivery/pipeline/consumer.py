@@ -159,8 +159,7 @@ class DeliveryConsumer:
     ) -> list[DeliveryJob]:
         """Expire the overdue messages among those that wait for a provider; returns those that still wait.
 
-        `gives_up` means that the worker has waited for as long as it may. All messages then return to the
-        broker with a delay instead, without using up an attempt.
+        `gives_up` means that the worker has waited for as long as it may. All messages are then parked.
         """
         routes = self.routes.by_lane[jobs[0].message.priority].values()
         waiting = []
