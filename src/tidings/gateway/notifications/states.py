@@ -13,6 +13,16 @@ unless Tidings itself was late with the first notification (`postpone_early_fall
 If it becomes unnecessary after that, it is cancelled through the ledger (`unneeded_fallbacks.py`). So is a
 first notification that still waits when its fallback with `unless: reached` has been sent.
 
+Triggers in `gateway/schema.sql` also act on a change of state, in the same statement:
+
+| Trigger | Effect |
+|---|---|
+| `outcomes_are_counted` | adds the change to the statistics, and to the counts of its broadcast |
+| `results_are_counted` | adds the change, also of reactions, to the results (`gateway/history/results`) |
+| `secrets_are_deleted` | deletes a finished notification's secrets; after a failure, `secrets.py` does later |
+| `digest_changes_are_noted` | notes finished digests for `gateway/sending/digests/following.py` |
+| `broadcasts_are_left` | if a pause cancels it, makes the recipient due again and clears `broadcast_id` |
+
 Notifications are locked together with their fallbacks, in the order of their ids. All code that locks several
 notifications does so, which prevents deadlocks.
 """

@@ -1,1 +1,1 @@
-"""Erases users, immediately or after a last notification."""
+"""Erases users, immediately or after a last notification. `store.py` lists what is removed and kept."""
