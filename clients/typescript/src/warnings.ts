@@ -1,6 +1,6 @@
 // Logs the probable mistakes in responses, because few applications read the result of a call that worked.
-import type { Schemas } from "./operations.js";
 import { now } from "./retries.js";
+import type { components } from "./schema.js";
 import { asList, type Json } from "./values.js";
 
 const PERIOD_SECONDS = 3600;
@@ -38,7 +38,7 @@ export function logPartialSuccess(operation: string, request: unknown, result: u
   if (/^POST \/v1\/audiences\/.+\/members$/.test(operation)) logUnknown(request, result, "members of a list");
 }
 
-function logRejected(items: Partial<Schemas["BatchItem"]>[]): void {
+function logRejected(items: Partial<components["schemas"]["BatchItem"]>[]): void {
   const rejected = items.filter((one) => one.problem);
   const { index, problem } = rejected[0] ?? {};
   if (!problem) return;
