@@ -19,9 +19,9 @@ Triggers in `gateway/schema.sql` also act on a change of state, in the same stat
 |---|---|
 | `outcomes_are_counted` | adds the change to the statistics, and to the counts of its broadcast |
 | `results_are_counted` | adds the change, also of reactions, to the results (`gateway/history/results`) |
-| `secrets_are_deleted` | deletes a finished notification's secrets; after a failure, `secrets.py` does later |
+| `secrets_are_deleted` | deletes secrets at the end, or leaves those of a failure to `secrets.py` |
 | `digest_changes_are_noted` | notes finished digests for `gateway/sending/digests/following.py` |
-| `broadcasts_are_left` | if a pause cancels it, makes the recipient due again and clears `broadcast_id` |
+| `broadcasts_are_left` | if a notification from before a pause is cancelled, its recipient is due again |
 
 Notifications are locked together with their fallbacks, in the order of their ids. All code that locks several
 notifications does so, which prevents deadlocks.
@@ -92,9 +92,8 @@ class NotificationStates:
     ) -> AsyncIterator[tuple[Connection, Locked]]:
         """Lock notifications in a new transaction; yields its connection and their rows, with priorities.
 
-        Their fallbacks (substitute notifications on another channel) are locked too. Fallbacks are rare, so
-        they are not looked up first. If one appears, the transaction restarts and locks all rows in the order
-        of ids, which prevents deadlocks.
+        Their fallbacks are locked too. Fallbacks are rare, so they are not looked up first. If one appears,
+        the transaction restarts and locks all rows in the order of ids, which prevents deadlocks.
 
         A wait longer than `lock_seconds` raises `LockNotAvailableError`. With 0, a notification is left out
         if another transaction has locked it or its fallback.

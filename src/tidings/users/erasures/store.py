@@ -14,14 +14,14 @@ no row to `erasures`.
 | **When `erased_at` is set** | |
 | `erase_phone`, `end_confirmations` | the phone number, and the confirmations of addresses |
 | `note_set_at` | the former addresses, and the times at which fields were set |
-| `drop_outdated_readings` | `readings`, the imported cells behind the cleared attributes |
-| `erase_destinations`, `erase_destination_news` | chat destinations, also removed ones, and news of removals |
+| `drop_outdated_readings` | `readings`, the meanings and cells of imported attributes |
+| `erase_destinations`, `erase_destination_news` | chat destinations, also removed ones, and their news |
 | `erase_left_addresses` | confirmed addresses that the user has left; a merge moves them |
 | `erase_left_guests` | links between an account and the guests at addresses that it has left |
 | `erase_replies`, then `empty_reply` | the text, media, numbers and users of replies; not in a merge |
 | `erase_said_by` | the user's id in the opt-outs of addresses |
 | **When a row is added to `erasures`** | |
-| `forget_member`, `forget_left_lists` | memberships of lists, and the record of lists that the user has left |
+| `forget_member`, `forget_left_lists` | memberships of lists, and the record of lists that the user left |
 | `forget_topics` | followed topics and mutes; a guest's mutes are first copied to the paired accounts |
 
 Two services poll `erasures` (`users/people/erasures.py`), and check for late data for seven days:
