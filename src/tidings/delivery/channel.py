@@ -198,8 +198,7 @@ class Provider(ABC, Generic[Content, Target]):
     async def _send_alone(self, send: Send[Content, Target], record_and_claim: RecordAndClaim) -> None:
         """Send one message with the provider's `send` method, and record the response.
 
-        To prevent duplicates, the exclusive right to send it is claimed just before its body is transmitted.
-        If the claim is denied, nothing is sent.
+        The send is claimed just before the body is transmitted. If the claim is denied, nothing is sent.
         """
 
         async def before_body() -> None:

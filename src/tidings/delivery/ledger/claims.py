@@ -67,10 +67,10 @@ log = structlog.get_logger(__name__)
 
 
 class SendClaim:
-    """Tracks a worker's exclusive right to send a message to one address or device, to prevent duplicates.
+    """Tracks a worker's claim to send a message to one address or device.
 
     `before` is an earlier send of the message that may have arrived. `check` tests consent and limits again
-    after a wait. `on_granted` is called once the right is granted, before the message's body is sent.
+    after a wait. `on_granted` is called once the claim is granted, before the message's body is sent.
     """
 
     def __init__(

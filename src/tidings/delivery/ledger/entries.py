@@ -96,7 +96,7 @@ class EntryChange(msgspec.Struct, frozen=True):
 
 
 class ClaimRequest(msgspec.Struct, frozen=True):
-    """A request for the exclusive right to send to one address or device through `provider`.
+    """A request for a claim to send to one address or device through `provider`.
 
     `before` is an earlier send to that target with an unknown outcome.
     """

@@ -14,7 +14,7 @@ TIME_TO_RESTORE = timedelta(seconds=2)
 
 
 async def announce_presence(redis: Redis, losses: LedgerLossDetector, node_keys: Sequence[str]) -> None:
-    """Write marker keys that tell gateways that this Redis holds the workers' record of sends (the ledger).
+    """Write marker keys that tell gateways that this Redis holds the ledger.
 
     Gateways can then trust it to decide whether a cancellation came before the send. `node_keys` has a marker
     for each primary of a cluster. A missing marker may mean that Redis has lost data. It is only written

@@ -68,7 +68,7 @@ return answers
 
 
 class LedgerStep(msgspec.Struct):
-    """One change to the ledger (the record of sends), in the field `target` of the Redis hash `key`.
+    """One change to the ledger, in the field `target` of the Redis hash `key`.
 
     `claim` reserves the send for this worker, through the provider named in `text`. `forget` deletes this
     worker's claim. The other verbs store `text` as the entry: `record` always, `finish` without extending the
@@ -96,7 +96,7 @@ class LedgerScript:
         self._script = PerKeyScript(redis, _APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[LedgerStep]) -> tuple[list[bytes], int]:
-        """Apply `steps` in order to the ledger, the record of sends in Redis.
+        """Apply `steps` in order to the ledger.
 
         Returns a reply for each step, and Redis's count of this worker's calls. If that count does not grow,
         Redis may have lost data. A reply is empty unless the step met an earlier send, claim or cancellation.

@@ -1,11 +1,11 @@
-"""The delivery ledger: current and past sends. It makes sure that a repeated message is sent only once.
+"""The delivery ledger in Redis.
 
 Each notification has a Redis hash with a field for each address or device. The field is `sending <owner>
 <provider>` from just before the body is sent, then `sent <record>`, or `unsure <attempt> <provider>` if there
-was no response. A claim is valid as long as its owner's lease, a key that each process renews. If the lease
-has expired, the owner has died, and it is unknown whether the body arrived. Before there is such a field, the
-gateway may write `cancelled`, which prevents all further claims. A worker writes `replaced` in the same way.
-If the outcome of every send is unknown, the gateway may write `stopped`, which also prevents further claims.
+was no response. A claim is valid as long as its owner's lease. If the lease has expired, the owner has died,
+and it is unknown whether the body arrived. Before there is such a field, the gateway may write `cancelled`,
+which prevents all further claims. A worker writes `replaced` in the same way. If the outcome of every send is
+unknown, the gateway may write `stopped`, which also prevents further claims.
 
 Redis may lose its last writes, if it is killed while its disk is slow, or if a replica takes over. So each
 process remembers its own entries. The lease contains the number of calls that the process has made. If that
@@ -77,7 +77,7 @@ class LedgerUnavailable(ConnectionError):
 
 
 class Ledger:
-    """A worker's record of sends in Redis, which prevents duplicates.
+    """A worker's access to the ledger.
 
     Concurrent writes share a round trip, and keep their order. After a timeout, calls fail immediately until
     a background heartbeat reaches Redis again. With Sentinel or a cluster, a lost connection has the same
@@ -300,7 +300,7 @@ class Ledger:
         await check_writes(self._redis)
 
     async def renew_lease(self, *, announce_every: float = 0.0) -> None:
-        """Renew the Redis key that shows that this worker is alive, and restore entries that Redis lost.
+        """Renew this worker's lease, and restore entries that Redis lost.
 
         It also announces the ledger to gateways, unless it has done so in the last `announce_every` seconds.
         """
@@ -334,7 +334,7 @@ class Ledger:
         return node_keys
 
     async def keep_lease(self) -> None:
-        """Keep renewing the Redis key that shows that this worker is alive, until the task is cancelled."""
+        """Keep renewing this worker's lease, until the task is cancelled."""
         while True:
             is_at_risk = self._needs_restore or monotonic() - self._changed_at < AT_RISK_SECONDS
             is_urgent = is_at_risk or self._outage.is_unresponsive
@@ -348,10 +348,7 @@ class Ledger:
             await self.renew_lease(announce_every=RENEW_SECONDS / 2)
 
     def _seconds_until_renewal(self) -> float:
-        """Seconds until this worker must renew its lease, the Redis key that shows that it is alive.
-
-        Recent writes postpone that, because each write renews the lease too.
-        """
+        """Seconds until this worker must renew its lease. Each write renews it too, and so postpones that."""
         return min(self._changed_at + FAST_RENEW_SECONDS, self._announced_at + RENEW_SECONDS) - monotonic()
 
     async def end_lease(self) -> None:
@@ -365,7 +362,7 @@ class Ledger:
 
 @asynccontextmanager
 async def open_ledger(redis: Redis, *, outage_timeout: float | None = None) -> AsyncIterator[Ledger]:
-    """Open a worker's record of sends in Redis, and keep its claims alive while the `with` block runs.
+    """Open the ledger for a worker, and keep its claims alive while the `with` block runs.
 
     If Redis cannot be reached, a send waits for at most `outage_timeout` seconds; by default, as long as a
     restart or a failover takes.

@@ -37,10 +37,9 @@ WORKER_STOPS: Final = Retry(
 class InFlightSend(Send[Any, Any]):
     """One message on its way to a provider, with the future that receives its result.
 
-    `claim` is the exclusive right to send it, from the ledger; only a test email has none. `permit` is the
-    circuit breaker's permission to call the provider. `prepare_record` turns the provider's response into the
-    one that is recorded. `result` receives that response, or the outcome that prevented the send, or None if
-    the provider was paused before the send was claimed.
+    Only a test email has no `claim`. `permit` is the circuit breaker's permission to call the provider.
+    `prepare_record` turns the provider's response into the one that is recorded. `result` receives that
+    response, or the outcome that prevented the send, or None if the provider was paused before the claim.
     """
 
     provider: Provider[Any, Any]
@@ -111,7 +110,7 @@ class _LedgerBatch:
 
 
 class LedgerBatcher:
-    """Batches a worker's writes to the ledger, the record in Redis that prevents duplicate sends.
+    """Batches a worker's writes to the ledger.
 
     Provider adapters call this object between sends. One Redis call then records the finished sends and
     claims the next ones. If a caller is cancelled, its sends are still recorded.

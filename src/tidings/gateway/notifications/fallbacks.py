@@ -16,7 +16,7 @@ _BY_REMARK = {Reason.DISPLAYED: Reached.DISPLAYED, Reason.CLICKED: Reached.CLICK
 
 @dataclass(frozen=True, slots=True)
 class PrimaryNotification:
-    """A notification that has a fallback on another channel, with its state and progress, such as clicked."""
+    """A notification that has a fallback, with its state and progress, such as clicked."""
 
     fallback_id: UUID
     status: Status

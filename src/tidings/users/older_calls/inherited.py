@@ -1,4 +1,4 @@
-"""Details that an external id has inherited from a guest, the user who was stored by an address alone.
+"""Details that an external id has inherited from a guest.
 
 The application may not know them, so `PUT` keeps each one until a request with the id has set it. But the
 address that matched may be mistyped, and the guest another person. So only a `PUT` with that address keeps

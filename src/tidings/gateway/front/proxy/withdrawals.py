@@ -47,7 +47,7 @@ class Withdrawals:
         return ASGIResponse(body=body, media_type="application/json")
 
     async def cancel_fallback(self, call: Call[None], response: ASGIResponse) -> ASGIResponse:
-        """Cancel the fallback (a later try on another channel) of an inbox message that the caller deleted.
+        """Cancel the fallback of an inbox message that the caller deleted.
 
         After a 404, the fallback is cancelled too if the message had reached the inbox: an earlier request
         may have deleted the message, and then failed to cancel.

@@ -25,7 +25,7 @@ LEASE: Final = timedelta(seconds=10)
 
 
 class Lease(NamedTuple):
-    """This gateway's exclusive right to post to a callback endpoint. `keys` are the secrets to sign with."""
+    """This gateway's lease on a callback endpoint. `keys` are the secrets to sign with."""
 
     endpoint_id: UUID
     url: str

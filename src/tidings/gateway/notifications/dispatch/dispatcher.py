@@ -108,8 +108,8 @@ class NotificationDispatcher:
     async def _advance_windows(self, queue: str) -> bool:
         """Make room to publish more of a queue's backlog; returns whether any room was made.
 
-        Only a limited part of a backlog, its window, may be in the broker. Messages that workers have tried
-        leave the window. If none has left although the queue is empty, the window is widened.
+        Messages that workers have tried leave the window. If none has left although the queue is empty, the
+        window is widened.
         """
         windows = self.backlogs[queue].full_windows()
         if not windows:

@@ -151,7 +151,7 @@ class CancelTerms:
     For a bulk request, `actor` is the caller and `subject` describes the selection. `only_tests` limits the
     cancellation to test notifications, for a test API key. `replaceable` lets a paused broadcast create the
     notifications again when it resumes. With `whole_digests`, cancelling a digest also cancels the fallbacks
-    (sends on another channel) of all notifications that it combines.
+    of all notifications that it combines.
     """
 
     reason: str | None
@@ -259,10 +259,7 @@ class CancelStore:
             await bar_retries(connection, ids)
 
     async def fallbacks_of_events(self, digest_ids: Sequence[UUID]) -> list[UUID]:
-        """The ids of the fallback notifications of all notifications that were merged into these digests.
-
-        A fallback is sent on another channel if the original notification does not reach the user.
-        """
+        """The ids of the fallback notifications of all notifications that were merged into these digests."""
         rows = await self._database.fetch(_OF_EVENTS, digest_ids, timeout=CANCEL_MANY_TIMEOUT)
         return [row["fallback_id"] for row in rows]
 

@@ -75,10 +75,9 @@ class NotificationSends:
     """The targets whose claims have to be stored."""
 
     def end_claim(self, ended: EndedClaim, request: ClaimsRequest) -> None:
-        """Store the outcome of a send, and release the worker's exclusive right to it.
+        """Store the outcome of a send, and release the worker's claim.
 
-        If another worker has taken that right over, the outcome is ignored unless a provider accepted the
-        message.
+        If another worker has taken it over, the outcome is ignored unless a provider accepted the message.
         """
         stored = self.claims.get(ended.target) or StoredClaim(request.owner, request.call)
         new = StoredClaim(request.owner, request.call, entry=ended.entry or stored.entry)
@@ -87,7 +86,7 @@ class NotificationSends:
             self._set_claim(ended.target, new)
 
     def claim(self, wanted: NewClaim, request: ClaimsRequest) -> str:
-        """Give a worker the exclusive right to make a send, unless it is done, forbidden or held by another.
+        """Grant a claim, unless the send is done, forbidden or claimed by another worker.
 
         Returns the grant or the refusal as a text, in the format of claims that Redis decides.
         """

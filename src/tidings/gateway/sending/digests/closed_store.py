@@ -63,8 +63,7 @@ async def take_primary_outcomes(
 ) -> list[PrimaryNotification]:
     """Mark these state changes of digests as processed, and return the outcomes of notifications in them.
 
-    Only notifications with a fallback (a backup on another channel) are included. Their outcomes decide
-    whether the fallbacks are sent.
+    Only notifications with a fallback are included. Their outcomes decide whether the fallbacks are sent.
     """
     await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))

@@ -27,7 +27,7 @@ class DigestReconciler:
     """Reacts to state changes of digests (several notifications combined into one).
 
     It rebuilds digests whose content is outdated, and decides whether the notifications in a digest need
-    their fallback on another channel. Every step is safe to repeat, also by several gateways at once.
+    their fallback. Every step is safe to repeat, also by several gateways at once.
     """
 
     database: Database

@@ -44,8 +44,8 @@ _WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].a
 class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     """A notification that waits to be combined with others into a digest, or is already in one.
 
-    It must not be sent before `earliest`. That is only set for a fallback (a later try on another channel)
-    that has waited for a digest since it was accepted.
+    It must not be sent before `earliest`. That is only set for a fallback that has waited for a digest since
+    it was accepted.
     """
 
     id: UUID
@@ -65,8 +65,8 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     def has_fixed_time(self) -> bool:
         """Whether this notification keeps its send time, instead of following the user's digest schedule.
 
-        That applies to the fallback (a later try on another channel) of a notification that went into a
-        digest. It is only combined with others that are due at the same time.
+        That applies to the fallback of a notification that went into a digest. It is only combined with
+        others that are due at the same time.
         """
         return self.fallback_of is not None and self.earliest is None
 
@@ -129,8 +129,7 @@ async def find_seen_events(connection: Connection, events: Sequence[HeldNotifica
 async def release_singly(connection: Connection, events: Sequence[HeldNotification]) -> list[Dispatch]:
     """Release locked notifications from their digest, so that each is sent alone.
 
-    Returns those to publish after the commit. A fallback (a second try on another channel) is not sent early:
-    if it is not due yet, it is only rescheduled.
+    Returns those to publish after the commit. A fallback that is not due yet is only rescheduled.
     """
     moment = now()
     early = {one.id: at for one in events if (at := one.earliest) and min(at, one.send_at) > moment}
@@ -152,7 +151,7 @@ async def reschedule(connection: Connection, times: Mapping[HeldNotification, da
 async def hold_fallbacks(
     connection: Connection, events: Iterable[HeldNotification], policies: Mapping[str, DigestPolicy | None]
 ) -> None:
-    """Group the fallbacks (later tries on another channel) of a digest's notifications into digests too.
+    """Group the fallbacks of a digest's notifications into digests too.
 
     `policies` maps each category to the rules for what its digests may include. Other fallbacks are sent
     alone. The caller must have locked `events`, the digest's notifications.

@@ -135,7 +135,7 @@ class _ErasureBatch:
     """The ids of an erased user's notifications and dead letters to cancel or redact next.
 
     The rows are not locked yet. `barred` lists published notifications that are already marked as cancelled
-    in the ledger (the record that workers check before a send), so no worker can send them.
+    in the ledger, so no worker can send them.
     """
 
     scheduled: list[UUID]

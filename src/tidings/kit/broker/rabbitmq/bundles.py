@@ -73,7 +73,7 @@ def _encode_bundle(members: Sequence[Message]) -> Message:
 
 @dataclass(slots=True, eq=False)
 class _PendingBundle:
-    """A bundle (one RabbitMQ message that contains several of ours) that is not acknowledged yet.
+    """A bundle that is not acknowledged yet.
 
     `settled` collects the handlers' decisions until there are as many as `members`. `original` changes if the
     broker redelivers the bundle.
@@ -133,7 +133,7 @@ class BundleTracker:
         return asyncio.create_task(self._settle_if_complete(pending)) if is_complete else None
 
     async def _settle_if_complete(self, pending: _PendingBundle) -> bool:
-        """Acknowledge or requeue a bundle (several messages sent as one) if all its messages are handled.
+        """Acknowledge or requeue a bundle if all its messages are handled.
 
         It always returns True, which tells the caller that no retry is needed: if the connection is lost, the
         handlers' results stay in `pending`, and are applied when RabbitMQ redelivers the bundle.
