@@ -1,4 +1,4 @@
-"""Lower priorities never delay higher ones, wherever their rows are in the table."""
+"""Higher priorities do not queue behind lower ones, wherever their rows are in the table."""
 
 import asyncio
 import random

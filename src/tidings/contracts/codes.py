@@ -19,7 +19,7 @@ class Channel(StrEnum):
 
 
 class Priority(StrEnum):
-    """How urgent a notification is: lower priorities never delay higher ones."""
+    """How urgent a notification is: higher priorities do not queue behind lower ones."""
 
     CRITICAL = "critical"
     NORMAL = "normal"

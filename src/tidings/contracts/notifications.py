@@ -210,7 +210,9 @@ class Fallback(Incoming, frozen=True, kw_only=True):
     after_seconds: Annotated[
         int,
         Meta(
-            ge=10, le=7 * 86_400, description="Time that the first channel has, counted from the acceptance"
+            ge=10,
+            le=7 * 86_400,
+            description="Time that the first channel has, counted from the acceptance, or from `send_at`",
         ),
     ] = 600
     unless: Reached = Reached.DISPLAYED

@@ -238,7 +238,7 @@ _DELIVERY = [
         type=EnumChoice(Priority),
         default=Priority.NORMAL.value,
         show_default=True,
-        help="Lower priorities never delay higher ones.",
+        help="Higher priorities do not queue behind lower ones.",
     ),
     click.option("--also", multiple=True, type=CHANNELS, help="Send on this channel too, at the same time."),
     click.option(
