@@ -11,6 +11,7 @@ ROOT = Path(__file__).parents[2]
 _FENCE = re.compile(r"^```(?P<info>[^\n]*)\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)
 _LINK = re.compile(r"\[[^\]]*\]\((?P<target>[^)\s]+)\)")
 _HEADING = re.compile(r"^#+ (?P<title>.+)$", re.MULTILINE)
+_HTML_ANCHOR = re.compile(r'<a id="([^"]+)"></a>')
 _CODE = re.compile(r"`([^`]+)`")
 _ROW = re.compile(r"^\|(?P<cells>.+)\|$", re.MULTILINE)
 
@@ -57,8 +58,8 @@ def links(page: Path) -> Iterator[str]:
 @cache
 def anchors(page: Path) -> set[str]:
     """The anchors of a page, which links name after `#`."""
-    titles = (match["title"] for match in _HEADING.finditer(_FENCE.sub("", page.read_text("utf-8"))))
-    return set(map(anchor, titles))
+    text = _FENCE.sub("", page.read_text("utf-8"))
+    return {*map(anchor, _HEADING.findall(text)), *_HTML_ANCHOR.findall(text)}
 
 
 def anchor(title: str) -> str:

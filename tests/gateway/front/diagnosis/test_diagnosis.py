@@ -184,5 +184,5 @@ async def test_diagnosis_is_cached(open_gateway):
 
 @pytest.mark.parametrize("area", Area)
 def test_manual_covers_all_areas(area):
-    """The page that findings link to has a section for each area."""
+    """The page that findings link to has an anchor for each area."""
     assert area in anchors(ROOT / "docs" / "doctor.md")
