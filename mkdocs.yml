@@ -124,6 +124,7 @@ nav:
           - upgrading.md
           - To 1.2: upgrading/1.2.md
           - To 1.1: upgrading/1.1.md
+          - From a build before 1.0: upgrading/before-1-0.md
       - runbooks.md
       - proof.md
       - performance.md
@@ -226,7 +227,6 @@ nav:
           - Metrics: reference/metrics.md
           - Retention: reference/retention.md
           - Restoring: reference/restore.md
-          - Upgrading a build before 1.0: reference/before-1-0.md
           - What was tested: reference/tested.md
           - Proof: reference/proof.md
           - Benchmarks: reference/benchmarks.md

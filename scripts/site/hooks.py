@@ -33,7 +33,7 @@ ADDED = {
 BOOSTS = {
     "reference": 0.65,
     "reference/settings.md": 0.85,
-    "reference/before-1-0.md": 0.3,
+    "upgrading/before-1-0.md": 0.3,
     "upgrading/1.1.md": 0.45,
     "upgrading/1.2.md": 0.65,
     "reference/older-user-calls.md": 0.45,
