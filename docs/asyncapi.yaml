@@ -1089,7 +1089,7 @@ components:
       - sms
     Priority:
       title: Priority
-      description: 'How urgent a notification is: lower priorities never delay higher ones.'
+      description: 'How urgent a notification is: higher priorities do not queue behind lower ones.'
       enum:
       - bulk
       - critical
