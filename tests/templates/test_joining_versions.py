@@ -32,7 +32,9 @@ async def store_history(url):
     """Create the tables of 1.0, with one version a day."""
     async with connected(url) as connection:
         await connection.execute("set search_path to templates")
-        await connection.execute("create table migrations (number text primary key)")
+        await connection.execute(
+            "create table migrations (number text primary key, run_at timestamptz default now())"
+        )
         for script in sorted((files("tidings.templates") / "migrations").glob("000*.sql")):
             await connection.execute(script.read_text())
             await connection.execute("insert into migrations values ($1)", script.name[:4])

@@ -119,17 +119,25 @@ async def test_stored_version_cannot_be_changed(
         await connection.close()
 
 
+@pytest.mark.parametrize(
+    ("forms", "created_at"),
+    [
+        ("forms #- '{en,email,text_late}'", "created_at"),
+        ("""'{"en": {"push": {"title": "Hello"}}}'""", "created_at - interval '1 year'"),
+    ],
+    ids=["email", "push"],
+)
 async def test_stored_schema_that_is_too_slow_is_left_out(
-    templates: httpx.AsyncClient, template_id: str, templates_settings: TemplatesSettings
+    templates: httpx.AsyncClient, template_id: str, templates_settings: TemplatesSettings, forms, created_at
 ) -> None:
-    """A schema that would take long to check is never returned, whenever it was published."""
+    """A schema from before 1.0 that would take long to check is never returned."""
     levels = {f"d{n}": {"allOf": [{"$ref": f"#/$defs/d{n + 1}"}] * 2} for n in range(26)}
     schema = {"$defs": levels | {"d26": {}}, "$ref": "#/$defs/d0"}
-    columns = "template_id, default_locale, content, variables, created_at, forms"
+    columns = "template_id, default_locale, content, variables"
     connection = await asyncpg.connect(templates_settings.database_url)
     await connection.execute(
-        f"insert into templates.versions ({columns}, version, schema) "  # noqa: S608 - column names of ours
-        f"select {columns}, 2, $1 from templates.versions where template_id = $2",
+        f"insert into templates.versions ({columns}, forms, created_at, version, schema) "  # noqa: S608 - column names of ours
+        f"select {columns}, {forms}, {created_at}, 2, $1 from templates.versions where template_id = $2",
         json.dumps(schema),
         template_id,
     )

@@ -74,9 +74,10 @@ class Catalogue:
     async def _drop_unsafe_schema(self, template: CompiledTemplate) -> CompiledTemplate:
         """The version without a schema that could block the gateway.
 
-        Builds before 1.0 published such schemas.
+        Builds before 1.0 published such schemas. Later versions were checked when they were published, so
+        their sends do not wait for a process to start.
         """
-        if template.schema is None:
+        if template.schema is None or not await self._store.may_predate_1_0(template.id, template.version):
             return template
         try:
             faults = await self._processes.run(check_schema, template.schema, seconds=STORED_SCHEMA_SECONDS)

@@ -67,6 +67,10 @@ class TemplateStore(SqlStore):
             del fields["expires_after"]
         return convert(fields, CompiledTemplate)
 
+    async def may_predate_1_0(self, template_id: str, version: int) -> bool:
+        """Whether a build before 1.0 may have published this version."""
+        return bool(await self._database.fetchval(_MAY_PREDATE_1_0, template_id, version))
+
     async def pointer(self, template_id: str) -> Pointer | None:
         """The newest version's number and the state; None if the template does not exist."""
         row = await self._database.fetchrow(_POINTER, template_id)
@@ -179,6 +183,11 @@ _COMPILED = """
            forms, partials, chosen_channels as channels, fallback, provided, expires_after,
            coalesce(predates_1_0(forms), created_at <= before_1_0_until) as joins_texts
     from versions, installation where template_id = $1 and version = $2
+"""
+# Only an email shows which release compiled it. No build before 1.0 can run beside the last migration of 1.1.
+_MAY_PREDATE_1_0 = """
+    select coalesce(predates_1_0(forms), created_at < (select run_at from migrations where number = '0013'))
+    from versions where template_id = $1 and version = $2
 """
 _PAGE = f"""
     select t.id, t.newest as version, d.template_id is not null as draft,
