@@ -74,7 +74,7 @@ def line_of(text: str, path: tuple[str | int, ...]) -> int:
 class _Loader(yaml.SafeLoader):
     """A safe loader that only knows JSON's types and rejects duplicate keys."""
 
-    yaml_implicit_resolvers: dict[str, list[tuple[str, re.Pattern[str]]]] = {}
+    yaml_implicit_resolvers: dict[str | None, list[tuple[str, re.Pattern[str]]]] = {}
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Hashable, Any]:  # noqa: FBT001, FBT002 - PyYAML's signature
         seen = set()
@@ -92,7 +92,7 @@ class _Loader(yaml.SafeLoader):
 class _Dumper(yaml.SafeDumper):
     """Writes text that `_Loader` reads back unchanged. Several lines become a block."""
 
-    yaml_implicit_resolvers: dict[str, list[tuple[str, re.Pattern[str]]]] = {}
+    yaml_implicit_resolvers: dict[str | None, list[tuple[str, re.Pattern[str]]]] = {}
 
     def ignore_aliases(self, data: object) -> bool:  # noqa: ARG002 - PyYAML's signature
         return True
@@ -104,7 +104,7 @@ def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
         style = '"'  # PyYAML writes these as line ends in other styles, and reads them as \n
     elif "\n" in text:
         style = "|"
-    elif _OTHERS.resolve(yaml.ScalarNode, text, (True, False)) != _TEXT:  # type: ignore[no-untyped-call]  # missing in the stubs
+    elif _OTHERS.resolve(yaml.ScalarNode, text, (True, False)) != _TEXT:
         style = "'"  # other YAML parsers would read it as a date or a boolean
     return dumper.represent_scalar(_TEXT, text, style=style)
 
