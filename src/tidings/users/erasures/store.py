@@ -3,8 +3,8 @@
 `Eraser._erase_rows` clears the user's details, addresses, external id, attributes and preferences. It deletes
 the devices, also removed ones, and the opt-outs under the user's id, and replaces the external id in filters
 of audiences. `forget` bars the cached contact in Redis, which workers read too (`users/contacts/cache.py`).
-Only `POST /v1/users/erase` also removes the addresses from other users' former addresses, and deletes their
-expired suppressions and the replies that belong to no user (`address_store.py`).
+`POST /v1/users/erase` also erases by address (`address_store.py`): expired suppressions, replies that belong
+to no user, and former addresses of other users who had not confirmed them.
 
 Triggers in `users/schema.sql` remove more, in the same transaction. A merge also sets `erased_at`, but adds
 no row to `erasures`.
@@ -18,11 +18,11 @@ no row to `erasures`.
 | `erase_destinations`, `erase_destination_news` | chat destinations, also removed ones, and their news |
 | `erase_left_addresses` | confirmed addresses that the user has left; a merge moves them |
 | `erase_left_guests` | links between an account and the guests at addresses that it has left |
-| `erase_replies`, then `empty_reply` | the text, media, numbers and users of replies; not in a merge |
+| `erase_replies`, then `empty_reply` | the content of replies, also shared ones; not in a merge |
 | `erase_said_by` | the user's id in the opt-outs of addresses |
 | **When a row is added to `erasures`** | |
 | `forget_member`, `forget_left_lists` | memberships of lists, and the record of lists that the user left |
-| `forget_topics` | followed topics and mutes; a guest's mutes are first copied to the paired accounts |
+| `forget_topics` | followed topics and mutes, after `_COPY_MUTES` has passed on those of a guest |
 
 Two services poll `erasures` (`users/people/erasures.py`), and check for late data for seven days:
 
@@ -30,19 +30,20 @@ Two services poll `erasures` (`users/people/erasures.py`), and check for late da
 - The gateway ends and empties the user's schedules, and cancels waiting notifications. It redacts the
   notifications with their events, dead letters and callbacks, and deletes their attachments and claims. It
   removes the user from broadcasts, replay jobs and callbacks about destinations, and as the actor of other
-  notifications. Begin at `HistoryEraser.apply_next` in `gateway/upkeep/retention/erasures.py`, and see
+  notifications, which lose their subjects. Begin at `gateway/upkeep/retention/erasures.py`, and see
   `gateway/notifications/redaction.py` for the fields. In `gateway/schema.sql`, the trigger `forget_recipient`
   removes the address, and `removals_are_forgotten` the user's rows in `past_removals`.
 
 An erasure keeps the following (`docs/reference/erasure.md` has the details):
 
-- the id: in the emptied row of `users`, in `erasures`, `merges` and `moves`, in audit logs, in ended
-  schedules, and in a broadcast until its end
+- the id: in the emptied row of `users` with its times and origin, in `erasures`, `merges` and `moves`, in
+  audit logs, with a device that passed to another user, and in a broadcast until its end
+- ended schedules with the id, their times and their options, and their names in the audit log
 - the suppression list, and keyed digests of the addresses, in `opt_outs` and `erased_addresses`
 - emptied replies and redacted notifications, with texts that callers chose, such as a `request_id`
-- other users' data, even if it quotes the user or has the same address, and guests who were not named
-- until they expire: ledger entries, stored responses for idempotency keys, and hashes of cancelled
-  `replace_key`s
+- the rest of other users' data, even if it quotes the user or has the same address, and unnamed guests
+- until they expire: ledger entries, stored responses for idempotency keys, the id beside a `dedupe_key`, and
+  hashes of cancelled `replace_key`s
 - backups, logs, and the data that providers and callback endpoints have stored
 """
 
