@@ -62,6 +62,7 @@ async def test_all_routes_can_be_prepared(platform):
     container = await platform.start(
         TIDINGS_OPTIONAL_SERVICES="inbox,sms,chat",
         TIDINGS_SMS_COUNTRIES="GB",
+        SIMULATOR_URL=str(platform.simulator.http.base_url).rstrip("/"),
         TIDINGS_SMS_PROVIDERS_FILE=str(SMS_PROVIDERS),
     )
     listeners = default_listeners(container.variables)
