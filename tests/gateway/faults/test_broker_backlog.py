@@ -20,12 +20,6 @@ from support.timeouts import LONG_TIMEOUT
 A_BATCH = 500
 CALLERS = 4
 
-# Rows that the gateway has locked are skipped, because waiting for them could deadlock.
-MAKE_DUE = """
-update notifications set dispatch_at = now()
-where id in (select id from notifications where dispatch_at is not null for update skip locked)
-"""
-
 
 @pytest.fixture
 def many(full_size: bool) -> int:
@@ -85,8 +79,6 @@ async def test_accepting_while_rabbitmq_is_down(
     assert (ready.status_code, ready.json()["checks"]["broker"]["status"]) == (200, "warn")
     admin = await asyncpg.connect(own_database, server_settings={"search_path": "gateway"})
     try:
-        # Before the broker has any, because recently confirmed ones are not marked yet.
-        await admin.execute(MAKE_DUE)
         await asyncio.to_thread(stopped_rabbit.start)
         async with taking(stopped_rabbit.url, "email.queue") as taken:
             await eventually(lambda: all_have_left(admin), within=LONG_TIMEOUT)
