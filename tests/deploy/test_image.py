@@ -30,6 +30,7 @@ from support.skips import needs_root
 from support.timeouts import TIMEOUT
 from support.wheels import write_wheel
 from tidings.cli.engines.postgres import Postgres
+from tidings.cli.processes.forks import Forks
 
 ROOT = Path(__file__).parents[2]
 OWNER = 10001
@@ -193,7 +194,10 @@ def test_default_command_delivers_an_email(store: ImageStore, folder: Path) -> N
 
 
 async def _send_through_default_command(store: ImageStore, folder: Path) -> None:
-    async with _engines(folder), running(settings_in(folder)) as simulator, AsyncExitStack() as stack:
+    async with _engines(folder), AsyncExitStack() as stack:
+        forks = Forks()  # the shared zygote belongs to another network and another event loop
+        stack.push_async_callback(forks.close)
+        simulator = await stack.enter_async_context(running(settings_in(folder), forks))
         database_url = "postgresql://postgres:tidings@127.0.0.1/tidings"
         platform = Platform(stack, folder, simulator, database_url, "redis://127.0.0.1")
         variables = platform.variables | {"PORT": "8000"}

@@ -9,7 +9,8 @@ import httpx
 
 from support.connections import http_client
 from support.ports import free_port
-from support.serving import ServiceProcess, service_process
+from support.serving import SERVICE_PROCESSES, ServiceProcess, service_process
+from tidings.cli.processes.forks import Forks
 from tidings.lab.simulator.settings import SimulatorSettings
 
 
@@ -40,10 +41,10 @@ def settings_in(
 
 
 @asynccontextmanager
-async def running(settings: SimulatorSettings) -> AsyncIterator[Simulator]:
+async def running(settings: SimulatorSettings, forks: Forks = SERVICE_PROCESSES) -> AsyncIterator[Simulator]:
     """A simulator that responds, and is stopped at the end."""
     async with (
-        service_process("simulator", settings) as process,
+        service_process("simulator", settings, forks.start) as process,
         http_client(f"http://127.0.0.1:{settings.port}") as http,
     ):
         yield Simulator(
