@@ -40,6 +40,7 @@ An erasure keeps the following (`docs/reference/erasure.md` has the details):
   audit logs, with a device that passed to another user, and in a broadcast until its end
 - ended schedules with the id, their times and their options, and their names in the audit log
 - the suppression list, and keyed digests of the addresses, in `opt_outs` and `erased_addresses`
+- opt-outs from push, under the SHA-256 of each device's token
 - emptied replies and redacted notifications, with texts that callers chose, such as a `request_id`
 - the rest of other users' data, even if it quotes the user or has the same address, and unnamed guests
 - until they expire: ledger entries, stored responses for idempotency keys, the id beside a `dedupe_key`, and
