@@ -8,21 +8,25 @@ export class Rows {
   #unseen = new Set();
   #watcher;
   #sizes;
+  #ended = new AbortController();
 
   constructor(list, scroller, { rowOf, onSeen }) {
     this.#list = list;
     this.#rowOf = rowOf;
     // Items count as seen once half of them has been on the screen.
     this.#watcher = new IntersectionObserver((entries) => {
+      if (document.hidden) return; // Firefox also observes in hidden tabs
       const seen = entries.filter(({ isIntersecting, target }) => isIntersecting && this.#unseen.has(target.id));
       if (seen.length > 0) onSeen(seen.map(({ target }) => target.id));
     }, { root: scroller, threshold: 0.5 });
     this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.forEach((row) => row.measure())));
     this.#sizes.observe(list);
     list.addEventListener("keydown", (event) => this.#move(event));
+    document.addEventListener("visibilitychange", () => this.#watchAgain(), { signal: this.#ended.signal });
   }
 
   end() {
+    this.#ended.abort();
     this.#watcher.disconnect();
     this.#sizes.disconnect();
     this.#rows.clear();
@@ -71,6 +75,12 @@ export class Rows {
     this.#watcher.unobserve(element);
     this.#rows.delete(id);
     element.remove();
+  }
+
+  /** The observer only reports changes, so it would leave out the rows that appeared while the tab was hidden. */
+  #watchAgain() {
+    this.#watcher.disconnect();
+    this.forEach((row) => this.#watcher.observe(row.element));
   }
 
   /** The arrow keys lead from item to item, past the buttons in between. */
