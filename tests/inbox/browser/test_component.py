@@ -1,7 +1,9 @@
 """`<tidings-inbox>` in a real browser, on a page with the strictest content policy."""
 
+import asyncio
 import re
 
+import pytest
 from playwright.async_api import APIResponse, Route, expect
 
 from inbox.browser.conftest import SITE, Site, bell_of, focus_in, opened
@@ -21,6 +23,12 @@ LIST = re.compile(r"/v1/inbox\?status=")
 ITEM = re.compile(r"/v1/inbox/[0-9a-f-]{36}")
 CONNECTED = "document.querySelector('tidings-inbox').inbox.getState().counts.revision >= 0"
 LONG = "All work and no play makes Jack a dull boy. " * 227
+PAGE_SIZE = 20
+PRESS_ALL = """(buttons) => {
+  const notice = buttons[0].getRootNode().querySelector('[part~="notice"]');
+  buttons.forEach((button) => button.click());
+  return notice.textContent;
+}"""
 
 
 async def test_bell_rings(site: Site) -> None:
@@ -87,6 +95,22 @@ async def test_focus_stays_if_newer_message_leaves(site: Site) -> None:
         await other_device.patch(f"/v1/inbox/{newer}", json={"archived": True})
     await expect(page.get_by_role("listitem")).to_have_count(1)
     assert await focus_in(page) == "Unread: First"
+
+
+@pytest.mark.parametrize(("shown", "tool"), [("All", "Move to archive"), ("Unread", "Mark as read")])
+async def test_emptied_list_shows_older_messages(site: Site, shown: str, tool: str) -> None:
+    """If all messages of the first page leave, the list loads the rest and does not claim to be empty."""
+    await site.ring("Oldest")
+    await asyncio.gather(*(site.ring() for _ in range(PAGE_SIZE)))
+    page = await site.open()
+    await opened(page)
+    await page.get_by_role("button", name=shown, exact=True).click()
+    await expect(page.get_by_role("listitem")).to_have_count(PAGE_SIZE)
+    # All clicks and the look at the notice happen before the server can respond.
+    assert await page.get_by_role("button", name=tool).evaluate_all(PRESS_ALL) == ""
+    await expect(page.get_by_role("listitem")).to_have_text([re.compile("Oldest")])
+    await page.get_by_role("button", name=tool).click()
+    await expect(page.locator('[part~="notice"]')).to_have_text(re.compile("No .*notifications"))
 
 
 async def test_texts_stay_text(site: Site) -> None:

@@ -330,7 +330,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     readAll.hidden = !isList || status === "archived" || counts.unread === 0;
     more.hidden = !hasMore;
     list.ariaBusy = String(!items && !error);
-    const kind = error ? "failed" : items?.length === 0 ? status : "";
+    const kind = error ? "failed" : items?.length === 0 && !hasMore ? status : "";
     if (notice.dataset.kind !== kind) notice.replaceChildren(...this.#notice(kind));
     notice.dataset.kind = kind;
     notice.hidden = kind === "";

@@ -335,6 +335,8 @@ export class Inbox {
       if (!isCurrent()) return;
       // If nothing else has changed, the list is complete without loading it again.
       if (counts.revision <= this.#listed + 1) this.#listed = counts.revision;
+      // Older items take the place of a list that the person has emptied.
+      if (this.#state.hasMore && this.#state.items.length === 0) this.#listed = -1;
       this.#feed?.share(counts);
     });
     this.#writing = sent.catch(() => { this.#listed = -1; });
