@@ -2,10 +2,13 @@
 
 import asyncio
 import ctypes
+import json
 import operator
 import os
 import re
 import signal
+import subprocess
+import sys
 from collections.abc import AsyncIterator
 from importlib import import_module
 
@@ -119,3 +122,40 @@ async def test_killed_idle_process_is_replaced(pool: ProcessPool):
     for pid in pids:
         os.killpg(os.getpgid(pid), signal.SIGKILL)
     assert await pool.run(os.getpid) not in pids
+
+
+SERVICE = """
+import json, os, pathlib, psutil
+from tidings.kit.concurrency.event_loop import run_in_loop
+from tidings.kit.memory_files import create_memory_file
+from tidings.kit.subprocesses.limits import ProcessLimits
+from tidings.kit.subprocesses.pool import open_pool
+
+async def show_child():
+    async with open_pool(ProcessLimits(seconds=5, memory=2**26), preload=[]) as pool:
+        child = psutil.Process(await pool.run(os.getppid))
+        files = [str(link.readlink()) for link in pathlib.Path(f"/proc/{child.pid}/fd").iterdir()]
+        print(json.dumps([child.environ(), files, os.readlink(key_file)]))
+
+key_file = create_memory_file("TIDINGS_EMAIL_DKIM_KEY", "hunter2")
+run_in_loop(show_child())
+"""
+"""Starts a process in the event loop of the services, which passes on more files than that of the tests."""
+
+
+def test_process_inherits_no_secret(tmp_path):
+    """It only gets the variables for Python, locales and time zones, and none of the service's open files."""
+    needed = dict.fromkeys(["LANG", "LANGUAGE", "LC_TIME"], "C.UTF-8") | {"TZ": "Asia/Tokyo"}
+    for name in ("HOME", "PATH", "PYTHONPATH", "PYTHONTZPATH", "LD_LIBRARY_PATH", "TZDIR"):
+        needed[name] = os.environ.get(name, str(tmp_path))
+    hidden = ["TIDINGS_SERVICE_SECRET", "DATABASE_URL", "RESEND_KEY", "LD_SDK_KEY", "PYTHON_INDEX_TOKEN"]
+    with (tmp_path / "secret").open("w") as passed:  # as with TIDINGS_SERVICE_SECRET_FILE=/dev/fd/3
+        shown = subprocess.check_output(
+            [sys.executable, "-c", SERVICE],
+            env=needed | dict.fromkeys(hidden, "hunter2"),
+            pass_fds=[passed.fileno()],
+        )
+    variables, files, key_file = json.loads(shown)
+    assert variables.items() >= needed.items()
+    assert "hunter2" not in variables.values()
+    assert not {key_file, passed.name} & set(files)

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import pickle
+import re
 import signal
 import sys
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -13,6 +14,11 @@ from tidings.kit.subprocesses.limits import HEAD, ProcessLimits
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+_PASSED_VARIABLES = re.compile(
+    r"PYTHON[A-Z]+|HOME|PATH|LD_LIBRARY_PATH|LD_PRELOAD|LANG|LANGUAGE|LC_[A-Z]+|TZ|TZDIR"
+)
+"""Python finds its packages, its locale and its time zone by these. Any other variable may be a secret."""
 
 
 class ProcessPool:
@@ -82,6 +88,7 @@ class ProcessPool:
             *self._preload,
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
+            env={name: value for name, value in os.environ.items() if _PASSED_VARIABLES.fullmatch(name)},
             start_new_session=True,  # its own process group, to kill it together with its forks
         )
         self._all.add(process)

@@ -9,6 +9,7 @@ import resource
 import signal
 import sys
 import traceback
+from contextlib import suppress
 from importlib import import_module
 from typing import BinaryIO, NoReturn
 
@@ -22,6 +23,7 @@ RECYCLE_EXIT_CODE = 3
 STACK = 4 * 1024 * 1024
 """Half the usual size of a stack. So a call that succeeds here also succeeds in a normal process."""
 
+STDERR = 2
 GROWTH_KIB = 64 * 1024
 IDLE_FACTOR = 20
 """A call may take this many times its CPU time, because others also use the processors."""
@@ -31,8 +33,9 @@ def main() -> None:
     """Process calls from standard input until it ends."""
     seconds, memory, *modules = sys.argv[1:]
     limits = ProcessLimits(seconds=float(seconds), memory=int(memory))
+    _close_inherited_files()
     responses = os.fdopen(os.dup(1), "wb")
-    os.dup2(2, 1)  # for the output of libraries
+    os.dup2(STDERR, 1)  # for the output of libraries
     os.nice(5)  # delivering messages has priority
     with importing_at_start():
         for name in modules:
@@ -48,9 +51,17 @@ def main() -> None:
             return
 
 
+def _close_inherited_files() -> None:
+    """Unlike asyncio, uvloop passes on the files that a service was started with, which may be secret."""
+    for number in map(int, os.listdir("/proc/self/fd")):  # noqa: PTH208 - these are numbers, not paths
+        with suppress(OSError):  # the listing has closed its own
+            if number > STDERR and os.get_inheritable(number):
+                os.close(number)
+
+
 def _serve_calls(limits: ProcessLimits, responses: BinaryIO) -> NoReturn:
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    os.dup2(os.open(os.devnull, os.O_WRONLY), 2)  # the response already says how a call ended
+    os.dup2(os.open(os.devnull, os.O_WRONLY), STDERR)  # the response already says how a call ended
     _, longest = resource.getrlimit(resource.RLIMIT_STACK)
     resource.setrlimit(resource.RLIMIT_STACK, (STACK, longest))
     max_bytes = _virtual_memory_bytes() + limits.memory
