@@ -1,6 +1,6 @@
 # Tidings in production on one server, with two processes of each service. docs/reference/containers.md lists the
 # commands. PostgreSQL, RabbitMQ and Redis or Valkey run elsewhere. A reverse proxy has the certificates
-# (docs/reference/tls.md#nginx); it finds the gateway on ports 8000 and 8001, the push service on 8014 and 8015, and
+# (docs/reference/tls.md#several-processes); it finds the gateway on ports 8000 and 8001, push on 8014 and 8015, and
 # the console on 8005.
 #
 # .env         names the installation, its image and its ports (docs/reference/containers.md#the-file-env).

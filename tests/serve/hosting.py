@@ -1,6 +1,5 @@
 """A hosting platform: one role that owns one database, a Redis, and processes that get only variables."""
 
-import os
 import secrets
 import shlex
 import signal
@@ -13,7 +12,7 @@ from support.commands import folder_for_homes, output_of, run_command, start_com
 from support.connections import http_client
 from support.polling import eventually
 from support.ports import free_port, free_port_base
-from support.servers import PATIENCE, ValkeyNode
+from support.servers import PATIENCE, ValkeyNode, create_owned_database
 from support.serving import ServiceProcess
 from tidings.kit.postgres.urls import connected
 
@@ -116,11 +115,7 @@ def welcome_request(address):
 @asynccontextmanager
 async def open_platform(admin_url):
     """A platform with an empty database, whose role cannot create roles."""
-    name = f"shop_{os.urandom(6).hex()}"
-    async with connected(admin_url, timeout=PATIENCE) as connection:
-        await connection.execute(f"create role {name} login")
-        await connection.execute(f"create database {name} owner {name}")
-    database_url = f"postgres://{name}@/{name}?{admin_url.partition('?')[2]}"
+    database_url = await create_owned_database(admin_url)
     async with AsyncExitStack() as stack:
         folder = stack.enter_context(folder_for_homes())
         valkey = ValkeyNode()

@@ -7,6 +7,7 @@ from axe_playwright_python.base import AXE_SCRIPT, AxeResults
 from playwright.async_api import Browser, Page, async_playwright, expect
 
 from push.browser.chromium import CHEAP_FLAGS, COSTLY_FEATURES, lean_chromium
+from support.certificates import trusted_certificates
 from support.timeouts import TIMEOUT
 
 DISABLED_FEATURES = (
@@ -18,11 +19,12 @@ FLAGS = (*CHEAP_FLAGS, f"--disable-features={','.join(DISABLED_FEATURES)}")
 
 @asynccontextmanager
 async def open_browser() -> AsyncIterator[Browser]:
-    """Chromium. Without it, the test is skipped."""
+    """Chromium, which trusts the certificate of `support.nginx`. Without it, the test is skipped."""
     command = lean_chromium()
+    trust = f"--ignore-certificate-errors-spki-list={trusted_certificates().key_digest('good')}"
     expect.set_options(timeout=TIMEOUT * 1_000)
     async with async_playwright() as playwright:
-        browser = await playwright.chromium.launch(executable_path=command, args=FLAGS)
+        browser = await playwright.chromium.launch(executable_path=command, args=[*FLAGS, trust])
         yield browser
         await browser.close()
 

@@ -36,6 +36,18 @@ async def create_database(admin_url: str, *, template: str = "template1") -> str
     return _dsn(admin_url, user="postgres", database=name)
 
 
+async def create_owned_database(admin_url: str) -> str:
+    """Create an empty database as hosting platforms do: its one role cannot create roles. Returns its DSN."""
+    name = f"shop_{os.urandom(6).hex()}"
+    connection = await asyncpg.connect(admin_url)
+    try:
+        await connection.execute(f"create role {name} login")
+        await connection.execute(f"create database {name} owner {name}")
+    finally:
+        await connection.close()
+    return f"postgres://{name}@/{name}?{admin_url.partition('?')[2]}"
+
+
 async def drop_database(admin_url: str, database_url: str) -> None:
     """Drop a database, and end its connections."""
     name = httpx.URL(database_url).path.lstrip("/")

@@ -91,6 +91,11 @@ class Stack:
         """The simulated outside world."""
         return str(self.ready["simulator"]["url"])
 
+    @property
+    def client_variables(self) -> dict[str, str]:
+        """The variables with which clients and commands reach the gateway."""
+        return {"TIDINGS_URL": self.gateway, "TIDINGS_API_KEY": self.ready["api_key"]}
+
     def read_ready(self) -> dict[str, Any]:
         """The current content of the ready file."""
         return msgspec.json.decode(self.ready_file.read_bytes(), type=dict[str, Any])
