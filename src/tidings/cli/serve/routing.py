@@ -7,7 +7,6 @@ from urllib.parse import urlsplit
 
 import msgspec
 from litestar import Litestar
-from litestar.datastructures import MutableScopeHeaders
 from litestar.response.base import ASGIResponse
 from litestar.types import Message, Receive, Scope, Send
 from litestar.utils import normalize_path
@@ -26,6 +25,8 @@ _PUBLIC_PATHS = {
 _PRIVATE_PATHS = re.compile(r"/(health|internal|metrics|schema)(/|\Z)")
 """The console gets all other paths, but not these, which every service has."""
 _HEALTH_PATHS = frozenset({"/health", "/health/live", "/health/ready"})
+_NO_SCRIPTS = (b"content-security-policy", b"script-src 'none'")
+_NO_SNIFFING = (b"x-content-type-options", b"nosniff")
 _NOT_FOUND = Problem(
     title=HTTPStatus.NOT_FOUND.phrase,
     status=HTTPStatus.NOT_FOUND,
@@ -90,9 +91,8 @@ def _forbid_scripts(send: Send) -> Send:
 
     async def send_with_policy(message: Message) -> None:
         if message["type"] == "http.response.start":
-            headers = MutableScopeHeaders.from_message(message)
-            headers.add("Content-Security-Policy", "script-src 'none'")
-            headers["X-Content-Type-Options"] = "nosniff"
+            others = [header for header in message["headers"] if header != _NO_SNIFFING]
+            message = {**message, "headers": [*others, _NO_SCRIPTS, _NO_SNIFFING]}
         await send(message)
 
     return send_with_policy

@@ -52,7 +52,7 @@ def log_requests(app: ASGIApp) -> ASGIApp:
                 status = int(message["status"])
                 # The response of another service may contain it already.
                 others = [header for header in message["headers"] if header[0].lower() != CORRELATION_ID]
-                message["headers"] = [*others, (CORRELATION_ID, correlation_id.encode())]
+                message = {**message, "headers": [*others, (CORRELATION_ID, correlation_id.encode())]}
             await send(message)
 
         try:

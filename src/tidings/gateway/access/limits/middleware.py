@@ -63,7 +63,7 @@ def add_rate_limit_headers(app: ASGIApp) -> ASGIApp:
             # By now, the request may have been charged.
             if message["type"] == "http.response.start" and (usage := scope["state"].get("usage")):
                 await usage.ensure_request_counted()
-                message["headers"] = [*message["headers"], *rate_limit_headers(usage)]
+                message = {**message, "headers": [*message["headers"], *rate_limit_headers(usage)]}
             await send(message)
 
         await app(scope, receive, send_with_limits)

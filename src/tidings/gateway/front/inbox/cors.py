@@ -44,7 +44,7 @@ def allow_any_origin(app: ASGIApp) -> ASGIApp:
 
             async def send_with_header(message: Message) -> None:
                 if message["type"] == "http.response.start":
-                    message["headers"] = [*message["headers"], *_ANY_ORIGIN]
+                    message = {**message, "headers": [*message["headers"], *_ANY_ORIGIN]}
                 await send(message)
 
             await app(scope, receive, send_with_header)
