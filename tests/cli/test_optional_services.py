@@ -1,14 +1,23 @@
 """Which services an installation has, and where they reach one another."""
 
+import socket
+
 import pytest
 
 from support.commands import output_of, run_command, start_command
 from support.polling import eventually
-from tidings.cli.installation.addresses import addresses_apart, addresses_together
+from tidings.cli.installation.addresses import (
+    addresses_apart,
+    addresses_together,
+    channels_without_service,
+    own_url,
+)
 from tidings.cli.installation.services import services_together
+from tidings.kit.settings import SettingsError
 
 ALWAYS = {"gateway", "users", "templates", "email", "push", "console", "intake"}
 LIST = "TIDINGS_OPTIONAL_SERVICES"
+HOST = "TIDINGS_SERVICES_HOST"
 
 
 @pytest.fixture
@@ -27,6 +36,10 @@ def folder(tmp_path):
         ({LIST: '"SMS, chat,"\r'}, {*ALWAYS, "sms", "chat"}),
         ({LIST: "sms", "TIDINGS_INBOX_URL": "http://inbox:8007"}, {*ALWAYS, "sms", "inbox"}),
         ({LIST: "no-intake"}, ALWAYS - {"intake"}),
+        ({LIST: "no-console outbox;gateway"}, {*ALWAYS, "outbox"} - {"console"}),
+        ({LIST: "['inbox', 'sms']"}, {*ALWAYS, "inbox", "sms"}),
+        ({LIST: "no-intake", "TIDINGS_INTAKE_URL": "http://intake:8006"}, ALWAYS - {"intake"}),
+        ({"TIDINGS_SMS_URL_FILE": "/run/url", "TIDINGS_INBOX_URL": ""}, {*ALWAYS, "sms"}),
     ],
 )
 async def test_services(folder, environ, expected):
@@ -49,12 +62,33 @@ async def test_misspelt_entry(command):
         ({}, {"inbox"}),
         ({"TIDINGS_SMS_URL": "http://127.0.0.1:8008", "TIDINGS_OUTBOX_URL": "http://relay"}, {"inbox"}),
         ({LIST: ""}, set()),
+        ({"TIDINGS_SECRETS_FOLDER": ""}, set()),
+        ({LIST: "", "TIDINGS_INBOX_DATABASE_URL_FILE": "/run/url"}, {"inbox"}),
+        ({LIST: "none", "TIDINGS_SMS_PROVIDERS_FILE": "/run/sms.toml"}, {"sms"}),
+        (
+            {LIST: "", "TIDINGS_CHAT_URL": "http://chat", "TIDINGS_OUTBOX_DATABASE_URL": "x"},
+            {"chat", "outbox"},
+        ),
         ({LIST: "sms", "TIDINGS_INBOX_URL": "http://127.0.0.1:8007"}, {"inbox", "sms"}),
     ],
 )
 def test_one_process_keeps_its_services(folder, environ, optional):
     """With the settings of release 1.0, the inbox stays on, and left-over files start nothing."""
     assert set(services_together(folder | environ)) == ALWAYS | optional
+
+
+def test_order_of_the_services():
+    """Each service starts after those that it calls, whatever the order of the list."""
+    expected = "users templates gateway email push inbox sms chat console intake outbox"
+    assert " ".join(services_together({LIST: "outbox,chat,sms,inbox"})) == expected
+
+
+def test_folder_without_the_inbox(tmp_path):
+    """Only the inbox's own file keeps it on. A folder that cannot be read is an error."""
+    (tmp_path / "users_database_url").write_text("postgresql://db")
+    assert set(services_together({"TIDINGS_SECRETS_FOLDER": str(tmp_path)})) == ALWAYS
+    with pytest.raises(SettingsError, match="nowhere"):
+        services_together({"TIDINGS_SECRETS_FOLDER": str(tmp_path / "nowhere")})
 
 
 def test_addresses_of_separate_services():
@@ -73,7 +107,9 @@ def test_addresses_of_separate_services():
     assert addresses_apart({}) == {}
 
 
-@pytest.mark.parametrize(("host", "reached"), [("::", "[::1]"), ("192.0.2.5", "192.0.2.5")])
+@pytest.mark.parametrize(
+    ("host", "reached"), [("::", "[::1]"), ("0.0.0.0", "127.0.0.1"), ("192.0.2.5", "192.0.2.5")]
+)
 def test_addresses_of_one_process(host, reached):
     """They are those on which it listens."""
     environ = {"TIDINGS_HOST": host, "TIDINGS_USERS_PORT": "9001", "TIDINGS_SERVICES_HOST": "{service}"}
@@ -88,6 +124,78 @@ def test_address_of_a_service_that_is_not_started(host, listed, is_kept):
     """With the list, it only counts if it leads to another machine."""
     environ = listed | {"TIDINGS_SMS_URL": f"http://{host}:8008"}
     assert bool((environ | addresses_together(environ))["TIDINGS_SMS_URL"]) == is_kept
+
+
+@pytest.mark.parametrize(
+    ("environ", "url"),
+    [
+        ({LIST: "none"}, "http://127.0.0.1:8001"),
+        ({HOST: "'10.0.0.5'\r"}, "http://10.0.0.5:8001"),
+        ({HOST: "fd00::5"}, "http://[fd00::5]:8001"),
+        ({HOST: "[fd00::5]", "TIDINGS_USERS_PORT": "9001"}, "http://[fd00::5]:9001"),
+    ],
+)
+def test_forms_of_the_services_host(environ, url):
+    """Services and commands get the same address."""
+    assert addresses_apart(environ)["TIDINGS_USERS_URL"] == own_url("users", environ) == url
+
+
+@pytest.mark.parametrize("host", ["http://10.0.0.5", "services:8000"])
+def test_malformed_services_host(host):
+    """It has neither a scheme nor a port."""
+    with pytest.raises(SettingsError, match=HOST):
+        addresses_apart({HOST: host})
+
+
+@pytest.mark.parametrize(
+    ("environ", "url"),
+    [
+        ({"TIDINGS_HOST": "192.0.2.5"}, "http://192.0.2.5:8001"),
+        ({HOST: "other", "TIDINGS_USERS_URL": "http://shared"}, "http://shared"),
+        ({"TIDINGS_USERS_URL": "http://shared", "TIDINGS_GATEWAY_USERS_URL": "http://own"}, "http://own"),
+    ],
+)
+def test_address_for_a_command(environ, url):
+    """It is the one that the gateway uses."""
+    assert own_url("users", environ) == url
+
+
+@pytest.mark.parametrize(
+    ("url", "leads_here"),
+    [
+        ("http://127.0.0.2:8008", True),
+        ("http://[::1]:9008", True),
+        ("http://0.0.0.0:8008", True),
+        ("http://192.0.2.5:9008", True),
+        pytest.param(f"http://{socket.gethostname()}:8008", True, id="name of this machine"),
+        ("http://192.0.2.6:8008", False),
+        ("http://localhost:7008", False),
+        ("http://localhost:port", False),
+    ],
+)
+def test_address_that_leads_to_this_machine(url, leads_here):
+    """Both its host and its port must fit the service."""
+    environ = {LIST: "", "TIDINGS_HOST": "192.0.2.5", "TIDINGS_SMS_PORT": "9008", "TIDINGS_SMS_URL": url}
+    assert channels_without_service(environ) == (["sms"] if leads_here else [])
+    assert channels_without_service(environ | {LIST: "sms"}) == []
+
+
+@pytest.mark.parametrize("name", ["TIDINGS_{}", "TIDINGS_{}_FILE", "TIDINGS_GATEWAY_{}", "TIDINGS_USERS_{}"])
+@pytest.mark.parametrize("setting", ["SMS_URL", "CONSOLE_SERVICE_URL"])
+def test_each_form_of_a_stale_address_is_removed(tmp_path, name, setting):
+    """No service keeps the address of one that is turned off."""
+    (tmp_path / "url").write_text("http://localhost:8008")
+    variable = name.format(setting)
+    value = str(tmp_path / "url") if variable.endswith("_FILE") else "http://localhost:8008"
+    environ = {LIST: "no-console", "TIDINGS_GATEWAY_SMS_URL": "http://localhost:8008", variable: value}
+    assert addresses_together(environ)[variable] == ""
+
+
+def test_stale_address_in_the_folder(tmp_path):
+    """A file cannot be taken away, so the start fails and names it."""
+    (tmp_path / "sms_url").write_text("http://localhost:8008")
+    with pytest.raises(SettingsError, match="sms_url"):
+        addresses_together({LIST: "", "TIDINGS_SECRETS_FOLDER": str(tmp_path)})
 
 
 @pytest.mark.parametrize(("listed", "is_offered"), [({}, False), ({LIST: "inbox"}, True)])

@@ -49,6 +49,51 @@ def test_lanes_have_steps_and_weights(tmp_path: Path) -> None:
     }
 
 
+def test_lane_of_each_priority(tmp_path: Path) -> None:
+    """`bulk` changes no other lane. Weights may be fractions, and names may have spaces around them."""
+    lanes = '[lanes]\nbulk = ["resend:0.5 | relay"]\nmessage_seconds = 45\n'
+    providers = read(tmp_path, lanes + TWO, RESEND_KEY="secret")
+    usual = read(tmp_path, TWO, RESEND_KEY="secret")
+    assert providers.lanes == {**usual.lanes, Priority.BULK: ((("resend", 0.5), ("relay", 1.0)),)}
+    assert (providers.message_seconds, usual.message_seconds) == (45, 120)
+
+
+@pytest.mark.parametrize(
+    ("line", "accepted", "rejected"),
+    [
+        ("providers.relay.seconds = {}", ["0.5", "600"], ["0", "600.5"]),
+        ("providers.relay.per_second = {}", ["0.5", "100000"], ["0", "100001"]),
+        ("providers.relay.per_day = {}", ["1"], ["0", "1.5"]),
+        ("providers.relay.password = '{}'", ["x", "x" * 10_000], ["", "x" * 10_001]),
+        (
+            "providers.relay.oauth_token_url = '{}'",
+            ["http://a", "https://a/b"],
+            ["a", "https:///b", "xhttp://a"],
+        ),
+        ("lanes.message_seconds = {}", ["0.5", "3600"], ["0", "3601"]),
+        ("lanes.bulk = ['relay:{}']", ["0.1", "1000"], ["0", "inf", "many"]),
+        ("providers.'{}'.kind = ' Console '", ["a", "a-1_b", "a" * 40], ["1a", "aB", "a.b", "a" * 41]),
+        ("providers.{}.kind = 'console'", ["nonesuch"], ["none", "bounce_mailbox"]),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_limits_of_values(tmp_path: Path, line: str, accepted: list[str], rejected: list[str]) -> None:
+    """The values at a limit are accepted, and those beyond it stop the start."""
+    text = f"providers.relay.kind = 'smtp'\n{line}"
+    for value in accepted:
+        assert "relay" in read(tmp_path, text.format(value)).configs
+    for value in rejected:
+        with pytest.raises(SettingsError, match="is malformed"):
+            read(tmp_path, text.format(value))
+
+
+def test_address_has_no_login(tmp_path: Path) -> None:
+    """The console shows it, so it has only the scheme, the host and the port."""
+    text = TWO + 'url = "https://ada:p@ss@proxy.example:8443/resend"\n[providers.dry]\nkind = "console"'
+    configs = read(tmp_path, text, RESEND_KEY="secret").configs
+    assert (configs["resend"].address, configs["dry"].address) == ("https://proxy.example:8443", None)
+
+
 def test_secrets_come_from_environment(tmp_path: Path) -> None:
     """`${NAME}` is replaced by a variable, and printed settings show no secret."""
     config = read(tmp_path, TWO, RESEND_KEY="re_verysecret").configs["resend"]
@@ -105,6 +150,9 @@ def test_unknown_encoding_is_rejected(tmp_path: Path) -> None:
         ("[providers", "cannot be read"),
         ("[providers.relay]\nkind = “smtp”", "line 2.* straight quotation marks"),
         ("", r"no table `\[providers\.NAME\]`"),
+        ("[providers]", r"no table `\[providers\.NAME\]`"),
+        ("[providers.relay]\nhost = 'x'", "`kind`"),
+        ('[domains."shop.example"]', "there is no table domains"),
         ("providers = 7", r"no table `\[providers\.NAME\]`"),
         ("[providers]\nrelay = 7", r"in the table `\[providers\.relay\]`: Expected `object`"),
         ("[provider.relay]", "there is no table provider"),
@@ -181,6 +229,7 @@ def test_file_with_only_domains_uses_the_one_server(tmp_path: Path) -> None:
             '[lanes]\ncritical = ["relay"]\n[domains."shop.example"]\nproviders = ["resend"]',
             r'the lane `critical` has no provider for `\[domains\."shop\.example"\]`',
         ),
+        ('domains."shop.example" = 7', "Expected `object`"),
         ("domains = 7", "`domains` is not a table"),
     ],
 )

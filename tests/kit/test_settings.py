@@ -6,7 +6,15 @@ from typing import Annotated
 import pytest
 from msgspec import Meta
 
-from tidings.kit.settings import OWN, HttpSettings, Settings, SettingsError, load_settings
+from tidings.kit.settings import (
+    OWN,
+    HttpSettings,
+    Settings,
+    SettingsError,
+    is_given,
+    load_settings,
+    read_setting,
+)
 
 SECRET = "0123456789abcdef0123456789abcdef"
 COMPLETE = {
@@ -178,3 +186,92 @@ def test_printed_settings_show_no_values() -> None:
         assert "ExampleSettings(log_level," in shown
         assert SECRET not in shown
         assert "hunter2" not in shown
+
+
+PLACES = [
+    ("TIDINGS_EXAMPLE_WORKERS", "TIDINGS_EXAMPLE_WORKERS_FILE"),
+    ("TIDINGS_WORKERS", "TIDINGS_WORKERS_FILE"),
+    ("example_workers", "Example-Workers.txt"),
+    ("workers", "WORKERS"),
+]
+"""The variables and files that give one setting, from the highest precedence to the lowest."""
+
+
+def given_in(folder: Path, values: dict[str, str]) -> dict[str, str]:
+    """The variables that give each value in its place."""
+    environ = {"TIDINGS_SECRETS_FOLDER": str(folder)}
+    for place, value in values.items():
+        (folder / place).write_text(f"{value}\n")
+        if place.startswith("TIDINGS_"):
+            environ[place] = str(folder / place) if place.endswith("_FILE") else value
+    return environ
+
+
+@pytest.mark.parametrize("spelling", [0, 1])
+@pytest.mark.parametrize("first", range(len(PLACES)))
+def test_precedence_of_all_places(tmp_path: Path, first: int, spelling: int) -> None:
+    """Each place gives the setting, and wins over all later ones."""
+    later = {names[1 - spelling]: "2" for names in PLACES[first + 1 :]}
+    assert load(**given_in(tmp_path, {PLACES[first][spelling]: "1", **later})).workers == 1
+
+
+@pytest.mark.parametrize("place", [name for names in PLACES for name in names])
+def test_single_setting(tmp_path: Path, place: str) -> None:
+    """Commands find a setting in the same places as its service, but a single name only under that name."""
+    environ = given_in(tmp_path, {place: "'4'"})
+    is_own = "example" in place.lower()
+    assert is_given("example", ["eager", "workers"], environ)
+    assert not is_given("example", ["eager"], environ)
+    assert is_given("other", ["workers"], environ) != is_own
+    assert read_setting("example_workers", environ) == ("4" if is_own else None)
+    assert read_setting("workers", environ, is_secret=True) == (None if is_own else "'4'")
+
+
+@pytest.mark.parametrize("variable", ["TIDINGS_WORKERS_FILE", "TIDINGS_SECRETS_FOLDER"])
+def test_single_setting_that_cannot_be_read(tmp_path: Path, variable: str) -> None:
+    """It does not count as absent, and the error names the path."""
+    environ = {variable: str(tmp_path / "nowhere")}
+    with pytest.raises(SettingsError, match="nowhere"):
+        read_setting("workers", environ)
+    with pytest.raises(SettingsError, match="nowhere"):
+        is_given("example", ["workers"], environ)
+
+
+def test_empty_variable_hides_nothing(tmp_path: Path) -> None:
+    """The next place gives the setting, and an empty variable is no conflict with its `_FILE`."""
+    environ = given_in(tmp_path, {"TIDINGS_WORKERS_FILE": "3"})
+    empty = dict.fromkeys(["TIDINGS_EXAMPLE_WORKERS", "TIDINGS_EXAMPLE_WORKERS_FILE", "TIDINGS_WORKERS"], "")
+    assert load(**environ, **empty).workers == 3
+
+
+@pytest.mark.parametrize(
+    ("text", "value"),
+    [
+        (' "a b"\r', "a b"),
+        ("'a'", "a"),
+        ("\"'a'\"", "'a'"),
+        ("' a '", " a "),
+        ("'a\"", "'a\""),
+        ('"A" <a>', '"A" <a>'),
+        ('a"', 'a"'),
+        ("`a`", "`a`"),
+        ("aBa", "aBa"),
+        ("a, b", "a, b"),
+        ('a="b"', 'a="b"'),
+    ],
+)
+def test_only_one_pair_of_quotes_is_removed(text: str, value: str) -> None:
+    """All else stays, including upper case and commas."""
+    assert load(TIDINGS_EXAMPLE_USERS_URL=text).users_url == value
+
+
+def test_blank_variable_is_malformed() -> None:
+    """The error names it."""
+    assert "TIDINGS_WORKERS is malformed" in fault(ExampleSettings, COMPLETE | {"TIDINGS_WORKERS": " "})
+
+
+def test_secrets_in_their_order() -> None:
+    """The current secret comes first, because it signs. A list may have spaces after its commas."""
+    old = ("a" * 32, "b" * 32)
+    assert load(TIDINGS_OLD_SERVICE_SECRETS=", ".join(old)).service_secrets == (SECRET, *old)
+    assert load(TIDINGS_SERVICE_SECRET=f" {SECRET}\n").service_secrets == (f" {SECRET}\n",)

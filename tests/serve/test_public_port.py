@@ -5,7 +5,9 @@ import re
 from contextlib import closing
 from fnmatch import fnmatchcase
 from http.client import HTTPConnection
+from pathlib import Path
 
+import psutil
 import pytest
 
 from serve.hosting import PUBLIC_URL, open_platform
@@ -108,6 +110,31 @@ def test_only_one_port_is_open_to_other_machines(container):
     listeners = events(container, "listening_for_smtp") + events(container, "listening")
     assert {one["port"] for one in listeners if one["host"] != "127.0.0.1"} == {container.port}
     assert listeners[-1]["port"] == container.port
+
+
+def test_ports_of_the_services(container):
+    """The seven variables start the inbox, but no other optional service."""
+    private = [one for one in events(container, "listening") if one["port"] != container.port]
+    offsets = {one["port"] - container.port: one["service"] for one in private}
+    in_order = ["users", "templates", "email", "push", "console", "intake", "inbox"]
+    assert offsets == dict(enumerate(in_order, start=1)) | {11: "gateway"}
+
+
+def test_generated_keys_are_logged(container):
+    """The log names each key, before any service starts."""
+    generated = {(one["service"], one["setting"]) for one in events(container, "key_generated")}
+    assert generated == {("all", "push_vapid_private_key"), ("all", "email_dkim_key")}
+
+
+def test_process_for_templates_has_no_secret(container):
+    """It has compiled the ready-made templates without any setting, stored key or file in memory."""
+    children = psutil.Process(container.process.pid).children()
+    assert children
+    for child in children:
+        assert [
+            name for name in child.environ() if name.startswith("TIDINGS_") or name in container.variables
+        ] == []
+        assert not any("memfd" in str(link.readlink()) for link in Path(f"/proc/{child.pid}/fd").iterdir())
 
 
 @pytest.mark.parametrize("service", APIS)

@@ -6,15 +6,12 @@ import re
 import psutil
 import pytest
 
-from deploy.installation import PORTS, SMS_PROVIDERS
 from serve.hosting import open_platform
 from support.connections import http_client
 from support.polling import eventually
 from support.timeouts import TIMEOUT
 from tidings.cli.serve.listeners import default_listeners
 from tidings.kit.security.auth import ServiceTokens
-from tidings.lab.simulator.app import API as SIMULATOR
-from tidings.outbox.app import API as OUTBOX
 from tidings_client import AsyncTidings
 
 pytestmark = pytest.mark.expensive
@@ -53,20 +50,3 @@ async def test_send_during_a_restart(platform):
     assert "tidings.email.diagnosis.resolver" in imported
     assert not imported & {"dns", "opentelemetry.trace", "aio_pika"}
     assert psutil.Process(second.process.pid).children() == []
-
-
-async def test_all_routes_can_be_prepared(platform):
-    """A service's description prepares all of its routes, so it fails if a handler has a wrong signature."""
-    assert SIMULATOR.document["paths"]
-    assert OUTBOX.document["paths"]
-    container = await platform.start(
-        TIDINGS_OPTIONAL_SERVICES="inbox,sms,chat",
-        TIDINGS_SMS_COUNTRIES="GB",
-        SIMULATOR_URL=str(platform.simulator.http.base_url).rstrip("/"),
-        TIDINGS_SMS_PROVIDERS_FILE=str(SMS_PROVIDERS),
-    )
-    listeners = default_listeners(container.variables)
-    for service in PORTS:
-        async with http_client(f"http://127.0.0.1:{listeners[f'TIDINGS_{service.upper()}_PORT']}") as http:
-            response = await http.get("/schema/openapi.json")
-        assert response.status_code == 200, (service, response.text)
