@@ -25,6 +25,23 @@ async def test_signing_in_opens_the_requested_page(stack, browser):
     await context.close()
 
 
+async def test_signing_in_behind_a_proxy_that_hides_referrers(stack, browser):
+    """A proxy's `Referrer-Policy: no-referrer` does not make our own forms look like those of other sites."""
+
+    async def add_policy(route):
+        response = await route.fetch()
+        await route.fulfill(response=response, headers=response.headers | {"referrer-policy": "no-referrer"})
+
+    async with await open_context(stack, browser) as context:
+        page = await context.new_page()
+        await page.route("**/sign-in", add_policy, times=1)
+        await page.goto("/sign-in")
+        await page.get_by_label("API key").fill(stack.ready["api_key"])
+        async with page.expect_response("**/sign-in") as signing_in:
+            await page.get_by_role("button", name="Sign in").click()
+        assert (await signing_in.value).status == 303
+
+
 async def test_sign_in_page_shows_how_to_get_a_key(stack):
     """The command that prints a key is marked as code."""
     async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
