@@ -157,6 +157,7 @@ class RequestContexts:
             if session is None:
                 raise NotSignedIn
             self._known[token] = session
+        request.scope["user"] = session  # the body of a known caller is outside `BodyBudget`
         return RequestContext(
             session=session,
             tidings=tidings,

@@ -5,7 +5,7 @@ the same time, plus more for each byte that has arrived. So the limit is a rate,
 """
 
 import gc
-from asyncio import get_running_loop, timeout
+from asyncio import Timeout, get_running_loop, timeout
 from collections.abc import Iterable
 from contextlib import suppress
 
@@ -13,7 +13,8 @@ from litestar.enums import ScopeType
 from litestar.types import ASGIApp, HTTPScope, Message, Receive, ReceiveMessage, Scope, Send
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from tidings.kit.errors import TooSlow
+from tidings.kit.errors import TooSlow, Unavailable
+from tidings.kit.http.body_budget import BodyBudget
 from tidings.kit.http.connection import last_request, raw_error_response
 
 BYTES_PER_SECOND = 1024
@@ -25,69 +26,107 @@ _SLOW_HEAD = raw_error_response(TooSlow("The request did not arrive in time"))
 
 
 def limit_bodies(app: ASGIApp, seconds: float) -> ASGIApp:
-    """Middleware: if a body arrives too slowly, reading it raises `TooSlow`.
+    """Middleware: if a body arrives too slowly, or its sender leaves, reading it raises `TooSlow`.
 
-    Only the time spent waiting for the client counts, not the handler's work between two parts.
+    Only the time spent waiting for the client counts, not the handler's work between two parts. Until a guard
+    has set the request's `user`, the body also counts against a `BodyBudget`, and may raise `Unavailable`.
 
     If the connection ends with the response, the rest of the body is read as well, for up to the same time.
     Otherwise the connection would be reset, and a client that is still sending would lose the response.
     """
+    budget = BodyBudget()
 
     async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != ScopeType.HTTP:
             await app(scope, receive, send)
             return
-        body = _TimedBodyReader(receive, seconds)
+        body = _TimedBodyReader(scope, receive, seconds, budget)
+        must_drain = False
 
-        async def send_then_drain_body(message: Message) -> None:
-            if message["type"] != "http.response.body" or message.get("more_body") or body.is_complete:
-                await send(message)
-                return
-            await send({**message, "more_body": True})
-            await body.discard(seconds)
-            await send({"type": "http.response.body", "body": b"", "more_body": False})
+        async def send_without_closing(message: Message) -> None:
+            nonlocal must_drain
+            body.has_response = True
+            if message["type"] == "http.response.body" and not message.get("more_body"):
+                must_drain = not body.is_complete and _closes_after_response(scope)
+                message = {**message, "more_body": must_drain}
+            await send(message)
 
         try:
-            await app(scope, body.receive, send_then_drain_body if _closes_after_response(scope) else send)
+            await app(scope, body.receive, send_without_closing)
         finally:
+            budget.release(body)
+            scope["state"].clear()  # it contains the body, and the connection keeps its last scope
             if body.size >= LARGE_BYTES:
                 # The traceback of a failed request keeps its body in memory until the garbage collector runs.
                 get_running_loop().call_soon(gc.collect, 1)
+        if must_drain:
+            await body.discard(seconds)
+            await send({"type": "http.response.body", "body": b"", "more_body": False})
 
     return middleware
 
 
 class _TimedBodyReader:
-    """Reads a request's body, and raises `TooSlow` if the client uses up the time allowed for sending it."""
+    """Reads a request's body within the time that its client has, and within the budget."""
 
-    def __init__(self, receive: Receive, seconds: float) -> None:
+    def __init__(self, scope: HTTPScope, receive: Receive, seconds: float, budget: BodyBudget) -> None:
+        self._scope = scope
         self._receive = receive
         self._left = seconds
+        self._budget = budget
+        self._wait: Timeout | None = None
+        self._is_refused = False
+        self.has_response = False
         self.is_complete = False
         self.size = 0
 
     async def receive(self) -> ReceiveMessage:
         if self.is_complete:  # the next message is the end of the connection, which may come much later
             return await self._receive()
+        self._raise_if_refused()
+        message = await self._receive_in_time()
+        if message["type"] == "http.request":
+            if self._scope.get("user") is None:
+                self._budget.charge(self, len(message["body"]))
+            self._raise_if_refused()
+        elif not self.has_response:  # a streamed response waits for this message, to stop
+            raise TooSlow("The caller has closed the connection")
+        return message
+
+    def refuse(self) -> None:
+        """Let the current or the next `receive` raise `Unavailable`."""
+        self._is_refused = True
+        if self._wait and not self._wait.expired():
+            self._wait.reschedule(0)
+
+    async def discard(self, seconds: float) -> None:
+        """Read until the body is complete, the client disconnects or is too slow, or the time is over."""
+        with suppress(TimeoutError, TooSlow, Unavailable):
+            async with timeout(seconds):
+                while not self.is_complete and (await self._receive_in_time())["type"] == "http.request":
+                    pass
+
+    async def _receive_in_time(self) -> ReceiveMessage:
         now = get_running_loop().time
         started = now()
         try:
-            async with timeout(self._left):
+            async with timeout(self._left) as self._wait:
                 message = await self._receive()
         except TimeoutError:
+            self._raise_if_refused()
             raise TooSlow("The body did not arrive in time, so the connection is closed") from None
+        finally:
+            self._wait = None
         if message["type"] == "http.request":
             self.size += len(message["body"])
             self._left += len(message["body"]) / BYTES_PER_SECOND - (now() - started)
             self.is_complete = not message["more_body"]
         return message
 
-    async def discard(self, seconds: float) -> None:
-        """Read until the body is complete, the client disconnects or is too slow, or the time is over."""
-        with suppress(TimeoutError, TooSlow):
-            async with timeout(seconds):
-                while not self.is_complete and (await self.receive())["type"] == "http.request":
-                    pass
+    def _raise_if_refused(self) -> None:
+        if self._is_refused:
+            detail = "Too many requests without a credential are arriving. Send this request again"
+            raise Unavailable(detail, code="busy", retry_after=5) from None
 
 
 def _closes_after_response(scope: HTTPScope) -> bool:
