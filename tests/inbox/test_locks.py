@@ -52,3 +52,17 @@ async def test_locked_message(inboxes, database, user_id):
         await connection.execute("select from items where user_id = $1 for update", user_id)
         (later,) = await inboxes.deliver(user_id, "Later")
     assert inboxes.reports.steps(later) == [(Status.SENT, 1)]
+
+
+async def test_report_of_another_process_stays(inboxes, database, user_id):
+    """A process neither waits for a report that another one is publishing, nor deletes it."""
+    locked, free = await inboxes.deliver(user_id, "Locked", "Free")
+    async with inboxes.open(user_id) as person:
+        await person.post("/inbox/mark", json={"seen": True, "up_to": str(free)})
+
+    async with database.transaction(timeout=4 * PATIENCE) as connection:
+        await connection.execute("select from reports where notification_id = $1 for update", locked)
+        await inboxes.jobs.run("reports")
+
+    left = await database.fetch("select * from reports where notification_id = any($1)", [locked, free])
+    assert [row["notification_id"] for row in left] == [locked]
