@@ -143,7 +143,8 @@ SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus p
 	curl git systemd gcc libc6-dev
 LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
 	msmtp php-cli libphp-phpmailer node-nodemailer \
-	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel spamassassin npm
+	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel spamassassin npm \
+	firefox-esr webkit2gtk-driver xvfb
 SHELL_SCRIPTS := .ci/run $(filter-out %.env %.conf %.yaml,$(wildcard deploy/compose/*)) deploy/server/deploy \
 	$(wildcard deploy/systemd/*/*.sh scripts/*.sh tests/*/*/*.sh)
 # These scripts define names for other scripts, which the linter takes for unused.
