@@ -1,4 +1,4 @@
-"""Callbacks for destinations that are gone."""
+"""Callbacks for destinations that are gone, and for replies that are deleted."""
 
 from contextlib import suppress
 from dataclasses import dataclass
@@ -12,6 +12,7 @@ from support.servers import provision
 from support.world import World, open_world
 from tidings.contracts.scopes import Role
 from tidings.kit.errors import Unavailable
+from tidings.kit.ids import now
 
 pytestmark = pytest.mark.expensive
 
@@ -138,3 +139,23 @@ async def test_erasure_redacts_the_callback(own):
     await own.gateway.run("receive_erasures", "apply_erasures")
     names = {one["user_id"]: one["destination"]["name"] for one in await own.events(endpoint)}
     assert names == {"erased": None, kept: "#ada"}
+
+
+async def test_deleted_reply_redacts_only_its_own_callback(own):
+    """The callback about another reply keeps its text."""
+    endpoint = await own.endpoint(events=["reply.received"])
+    users = own.world.users.http
+    for text in ("Deleted", "Kept"):
+        reply = {
+            "event_id": text,
+            "at": now().isoformat(),
+            "provider": "main",
+            "phone": "12345",
+            "text": text,
+        }
+        (await users.post("/reply-changes/received", json=reply)).raise_for_status()
+    ids = {one["text"]: one["id"] for one in await own.events(endpoint)}
+
+    (await users.delete(f"/replies/{ids['Deleted']}")).raise_for_status()
+    texts = {one["id"]: one["text"] for one in await own.events(endpoint)}
+    assert texts == {ids["Deleted"]: "", ids["Kept"]: "Kept"}

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import defaultdict
+from datetime import timedelta
 from typing import Any
 
 import asyncpg
@@ -19,7 +20,7 @@ from support.servers import open_schema
 from support.world import World, fresh_address
 from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.ids import new_id
+from tidings.kit.ids import new_id, now
 
 
 async def count_of(admin: asyncpg.Connection, dedupe_key: str) -> int:
@@ -331,3 +332,22 @@ async def test_deduplicated_request_is_refunded(
             return any(one["name"] == "day" and one["remaining"] == 1 for one in limits)
 
         await eventually(one_is_left)
+
+
+async def test_renewed_request_leaves_other_idempotency_keys_alone(
+    gateway: httpx.AsyncClient, new_body: NewBody, admin: asyncpg.Connection, person: str
+) -> None:
+    """Other requests stay repeats, also those of another API key with the same `request_id`."""
+    tomorrow = (now() + timedelta(days=1)).isoformat()
+    reminder = {"user_id": person, "replace_key": str(new_id()), "send_at": tomorrow}
+    first, second = [new_body(**reminder, variables={"name": name}) for name in ("Ada", "Grace")]
+    foreign = {"Authorization": f"Bearer {await add_key(admin, '*')}"}
+    others = [{"json": new_body()}, {"json": new_body(request_id=first["request_id"]), "headers": foreign}]
+
+    async def send(**request: Any) -> dict[str, Any]:
+        return (await gateway.post("/v1/notifications", **request)).raise_for_status().json()
+
+    before = [await send(**one) for one in others]
+    ids = {(await send(json=body))["id"] for body in (first, second, first)}
+    assert len(ids) == 3
+    assert [await send(**one) for one in others] == before

@@ -122,6 +122,8 @@ async def test_erasure_cancels_notifications_at_the_broker(opened, stored, world
     *waiting, begun = [
         await stored.notification(days_ago(1), user_id=user_id, status=one) for one in (*states, "retrying")
     ]
+    sent = await stored.notification(days_ago(1), user_id=user_id)
+    of_another = await stored.notification(days_ago(1), status="queued")
     async with (
         open_redis(world.cache_url) as redis,
         open_ledger(redis) as ledger,
@@ -139,7 +141,9 @@ async def test_erasure_cancels_notifications_at_the_broker(opened, stored, world
             )
             assert await ledger.history(one) == Cancelled()
         assert (await read(gateway, begun))["status"] == "retrying"
-    assert await stored.secrets() == {"notifications": 1, "events": 1, "attachments": 1}
+        assert (await read(gateway, of_another))["status"] == "queued"
+        assert [await ledger.history(one) for one in (sent, of_another)] == [{}, {}]
+    assert await stored.secrets() == {"notifications": 2, "events": 2, "attachments": 2}
 
 
 async def test_erasure_of_unfinished_notifications(opened: OpenGateway, stored: Stored, world: World) -> None:

@@ -54,8 +54,12 @@ async def week(stored: Stored) -> str:
 
 async def test_kept_notifications_stay_whole(opened: OpenGateway, stored: Stored, week: str) -> None:
     """The week's disk space is freed. Waiting and recently changed ones keep their rows, events and files."""
-    kept = [await stored.notification(OLD, status=one) for one in ("scheduled", "queued", "parked")]
+    waiting = ("accepted", "scheduled", "queued", "retrying", "parked")
+    kept = [await stored.notification(OLD, status=one) for one in waiting]
     kept.append(await stored.notification(OLD, changed=days_ago(89)))
+    await stored.notification(OLD, changed=days_ago(91))
+    kept.append(unmarked := await stored.notification(OLD))
+    await stored.connection.execute("update notifications set dispatch_at = now() where id = $1", unmarked)
     rows = "select n::text, e::text from notifications n join events e on e.notification_id = n.id"
     rows += " where n.id = any($1) order by n.id"
     full = await size_of(stored, week)
