@@ -9,6 +9,7 @@ import httpx
 from gateway.access.credentials.conftest import NewKey, NewToken, bearer, status_and_code
 from gateway.conftest import API_KEY, TEST_API_KEY, OpenGateway
 from gateway.keys import add_key
+from gateway.sending.spared import unchanged
 from support.polling import eventually
 from tidings.kit.ids import now
 
@@ -148,12 +149,17 @@ async def test_last_use_of_a_key_is_stored(
     assert last[0] >= before.strftime("%Y-%m-%dT%H:%M:%S")
 
 
-async def test_revoking_last_key_needs_force(fresh: httpx.AsyncClient) -> None:
+async def test_revoking_last_key_needs_force(fresh: httpx.AsyncClient, fresh_url: str) -> None:
     """Revoking the last key that can create keys would lock everyone out: 409 without `force`."""
     keys = (await fresh.get(KEYS)).json()["api_keys"]
     last = next(key["id"] for key in keys if key["mode"] == "live")
     assert status_and_code(await fresh.delete(f"{KEYS}/{last}")) == (409, "last_api_key")
     await fresh.post(KEYS, json={"name": "reader", "role": "operator"})
+    store = await asyncpg.connect(fresh_url, server_settings={"search_path": "gateway"})
+    for column in ("revoked_at", "expires_at"):
+        await fresh.post(KEYS, json={"name": column, "role": "admin"})
+        await store.execute(f"update api_keys set {column} = now() where name = $1", column)  # noqa: S608 - ours
+    await store.close()
     assert status_and_code(await fresh.delete(f"{KEYS}/{last}")) == (409, "last_api_key")
     another = (await fresh.post(KEYS, json={"name": "manager", "role": "admin"})).json()
     assert (await fresh.delete(f"{KEYS}/{last}")).status_code == 204
@@ -229,3 +235,37 @@ async def test_token_for_another_service(
         return (await gateway.get("/v1/notifications", headers=headers)).status_code
 
     assert (await status("gateway"), await status("users")) == (200, 401)
+
+
+async def test_life_of_a_key_spares_the_others(gateway, new_key: NewKey, admin: asyncpg.Connection) -> None:
+    """Using, changing, rotating and revoking a key touch no other key, nor the overlap of its old secret."""
+    other, ours = await new_key(), await new_key()
+    await gateway.post(f"{KEYS}/{other['id']}/rotate", json={"overlap_seconds": 3_600})
+    path = f"{KEYS}/{ours['id']}"
+    async with unchanged(admin, [other["id"]], "api_keys.id", "replaced_secrets.key_id"):
+        assert await opens(gateway, ours["key"])
+        await gateway.run("key_uses")
+        (await gateway.patch(path, json={"name": "billing"})).raise_for_status()
+        (await gateway.post(f"{path}/rotate", json={"overlap_seconds": 0})).raise_for_status()
+        (await gateway.delete(path)).raise_for_status()
+    async with unchanged(admin, [ours["id"]], "api_keys.id"):
+        (await gateway.delete(path)).raise_for_status()
+
+
+async def test_later_use_of_a_key_stays(gateway, new_key: NewKey, admin: asyncpg.Connection) -> None:
+    """A gateway that stores its uses late does not replace the newer time of another gateway."""
+    made = await new_key()
+    assert await opens(gateway, made["key"])
+    await admin.execute(
+        "update api_keys set last_used_at = now() + interval '1 hour' where id = $1", made["id"]
+    )
+    async with unchanged(admin, [made["id"]], "api_keys.id"):
+        await gateway.run("key_uses")
+
+
+async def test_new_first_key_after_a_rotation(gateway, open_gateway: OpenGateway, new_key: NewKey) -> None:
+    """The replaced secret of another key does not keep a new key in the environment from being stored."""
+    await gateway.post(f"{KEYS}/{(await new_key())['id']}/rotate")
+    key = "tdg_live_" + "n" * 32
+    async with open_gateway(bootstrap_api_key=key) as restarted:
+        assert await opens(restarted, key)

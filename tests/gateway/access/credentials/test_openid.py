@@ -12,6 +12,7 @@ import pytest
 
 from gateway.access.credentials.conftest import bearer, status_and_code
 from gateway.conftest import OpenGateway
+from gateway.sending.spared import unchanged
 from support.openid_provider import CLIENT, SECRET, OpenIdProviderProcess, openid_provider
 from support.ports import free_port
 
@@ -79,7 +80,11 @@ async def test_keys_of_people_without_a_role(
     await sign_in(gateway, await provider.id_token("lee"))
     assert (await gateway.get(path, headers=key)).json()["creator_active"] is True
     await provider.add("lee", email="lee@example.com", groups=[])
-    assert status_and_code(await sign_in(gateway, await provider.id_token("lee"))) == (403, "no_role")
+    others = {"colleague": (provider.url, "kim"), "namesake": ("https://other.example.com", "lee")}
+    add = "insert into people values ($2, $3, $1, $1, 'admin', now())"
+    await admin.executemany(add, [(name, *identity) for name, identity in others.items()])
+    async with unchanged(admin, others, "people.owner"):
+        assert status_and_code(await sign_in(gateway, await provider.id_token("lee"))) == (403, "no_role")
     assert (await gateway.get(path, headers=key)).json()["creator_active"] is False
 
 

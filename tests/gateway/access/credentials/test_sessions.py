@@ -163,3 +163,11 @@ async def test_busy_session_ends_at_every_gateway(
         assert (await other.get(CURRENT, headers=ada)).status_code == 200
         assert (await gateway.delete(CURRENT, headers=ada)).status_code == 204
         await eventually(is_refused)
+
+
+async def test_other_sessions_stay(gateway: httpx.AsyncClient, admin: asyncpg.Connection) -> None:
+    """Signing in only deletes expired sessions, and signing out only its own."""
+    expired, kept = ids = [(await gateway.post(SESSIONS)).json()["id"] for _ in range(2)]
+    await admin.execute("update sessions set ends_at = now() where id = $1", expired)
+    assert (await gateway.delete(CURRENT, headers=await signed_in(gateway, API_KEY))).status_code == 204
+    assert await admin.fetchval("select array_agg(id::text) from sessions where id = any($1)", ids) == [kept]

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from datetime import timedelta
 
 import asyncpg
@@ -11,7 +12,9 @@ import pytest
 
 from gateway.access.credentials.conftest import bearer
 from gateway.conftest import API_KEY, OpenGateway
-from support.servers import SERVICE_SECRET
+from gateway.sending.spared import unchanged
+from support.servers import SERVICE_SECRET, open_schema
+from tidings.gateway.access.credentials.signing_keys import TRUSTED_AFTER, SigningStore
 from tidings.kit.ids import now
 
 JWKS = "/.well-known/jwks.json"
@@ -134,3 +137,14 @@ async def test_signing_keys_are_stored_encrypted(
         assert await works(changed, old)
     private = await fresh_admin.fetchval("select sealed_private_key from signing_keys limit 1")
     assert len(private) == 12 + 32 + 16
+
+
+async def test_rotation_yields_to_a_faster_one(fresh: httpx.AsyncClient, fresh_url: str) -> None:
+    """A gateway that has read an outdated key retires neither the new key, nor the old one again."""
+    await token_of(fresh)
+    async with open_schema(fresh_url, "gateway", pool_size=1) as database:
+        store = SigningStore(database)
+        old = await store.find_active()
+        new_id = (await fresh.post("/v1/tokens/rotate-keys")).json()["kid"]
+        async with unchanged(database, [old.id, new_id], "signing_keys.id"):
+            assert not await store.replace(old, replace(old, id="late"), actor="gateway", keep=TRUSTED_AFTER)

@@ -149,12 +149,13 @@ async def test_renewal_is_retried_after_error(
         assert (await running).status_code == 201
 
 
+@pytest.mark.parametrize("status", [201, 503])
 async def test_lost_key_belongs_to_new_request(
-    write: Write, open_gateway: OpenGateway, new_key: str, admin: asyncpg.Connection
+    write: Write, open_gateway: OpenGateway, new_key: str, admin: asyncpg.Connection, status: int
 ) -> None:
-    """A request that lost its key gets its response, but does not renew the key or store the response."""
+    """A request that lost its key gets its response, but neither stores that nor releases the key."""
     async with (
-        answering(http(201, '{"id": "late"}', Content_Type="application/json")) as slow,
+        answering(http(status, '{"id": "late"}', Content_Type="application/json")) as slow,
         open_gateway(users_url=slow.url, idempotency_lease_seconds=3600) as first,
     ):
         slow.speak.clear()
@@ -165,7 +166,7 @@ async def test_lost_key_belongs_to_new_request(
         slow.speak.set()
         late = await running
         again = await write(new_key, "/v1/users", json=PERSON)
-    assert (second.status_code, late.status_code) == (201, 201)
+    assert (second.status_code, late.status_code) == (201, status)
     assert (again.content, is_replay(again)) == (second.content, True)
 
 
@@ -229,3 +230,21 @@ async def test_failure_releases_the_key(
         failed = await write(new_key, "/v1/users", json=PERSON, through=through)
     retried = await write(new_key, "/v1/users", json=PERSON)
     assert (failed.status_code, retried.status_code, is_replay(retried)) == (status, 201, False)
+
+
+@pytest.mark.parametrize("change", ["claim = gen_random_uuid()", "sealed = ''"])
+async def test_renewal_spares_keys_that_are_lost_or_finished(
+    write: Write, open_gateway: OpenGateway, new_key: str, admin: asyncpg.Connection, change: str
+) -> None:
+    """A gateway extends neither the lease of another request, nor that of a stored response."""
+    async with answering(http(503, "{}")) as slow, open_gateway(users_url=slow.url) as first:
+        slow.speak.clear()
+        running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
+        await eventually(lambda: was_asked(slow))
+        await admin.execute(f"update kept_answers set {change} where key = $1", new_key)  # noqa: S608 - ours
+        await end_lease(admin, new_key)
+        await first.run("claims")
+        is_renewed = await leased(admin, new_key)
+        slow.speak.set()
+        await running
+    assert not is_renewed

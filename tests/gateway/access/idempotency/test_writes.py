@@ -10,6 +10,7 @@ import pytest
 from gateway.access.credentials.conftest import bearer, status_and_code
 from gateway.access.idempotency.conftest import KEYS, SHOP, Write, is_replay
 from gateway.conftest import TEST_API_KEY, NewBody, OpenGateway
+from gateway.sending.spared import unchanged
 from support.polling import eventually
 from support.servers import SERVICE_SECRET
 
@@ -183,8 +184,9 @@ async def test_idempotency_key_expires(
 async def test_expired_responses_are_deleted(
     write: Write, open_gateway: OpenGateway, new_key: str, admin: asyncpg.Connection
 ) -> None:
-    """A gateway deletes them from its start on."""
+    """A gateway deletes them from its start on, and keeps the others."""
     await write(new_key)
+    await write(f"{new_key}-kept")
     await admin.execute("update kept_answers set expires_at = now() where key = $1", new_key)
 
     async def is_gone() -> bool:
@@ -192,6 +194,7 @@ async def test_expired_responses_are_deleted(
 
     async with open_gateway(background=True):
         await eventually(is_gone)
+    assert is_replay(await write(f"{new_key}-kept"))
 
 
 async def test_stored_responses_are_encrypted(write: Write, new_key: str, admin: asyncpg.Connection) -> None:
@@ -257,3 +260,22 @@ async def test_notifications_have_separate_keys(
     other = await write(new_key)
     assert (sent.status_code, other.status_code) == (202, 201)
     assert await admin.fetchval("select count(*) from kept_answers where key = $1", new_key) == 1
+
+
+async def test_write_spares_other_keys(write: Write, new_key: str, admin: asyncpg.Connection) -> None:
+    """Storing a response or releasing a key touches neither the caller's other keys nor another caller's."""
+    trying = {"Authorization": f"Bearer {TEST_API_KEY}"}
+    await write(new_key, "/v1/users", json={}, **trying)
+    await write(f"{new_key}-other", "/v1/users", json={})
+    claims = await admin.fetch("select claim from kept_answers where starts_with(key, $1)", new_key)
+    async with unchanged(admin, [row["claim"] for row in claims], "kept_answers.claim"):
+        assert (await write(new_key, json={})).status_code == 422
+        first = await write(new_key)
+        assert (await write(new_key)).content == first.content
+
+
+async def test_response_outlasts_its_lease(write: Write, new_key: str, admin: asyncpg.Connection) -> None:
+    """A write that has a response does not run again when its lease has ended."""
+    await write(new_key)
+    await admin.execute("update kept_answers set leased_until = now() where key = $1", new_key)
+    assert is_replay(await write(new_key))

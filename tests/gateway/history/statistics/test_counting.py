@@ -9,11 +9,14 @@ import msgspec
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from gateway.conftest import step
 from gateway.history.statistics.conftest import Stores
+from gateway.sending.spared import unchanged
 from support.servers import create_database, provision
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.statistics import Split
+from tidings.gateway.history.results.reactions import Unsubscriptions
 from tidings.gateway.history.statistics.store import StatisticsQuery
 from tidings.gateway.notifications.states import mark_queued
 from tidings.gateway.notifications.storage.resolved import NewRow
@@ -161,3 +164,65 @@ async def test_notifications_from_before_an_upgrade(postgres_admin_url):
     changes = await connection.fetch("select status, change from outcome_changes")
     await connection.close()
     assert [tuple(one) for one in changes] == [("delivered", 1)]
+
+
+async def add_three(stores: Stores) -> list[DeliveryMessage]:
+    """Store three notifications. The second one lies within the range of the others' ids."""
+    messages = [message(number) for number in range(3)]
+    rows = [NewRow(message=one, body=msgspec.json.encode(one), owner="", headers={}) for one in messages]
+    async with stores.database.transaction() as connection:
+        await add_notifications(connection, rows)
+    return messages
+
+
+async def test_reactions_spare_other_notifications(stores):
+    """A reaction is stored on its own notification, and only the first time."""
+    first, other, last = (one.notification_id for one in await add_three(stores))
+    async with unchanged(stores.database, [other], "notifications.id"):
+        await stores.tracking.track([step(one, Status.DELIVERED, 0, Reason.CLICKED) for one in (first, last)])
+        await Unsubscriptions(stores.database).add(first)
+    async with unchanged(stores.database, [first], "notifications.id"):
+        await Unsubscriptions(stores.database).add(first)
+
+
+async def test_reason_of_a_cancel_that_a_worker_reported_first(stores):
+    """It is added to that step, and neither replaces a reason nor reaches another step or notification."""
+    first, other, last = ids = [one.notification_id for one in await add_three(stores)]
+    steps = [
+        step(first, Status.PARKED, 0),
+        step(first, Status.CANCELLED, 0),
+        step(first, Status.CANCELLED, 1),
+    ]
+    steps += [step(other, Status.CANCELLED, 0)]
+    steps += [msgspec.structs.replace(step(last, Status.CANCELLED, 0), detail="Earlier")]
+    for one in steps:
+        await stores.tracking.track([one])
+    await stores.cancelling.cancel([first, last], [first, last], CancelTerms("Closed", only_tests=False))
+    details = "select array_agg(detail order by number) from events where notification_id = any($1)"
+    assert await stores.database.fetchval(details, ids) == [None, "Closed", None, None, "Earlier"]
+
+
+async def test_dead_letter_repeats_only_the_erasure_of_its_user(stores):
+    """The erasures of other users stay finished."""
+    ours, other = new_id(), new_id()
+    await stores.database.execute("insert into erasures select unnest($1::uuid[]), now()", [ours, other])
+    await stores.letters.record([letter(msgspec.structs.replace(message(1), user_id=str(ours)))])
+    due = "select array_agg(user_id) from erasures where look_again_at is not null"
+    assert await stores.database.fetchval(due) == [ours]
+
+
+async def test_only_old_counts_are_removed(stores):
+    """Statistics are deleted by the hour, and results by whole days."""
+    midnight = (now() - timedelta(days=400)).replace(hour=0, minute=0, second=0, microsecond=0)
+    hours = [midnight + number * HOUR for number in (-1, 0, 1)]
+    for one, hour in zip(await add_three(stores), hours, strict=True):
+        sent = "update notifications set accepted_at = $2, status = 'sent' where id = $1"
+        await stores.database.execute(sent, one.notification_id, hour)
+    await stores.database.execute("delete from notifications where accepted_at <= $1", hours[-1])
+    for store in (stores.outcomes, stores.results):
+        await store.add_up()
+        await store.remove(hours[-1], limit=100)
+    for table, kept in (("outcomes", hours[2:]), ("outcome_totals", hours[2:]), ("results", hours[1:])):
+        left = f"select array_agg(distinct hour) from {table} where hour <= $1"  # noqa: S608 - our own names
+        assert await stores.database.fetchval(left, hours[-1]) == kept, table
+    await stores.outcomes.remove(hours[-1] + HOUR, limit=100)
