@@ -9,6 +9,7 @@ import pytest
 from gateway.conftest import NewBody
 from gateway.keys import add_key
 from gateway.sending.cancel.conftest import Caller, in_a_while
+from gateway.sending.spared import unchanged
 from support.ledger_claims import claim_send
 from support.world import World, fresh_address
 from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT
@@ -239,3 +240,17 @@ async def test_cancelling_by_filter_needs_permission(caller: Caller, admin: asyn
         (403, "missing_scope"),
         (422, "filter_required"),
     ]
+
+
+@pytest.mark.parametrize("selection", ["request_ids", "group_id", "schedule_id"])
+async def test_selection_spares_other_notifications(caller: Caller, admin, trying, selection: str) -> None:
+    """A cancel takes no other waiting notification, and that of a test key takes no live one."""
+    name = str(uuid4())
+    ours, other = [await caller.send(request_id=one, send_at=in_a_while()) for one in (name, f"{name}-2")]
+    await admin.execute("update notifications set schedule_id = id where id = any($1)", [ours, other])
+    body = {selection: [name] if selection == "request_ids" else str(ours)}
+    tried = (await trying.post("/v1/notifications/cancel", json=body | {"dry_run": True})).json()
+    assert (tried["left"], (await caller.cancel_many(**body, dry_run=True))["left"]) == (0, 1)
+    async with unchanged(admin, [other], "notifications.id"):
+        assert [item["id"] for item in (await caller.cancel_many(**body))["items"]] == [str(ours)]
+    assert (await caller.read(ours))["status"] == "cancelled"

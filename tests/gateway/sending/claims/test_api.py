@@ -4,6 +4,8 @@ from uuid import uuid4
 
 import pytest
 
+from gateway.sending.spared import unchanged
+
 
 @pytest.fixture
 async def exchange(gateway, new_body, service_token):
@@ -21,6 +23,23 @@ async def exchange(gateway, new_body, service_token):
         return next(iter(response.raise_for_status().json()["claims"]), None)
 
     return exchange
+
+
+@pytest.fixture
+def claimed(admin):
+    """Stores the claim of a worker that is sending a notification; returns the notification's id."""
+
+    async def store(notification_id):
+        await admin.execute(
+            """
+            insert into send_claims (notification_id, target, owner, call, provider, changed_at, expires_at)
+            values ($1, 'email', 'one', 1, 'smtp', now(), now() + interval '1 day')
+            """,
+            notification_id,
+        )
+        return notification_id
+
+    return store
 
 
 async def test_api_key_cannot_claim(gateway):
@@ -55,9 +74,20 @@ async def test_claim_of_a_silent_worker_stays_in_doubt_until_it_reports(exchange
     assert await exchange("other", 3) == "sent {}"
 
 
-async def test_old_claims_are_deleted(exchange, admin, gateway):
-    """The table does not grow with each outage."""
+async def test_old_claims_are_deleted(*, exchange, admin, gateway, workers, claimed):
+    """The table does not grow with each outage. Claims that have not expired stay."""
     await exchange("one", 1)
     await admin.execute("update send_claims set expires_at = now()")
+    kept = await claimed(await workers.accept())
     await gateway.drain()
-    assert await admin.fetchval("select count(*) from send_claims") == 0
+    assert await admin.fetchval("select array_agg(notification_id) from send_claims") == [kept]
+
+
+async def test_erasure_spares_the_claims_of_other_users(*, gateway, workers, world, admin, person, claimed):
+    """Only the claims of the erased user's notifications are deleted."""
+    erased = await claimed(await workers.accept(user_id=person))
+    await admin.execute("update notifications set status = 'sent' where id = $1", erased)
+    async with unchanged(admin, [await claimed(await workers.accept())], "send_claims.notification_id"):
+        (await world.users.http.delete(f"/users/{person}")).raise_for_status()
+        await gateway.run("receive_erasures", "apply_erasures")
+    assert await admin.fetchval("select count(*) from send_claims where notification_id = $1", erased) == 0

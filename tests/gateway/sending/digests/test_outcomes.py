@@ -206,6 +206,7 @@ async def test_fallbacks_after_an_unknown_outcome(comments, world, open_quiet, a
         open_ledger(redis) as ledger,
         open_quiet(cache_url=world.cache_url) as gateway,
     ):
+        *_, unrelated = await close_pushes(comments, "3", "4", unless="sent")
         digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
         await release_send(ledger, UUID(digest), "device", UnconfirmedSend("fcm", 1))
         if action == "cancel":
@@ -215,7 +216,7 @@ async def test_fallbacks_after_an_unknown_outcome(comments, world, open_quiet, a
             await remove(comments, "1", gateway)
     await comments.report(digest, Status.FAILED, Reason.OUTCOME_UNKNOWN)
     await comments.site.gateway.drain()
-    assert await comments.states(*fallbacks) == [("cancelled", None), other]
+    assert await comments.states(*fallbacks, *unrelated) == [("cancelled", None), other, WAITING, WAITING]
 
 
 async def test_removal_after_a_cancellation_sends_no_fallback(comments):

@@ -1,6 +1,8 @@
 """Owners add, read, pause, resume and end schedules."""
 
+import asyncio
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from itertools import pairwise
 from typing import Any
 
@@ -10,9 +12,13 @@ import pytest
 
 from gateway.conftest import OpenGateway
 from gateway.keys import add_key
-from gateway.sending.schedules.conftest import Add, NewSchedule, wall
+from gateway.sending.schedules.conftest import Add, NewSchedule, made_by, turn_back, wall
+from gateway.sending.schedules.test_worker import copies
+from gateway.sending.spared import after_updates, unchanged
+from support.locks import until_waiting
 from support.ports import free_port
 from support.world import World, fresh_address
+from tidings.gateway.sending.schedules.store import MAX_SCHEDULES
 
 SCOPES = ("notifications:read", "notifications:write")
 
@@ -253,3 +259,79 @@ async def test_warning_about_a_duplicate_schedule(add: Add, gateway: httpx.Async
     for one in (first, second):
         await gateway.delete(f"/v1/schedules/{one['id']}")
     assert (await add(**body))["warnings"] == []
+
+
+async def test_life_of_a_schedule_spares_the_others(gateway, add, admin, world):
+    """No step up to the erasure of its user touches an active, a paused or an ended schedule."""
+    user_id = await world.add_user(email=fresh_address())
+    _, paused, ended = others = [
+        (await add(name="Kept", start_at_local=wall(days=2)))["id"] for _ in range(3)
+    ]
+    await gateway.post(f"/v1/schedules/{paused}/pause")
+    await gateway.delete(f"/v1/schedules/{ended}")
+    async with unchanged(admin, others, "schedules.id"):
+        ours, last = [(await add(name="Ada", notification={"user_id": user_id}))["id"] for _ in range(2)]
+        await turn_back(admin, ours, hours=1)
+        await gateway.run("schedules")
+        for method, end in (("POST", "/pause"), ("POST", "/resume"), ("DELETE", "")):
+            (await gateway.request(method, f"/v1/schedules/{ours}{end}")).raise_for_status()
+        (await world.users.http.delete(f"/users/{user_id}")).raise_for_status()
+        await gateway.run("receive_erasures", "apply_erasures")
+    assert await actions(admin, last) == ["schedule.created", "schedule.ended"]
+
+    # An erasure is repeated for days, which must not postpone the deletion of its schedules.
+    async with unchanged(admin, [ours, last], "schedules.id"):
+        await admin.execute("update erasures set look_again_at = now() where user_id = $1", user_id)
+        await gateway.run("apply_erasures")
+
+
+async def test_move_only_concerns_schedules_that_follow_the_user(gateway, add, admin, world):
+    """Paused schedules, those with a time zone and those of other users do not become due."""
+    user_id = await world.add_user(email=fresh_address())
+    later = {"start_at_local": wall(days=2)}
+    following, paused, fixed = [
+        (await add(**later, notification={"user_id": user_id}, time_zone=zone))["id"]
+        for zone in (None, None, "UTC")
+    ]
+    await gateway.post(f"/v1/schedules/{paused}/pause")
+    async with unchanged(admin, [paused, fixed, (await add(**later))["id"]], "schedules.id"):
+        await world.users.http.patch(f"/users/{user_id}", json={"time_zone": "Asia/Tokyo"})
+        await gateway.run("moves")
+    assert await admin.fetchval("select due_at < next_at from schedules where id = $1", following)
+
+
+async def test_pause_after_the_lease(gateway, add, admin):
+    """A schedule that is paused while a gateway prepares its occurrence sends nothing."""
+    schedule_id = (await add())["id"]
+    await turn_back(admin, schedule_id, hours=1)
+    async with after_updates(admin, "schedules", "update schedules set status = 'paused' where id = new.id"):
+        await gateway.run("schedules")
+    await gateway.delete(f"/v1/schedules/{schedule_id}")
+    assert await made_by(gateway, schedule_id) == []
+
+
+async def test_end_while_a_schedule_is_resumed(gateway, add, admin):
+    """A schedule that ends after the request has read it stays ended."""
+    schedule_id = (await add())["id"]
+    path = f"/v1/schedules/{schedule_id}"
+    await gateway.post(f"{path}/pause")
+    async with admin.transaction():
+        await admin.execute("update schedules set status = 'ended' where id = $1", schedule_id)
+        resuming = asyncio.create_task(gateway.post(f"{path}/resume"))
+        await until_waiting(admin, "set status = 'active'")
+    await resuming
+    assert (await gateway.get(path)).json()["status"] == "ended"
+
+
+@pytest.mark.expensive
+async def test_limit_of_schedules(gateway, new_schedule, add, admin):
+    """Only the key's own schedules count, and only until they have ended."""
+    key = {"Authorization": f"Bearer {await add_key(admin, *SCOPES)}"}
+    post = partial(gateway.post, "/v1/schedules", json=new_schedule(start_at_local=wall(days=2)), headers=key)
+    first = (await post()).json()["id"]
+    ids = await copies(admin, first, MAX_SCHEDULES - 1)
+    assert (await post()).json().get("code") == "too_many_schedules"
+    await add()
+    await gateway.delete(f"/v1/schedules/{first}")
+    assert (await post()).status_code == 201
+    await admin.execute("delete from schedules where id = any($1)", ids)
