@@ -154,7 +154,7 @@ def test_file_of_one_service_wins(tmp_path: Path) -> None:
         (b"", "is empty"),
         (b"\n", "is empty"),
         (b"\xff\xfe", "is not text in UTF-8"),
-        (b"x" * 100_000, "has more than 64 KiB"),
+        pytest.param(b"x" * 65_537, "has more than 64 KiB", id="too long"),
         (b"short", "Expected `str` of length >= 32"),
     ],
 )

@@ -166,6 +166,14 @@ async def test_health(checks, status, verdict):
         assert (response.json()["service"], response.json()["checks"]) == ("public", {})
 
 
+class LateEvent(asyncio.Event):
+    """An event that only happens once a task waits for it."""
+
+    async def wait(self):
+        self.set()
+        return await super().wait()
+
+
 class Process:
     """The public port after three services. The template service rejects each request, or `is_down`."""
 
@@ -180,7 +188,7 @@ class Process:
             service.context = copy_context()
             service.context.run(context_owner.set, name)
             service.context.run(shared_server.set, service)
-            service.listening.set()
+            service.listening = LateEvent()
 
     async def reject_templates(self, _request):
         status = 503 if self._is_down() else 422
@@ -228,12 +236,13 @@ async def test_addresses_of_the_public_port(host):
 
 
 async def test_public_port_with_its_services():
-    """Requests have the gateway's context, and the gateway and the console stay open until the port ends."""
+    """It opens after them, and closes before the gateway and the console. It has the gateway's context."""
     process = Process()
     async with (
         process.running(TIDINGS_PUBLIC_URL=URL, TIDINGS_CONSOLE_URL=f"https://{OTHER_HOST}"),
         http_client(f"http://127.0.0.1:{process.port}") as http,
     ):
+        assert all(service.listening.is_set() for service in process.services.values())
         assert (await http.get("/v1/users")).json()["context_of"] == "gateway"
         assert service_of(await http.get("/people", headers={"Host": OTHER_HOST})) == "console"
         assert service_of(await http.get("/people", headers={"Host": HOST})) is None

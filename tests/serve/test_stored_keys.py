@@ -146,15 +146,14 @@ async def test_rotation_of_the_secret(url):
         await stored_keys(url).read()
 
 
-async def test_two_starts_at_the_same_moment(url, connection):
-    """Both get the same key, and it is the stored one."""
+async def test_starts_at_the_same_moment(url, connection):
+    """They wait for the process that is storing its keys, instead of replacing them."""
     await connection.execute("delete from gateway.stored_keys")
     async with connection.transaction():
-        await connection.execute("lock table gateway.stored_keys in share mode")
-        starts = asyncio.gather(*(stored_keys(url, **{DKIM: "own key"}).prepare() for _ in range(2)))
+        await insert_rows(connection)
+        starts = asyncio.gather(*(stored_keys(url).prepare() for _ in range(2)))
         await until_waiting(connection, "gateway.stored_keys", sessions=2)
-    first, second = await starts
-    assert first == second == await stored_keys(url).read()
+    assert await starts == [KEYS, KEYS]
 
 
 async def test_no_keys_without_an_api_key(url, connection):
