@@ -33,7 +33,9 @@ SIXTH_FORMAT = "e903566f"
 """Release 1.1.0."""
 SEVENTH_FORMAT = "8dd2b9c2b"
 """Release 1.2.0, with a later correction of its manual."""
-PREVIOUS = SEVENTH_FORMAT
+RELEASE_1_3 = "ef7f289df"
+"""Release 1.3.0, with a later correction of its manual. It also has the seventh format."""
+PREVIOUS = RELEASE_1_3
 """The only release that can run beside the current one. Older ones are stopped before that starts."""
 NEED_OLD_CSS_INLINE = {RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT}
 """scripts/setup.sh installs a version for them."""
@@ -41,6 +43,11 @@ DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-a
 """Tests store it, and send nothing there."""
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"
 PACKAGE = Path(tidings.__file__).parent
+
+
+def as_parameters(*releases, long):
+    """The releases as parameters of a test. Those in `long` get that mark."""
+    return [pytest.param(one, marks=pytest.mark.long) if one in long else one for one in releases]
 
 
 @pytest.fixture(scope="module")

@@ -24,6 +24,7 @@ class Installation:
 
     def __init__(self, settings, balancers):
         self.gateway = balancers["gateway"].url
+        self.users = balancers["users"].url
         self._settings = settings
         self._balancers = balancers
         self._running = {service: [] for service in settings}

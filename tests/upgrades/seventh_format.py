@@ -2,13 +2,17 @@
 
 from functools import partial
 
+from support.connections import http_client
 from support.polling import eventually
-from upgrades.third_format import call, has
+from support.servers import SERVICE_SECRET
+from tidings.kit.security.auth import ServiceTokens
+from upgrades.third_format import NEWS, call, has
 
 SPACE = {"provider": "google_chat", "address": "https://chat.example.com/space"}
 """Tests store it, and send nothing there."""
 COLOR = "#0a7f5a"
 GREETING = {"subject": "{{ person|first_name }} in {{ sender.color }}", "markdown": "Hello"}
+COMPLAINANT = "rex@example.com"
 
 
 async def stock_newsletter(http):
@@ -36,3 +40,24 @@ async def use_newsletter(http):
         await eventually(partial(has, http, f"notifications/{ids[name]}", "status", status))
     assert f"Ned in {COLOR}" in str(await call(http, "GET", f"notifications/{ids['ned']}/content"))
     return [ids["ned"]]
+
+
+async def stock_complaint(http, users_url):
+    """Rex reports a receipt as spam, and gets the daily security email that 1.3 allows. Returns its id."""
+    report = {"entry": {"email": COMPLAINANT, "reason": "complaint"}, "cause": {"category": "transactional"}}
+    token = ServiceTokens("email", SERVICE_SECRET).sign("users", ["users:write"])
+    async with http_client(users_url, headers={"Authorization": f"Bearer {token}"}) as users:
+        (await users.post("/suppression-causes/reports", json=report)).raise_for_status()
+    return await send_security_email(http, "first", "sent")
+
+
+async def use_complaint(http):
+    """The email that Rex got before the upgrade still counts for the day."""
+    await send_security_email(http, "second", "suppressed")
+
+
+async def send_security_email(http, name, status):
+    request = NEWS | {"request_id": f"security-{name}", "to": COMPLAINANT, "category": "security"}
+    notification_id = (await call(http, "POST", "notifications", request))["id"]
+    await eventually(partial(has, http, f"notifications/{notification_id}", "status", status))
+    return notification_id

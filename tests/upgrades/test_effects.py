@@ -20,8 +20,10 @@ from upgrades.conftest import (
     FIFTH_FORMAT,
     FOURTH_FORMAT,
     PACKAGE,
+    RELEASE_1_3,
     SEVENTH_FORMAT,
     SIXTH_FORMAT,
+    as_parameters,
     extract_release,
 )
 from upgrades.installation import API_KEY
@@ -81,6 +83,12 @@ OF_NEWSLETTERS = {
     "mailbox ivy": ["Ivy in #0a7f5a to ivy"],
     "guest ivy": {"name": "Ivy Green", "history": 1},
 }
+OF_ORDERS = {
+    "mailbox hal": ["Order to hal"],
+    "guest hal": {"history": 1},
+    "guest wes": {"opt_outs": ["mead"]},
+    "account wes at wes": {"history": 1},
+}
 RELEASED = {
     FOURTH_FORMAT: {
         **IN_ALL,
@@ -105,10 +113,17 @@ RELEASED = {
     },
     SIXTH_FORMAT: SINCE_SIXTH_FORMAT,
     SEVENTH_FORMAT: SINCE_SIXTH_FORMAT | OF_NEWSLETTERS,
+    RELEASE_1_3: SINCE_SIXTH_FORMAT | OF_NEWSLETTERS | OF_ORDERS,
 }
 """The effects of the applications with each release's own client and servers."""
-BEFORE_NEWSLETTERS = (FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT)
-"""These releases lack the calls of `newsletters.py`, so they only run `shop.py`."""
+APPLICATIONS = {
+    FOURTH_FORMAT: ["shop.py"],
+    FIFTH_FORMAT: ["shop.py"],
+    SIXTH_FORMAT: ["shop.py"],
+    SEVENTH_FORMAT: ["shop.py", "newsletters.py"],
+    RELEASE_1_3: ["shop.py", "newsletters.py", "orders.py"],
+}
+"""The applications whose calls each release has."""
 CORRECTED = {
     FOURTH_FORMAT: {},
     FIFTH_FORMAT: {
@@ -117,6 +132,7 @@ CORRECTED = {
     },
     SIXTH_FORMAT: {},
     SEVENTH_FORMAT: {},
+    RELEASE_1_3: {},
 }
 """The wrong results of each release, as they are now. The changelog must name each correction."""
 
@@ -127,10 +143,8 @@ def release_folder(tmp_path_factory, release):
     return extract_release(tmp_path_factory, release)
 
 
-# The shop has the same effects with 1.1 as with 1.2, so the older one need not run for each change.
-@pytest.mark.parametrize(
-    "release", [pytest.param(one, marks=pytest.mark.long) if one == SIXTH_FORMAT else one for one in RELEASED]
-)
+# The effects of 1.3 include those of 1.1 and 1.2, so these two need not run for each change.
+@pytest.mark.parametrize("release", as_parameters(*RELEASED, long={SIXTH_FORMAT, SEVENTH_FORMAT}))
 async def test_effects_after_an_upgrade(installation, simulator, process_of_then, release_folder, release):
     """The client of a release has the same effects with the current servers, apart from corrections."""
     await installation.start(process_of_then, "users")  # the origin of its schema decides what PUT does
@@ -167,13 +181,12 @@ async def find_effects(installation, simulator, release_folder, release):
     headers = {"Authorization": f"Bearer {API_KEY}"}
     async with httpx.AsyncClient(base_url=installation.gateway, headers=headers, timeout=TIMEOUT) as http:
         await call(http, "POST", "templates", {"id": "hello", "content": {"en": HELLO}})
-        if release not in BEFORE_NEWSLETTERS:
+        if "newsletters.py" in APPLICATIONS[release]:
             # Before the first send, because a worker remembers the brand that it has read.
             await call(http, "PUT", "senders/default/brand", {"color": "#0a7f5a"})
         run = partial(run_application, installation.gateway, release_folder / "clients/python/src")
-        await asyncio.to_thread(run, "shop.py")
-        if release not in BEFORE_NEWSLETTERS:
-            await asyncio.to_thread(run, "newsletters.py")
+        for file_name in APPLICATIONS[release]:
+            await asyncio.to_thread(run, file_name)
         await eventually(partial(is_finished, http))
         notifications = await list_notifications(http)
         contents = [(await http.get(f"/v1/notifications/{one['id']}/content")).text for one in notifications]

@@ -190,7 +190,7 @@ async def test_rollback(settings, users, process_of_then):
         "TIDINGS_USERS_DATABASE_URL": users.database_url,
     }
     code, shown = await run_command("migrate", "gateway", "users", "--prepare-rollback", env=environment)
-    assert (code, shown.count("ready for the previous release, 1.2. Nothing was found")) == (0, 2), shown
+    assert (code, shown.count("ready for the previous release, 1.3. Nothing was found")) == (0, 2), shown
     async with (
         service_process("users", users, process_of_then),
         running_gateway(settings, process_of_then) as gateway,
@@ -201,7 +201,7 @@ async def test_rollback(settings, users, process_of_then):
 
 @pytest.mark.parametrize("release", [SIXTH_FORMAT])
 async def test_running_release_1_1_is_named(settings, users, process_of_then, capsys):
-    """The log of a starting process and the doctor say to stop it, or to upgrade through 1.2."""
+    """The log of a starting process and the doctor say to stop it, or to upgrade through 1.3."""
     async with (
         service_process("users", users, process_of_then),
         open_redis(users.cache_url, seconds=PATIENCE) as redis,
@@ -221,7 +221,7 @@ async def test_running_release_1_1_is_named(settings, users, process_of_then, ca
     assert (finding["severity"], finding["processes"]) == ("error", [report.name])
     (logged,) = [one for one in capsys.readouterr().out.splitlines() if "outdated_release_runs" in one]
     assert report.name in logged
-    for advice in ("Stop these processes", "upgrade to 1.2 first"):
+    for advice in ("Stop these processes", "upgrade to 1.3 first"):
         assert advice in finding["remedy"]
         assert advice in logged
 

@@ -14,8 +14,9 @@ from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import ServiceHttp, open_session
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
-from upgrades.conftest import PREVIOUS, SIXTH_FORMAT, extract_release
+from upgrades.conftest import PREVIOUS, SEVENTH_FORMAT, SIXTH_FORMAT, as_parameters, extract_release
 
+OLDER = (SIXTH_FORMAT, SEVENTH_FORMAT)
 MARKDOWN = """\
 # Hello {{ person.name }}
 
@@ -63,7 +64,7 @@ async def render(templates, template_ids):
     return rendered
 
 
-@pytest.mark.parametrize("release", [pytest.param(SIXTH_FORMAT, marks=pytest.mark.long), PREVIOUS])
+@pytest.mark.parametrize("release", as_parameters(*OLDER, PREVIOUS, long=OLDER))
 async def test_versions_render_as_before(settings, ready_made, process_of_then, service_token):
     """Ready-made templates and a newsletter in Markdown have the same content after the upgrade."""
     url, token = f"http://127.0.0.1:{settings.port}", partial(service_token, "templates")

@@ -1,6 +1,7 @@
 """Rolling upgrades under load and back, and upgrades from the stored data of each release."""
 
 import asyncio
+import re
 from collections import Counter
 from datetime import timedelta
 from functools import partial
@@ -8,6 +9,8 @@ from functools import partial
 import httpx
 import pytest
 
+from serve.hosting import PUBLIC_URL, open_platform
+from support.commands import run_command, run_process
 from support.polling import eventually
 from support.rabbitmq import RabbitNode
 from support.servers import provision
@@ -20,18 +23,29 @@ from upgrades.conftest import (
     FOURTH_FORMAT,
     PREVIOUS,
     RELEASE,
+    RELEASE_1_3,
     SECOND_FORMAT,
     SEVENTH_FORMAT,
     SIXTH_FORMAT,
     THIRD_FORMAT,
+    as_parameters,
+    extract_release,
     first_database,
 )
 from upgrades.installation import API_KEY, open_installation
-from upgrades.seventh_format import stock_newsletter, use_newsletter
+from upgrades.seventh_format import stock_complaint, stock_newsletter, use_complaint, use_newsletter
 from upgrades.third_format import assert_whole, call, has, stock, use, within
 
 RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
-STOPPED_FIRST = (RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT)
+STOPPED_FIRST = (
+    RELEASE,
+    SECOND_FORMAT,
+    THIRD_FORMAT,
+    FOURTH_FORMAT,
+    FIFTH_FORMAT,
+    SIXTH_FORMAT,
+    SEVENTH_FORMAT,
+)
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 ORDERS = {
@@ -203,13 +217,15 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
     await assert_sent_once(http, simulator, [task.result() for task in sent], others)
 
 
+# The data of 1.3 includes that of 1.2, so the older one need not run for each change.
 @pytest.mark.parametrize("broker", ["postgres", RABBITMQ])
-@pytest.mark.parametrize("release", [*STOPPED_FIRST, PREVIOUS])
+@pytest.mark.parametrize("release", as_parameters(*STOPPED_FIRST, PREVIOUS, long={SEVENTH_FORMAT}))
 async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release, capsys):
     """A release's data opens whole, and its queued messages arrive once. An outdated process is noticed."""
     await installation.start(process_of_then)
     user_id = await add_grace(http, "upgrade")
-    of_newsletter = await stock_newsletter(http) if release == SEVENTH_FORMAT else []
+    of_newsletter = await stock_newsletter(http) if release in {SEVENTH_FORMAT, RELEASE_1_3} else []
+    to_complainant = await stock_complaint(http, installation.users) if release == RELEASE_1_3 else None
     stored = None if release in {RELEASE, SECOND_FORMAT} else await stock(http, user_id)
     await installation.stop("email", "push")
     body = {"user_id": user_id, "template_id": "upgrade", "variables": {"name": "Ada"}}
@@ -237,10 +253,13 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
         others = await use(http, stored, has_recipient=release != THIRD_FORMAT)
     if of_newsletter:
         others += await use_newsletter(http)
+    if to_complainant:
+        others.append(to_complainant)
+        await use_complaint(http)
     await assert_sent_once(http, simulator, ids, others)
     account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
     assert (account["id"] == user_id) == (release == FIFTH_FORMAT), "PUT keeps the effect that it had"
-    if release == PREVIOUS:
+    if release in {SEVENTH_FORMAT, PREVIOUS}:  # only an older data format shows that a process is outdated
         return
 
     await installation.stop("email")
@@ -253,9 +272,32 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
         assert "outdated_release_runs" in capsys.readouterr().out
 
 
+async def test_serve_after_a_stop_and_back(postgres_admin_url, tmp_path_factory):
+    """`tidings serve` keeps the keys, links and settings of the previous release, which can then return."""
+    previous = {"PYTHONPATH": str(extract_release(tmp_path_factory, PREVIOUS) / "src")}
+    async with open_platform(postgres_admin_url) as platform:
+        before = await platform.start(**previous)
+        link = re.search(rf"<{PUBLIC_URL}(/unsubscribe/.+?)>", await platform.deliver_welcome(before))[1]
+        push_key = await before.push_key()
+        assert await before.process.end() == 0
+        command = ("serve", "--print-settings")
+        code, settings = await run_process(platform.folder, *command, env=platform.variables | previous)
+        assert (code, "TIDINGS_EMAIL_DKIM_KEY=" in settings) == (0, True), settings
+
+        for release in ({}, previous):
+            container = await platform.start(**release)
+            assert await container.push_key() == push_key
+            assert (await container.http.get(link)).status_code == 200
+            assert "DKIM-Signature:" in await platform.deliver_welcome(container)
+            assert "key_generated" not in container.log
+            assert await container.process.end() == 0
+        _, current = await run_command(*command, env=platform.variables)
+        assert set(current.splitlines()) >= set(settings.splitlines())
+
+
 async def is_told_to_stop(http):
     findings = (await call(http, "GET", "diagnosis"))["findings"]
-    return any(one["severity"] == "error" and "upgrade to 1.2 first" in one["remedy"] for one in findings)
+    return any(one["severity"] == "error" and "upgrade to 1.3 first" in one["remedy"] for one in findings)
 
 
 async def has_reported(http, processes):

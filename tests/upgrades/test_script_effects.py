@@ -19,7 +19,14 @@ from support.servers import PATIENCE
 from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
 from tidings.kit.ids import now
-from upgrades.conftest import FIFTH_FORMAT, PACKAGE, SEVENTH_FORMAT, SIXTH_FORMAT, extract_release
+from upgrades.conftest import (
+    FIFTH_FORMAT,
+    PACKAGE,
+    RELEASE_1_3,
+    SEVENTH_FORMAT,
+    SIXTH_FORMAT,
+    extract_release,
+)
 from upgrades.installation import API_KEY
 from upgrades.test_effects import is_finished
 from upgrades.third_format import call, has
@@ -35,6 +42,7 @@ CHOICES = {
     "resume": ["--newest-template"],
 }
 """The options that release 1.1 has added."""
+SITES = {"django", "allauth", "comments"}
 
 # A script's effects are its commands that have failed, its emails as "subject to address", and the state
 # and template version of the broadcast that it resumes.
@@ -65,6 +73,18 @@ SINCE_SEVENTH_FORMAT = {
         "ben": {"external_id": None, "name": None, "merged": 0, "opt_outs": 1},
     },
 }
+SINCE_1_3 = {
+    **SINCE_SEVENTH_FORMAT,
+    "comments": {
+        "Kept": {"name": "Bo", "unsubscribe": True, "thread": True, "attached": "message/rfc822"},
+        "Plain": {
+            "name": "Shop",
+            "unsubscribe": False,
+            "thread": False,
+            "attached": "application/octet-stream",
+        },
+    },
+}
 RELEASED = {
     FIFTH_FORMAT: SINCE_FIFTH_FORMAT,
     SIXTH_FORMAT: {
@@ -78,9 +98,10 @@ RELEASED = {
         "django": {"checks": "fail", "senders": RESETS_FROM_DEFAULT},
     },
     SEVENTH_FORMAT: SINCE_SEVENTH_FORMAT,
+    RELEASE_1_3: SINCE_1_3,
 }
 """The effects with each release's own command, client and servers."""
-CURRENT = SINCE_SEVENTH_FORMAT
+CURRENT = SINCE_1_3
 """The changelog must name each difference from a release."""
 
 
@@ -111,13 +132,13 @@ async def find_effects(gateway, simulator, folder, ways):
     }
     headers = {"Authorization": f"Bearer {API_KEY}"}
     async with httpx.AsyncClient(base_url=gateway, headers=headers, timeout=TIMEOUT) as http:
-        scripts = [
-            Script(way, http, simulator, environment) for way in ways if way not in {"django", "allauth"}
-        ]
+        scripts = [Script(way, http, simulator, environment) for way in ways if way not in SITES]
         effects = {script.way: await script.run() for script in scripts}
         effects["django"] = await run_site(http, simulator, environment, folder)
         if "allauth" in ways:
             effects["allauth"] = await run_allauth_site(http, environment, folder)
+        if "comments" in ways:
+            effects["comments"] = await run_comments_site(http, simulator, environment, folder)
         return effects
 
 
@@ -242,6 +263,23 @@ async def run_allauth_site(http, environment, folder):
             "opt_outs": len(user["opt_outs"]),
         }
     return remaining
+
+
+async def run_comments_site(http, simulator, environment, folder):
+    """The parts of the site's messages that each email has kept, by its subject."""
+    site = await run_program([sys.executable, Path(__file__).with_name("comments_site.py")], environment)
+    assert site.returncode == 0, site.stderr
+    assert Path(site.stdout).is_relative_to(folder)
+    await eventually(partial(is_finished, http))
+    return {
+        email["Subject"]: {
+            "name": email["From"].addresses[0].display_name,
+            "unsubscribe": "https://forum.example/mute" in email.get("List-Unsubscribe", ""),
+            "thread": "<comment-2@forum.example>" in email.get("References", ""),
+            "attached": next(email.iter_attachments()).get_content_type(),
+        }
+        for email in await read_emails(simulator, "cat@example.com")
+    }
 
 
 async def run_program(command, environment, piped=""):
