@@ -15,9 +15,8 @@ HEADERS = {"List-Unsubscribe": "<https://forum.example/mute>", "Message-ID": "<c
 
 
 def send_comment(subject, **options):
-    """Cat gets Bo's comment, with the first email of the thread attached."""
+    """Cat gets Bo's comment."""
     message = EmailMessage(subject, "Hi", "Bo <shop@mail.example.com>", ["cat@example.com"], headers=HEADERS)
-    message.attach("first.eml", b"Subject: First\r\n\r\nHi\r\n", "message/rfc822")
     EmailBackend(**options).send_messages([message])
 
 

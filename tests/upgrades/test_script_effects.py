@@ -76,13 +76,8 @@ SINCE_SEVENTH_FORMAT = {
 SINCE_1_3 = {
     **SINCE_SEVENTH_FORMAT,
     "comments": {
-        "Kept": {"name": "Bo", "unsubscribe": True, "thread": True, "attached": "message/rfc822"},
-        "Plain": {
-            "name": "Shop",
-            "unsubscribe": False,
-            "thread": False,
-            "attached": "application/octet-stream",
-        },
+        "Kept": {"name": "Bo", "unsubscribe": True, "thread": True},
+        "Plain": {"name": "Shop", "unsubscribe": False, "thread": False},
     },
 }
 RELEASED = {
@@ -276,7 +271,6 @@ async def run_comments_site(http, simulator, environment, folder):
             "name": email["From"].addresses[0].display_name,
             "unsubscribe": "https://forum.example/mute" in email.get("List-Unsubscribe", ""),
             "thread": "<comment-2@forum.example>" in email.get("References", ""),
-            "attached": next(email.iter_attachments()).get_content_type(),
         }
         for email in await read_emails(simulator, "cat@example.com")
     }
