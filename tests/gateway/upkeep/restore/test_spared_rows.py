@@ -97,9 +97,12 @@ async def test_halting_schedules(rows, old, reader):
         "changed later": {},
         "ended, resumed later": {"status": "ended"},
         "paused before": {},
+        "paused here only": {"status": "active"},
         "ended before": {},
     }
-    before = {"paused before": {"status": "paused"}, "ended before": {"status": "ended"}}
+    before = {
+        name: {"status": name.split()[0]} for name in ("paused before", "paused here only", "ended before")
+    }
     restored = await rows.add("schedules", alike(*cases) | before, status="active")
     await old.add("schedules", with_ids(restored, cases), status="paused")
     entries = alike("resumed later", "ended, resumed later")

@@ -71,9 +71,10 @@ async def test_kept_notifications_stay_whole(opened: OpenGateway, stored: Stored
             return [*found, *changes, *await stored.connection.fetch(rows, kept)]
 
         before = await read()
-        await gateway.run("retention", "retention")
+        for _ in range(2):
+            await gateway.run("retention")
+            assert await stored.ids() == set(kept)
         assert await read() == before
-    assert await stored.ids() == set(kept)
     assert await stored.count("attachments") == await stored.count("events") == len(kept)
     assert await size_of(stored, week) < full / 10
     assert await stored.actions("partition.dropped") == [f"notifications_{week}"]
