@@ -37,7 +37,7 @@ AGE = """
 ROWS = """
     select user_id, sandbox, category, items::text from items
     union all select user_id, sandbox, 'inbox', inboxes::text from inboxes
-    union all select user_id, sandbox, 'presses', presses::text
+    union all select user_id, sandbox, 'press of ' || category, presses::text
     from presses join items using (user_id) where id = item_id
 """
 
@@ -99,7 +99,7 @@ async def tables(database):
 ALL_IDS = [id_of(kind, sandbox=sandbox) for kind in KINDS for sandbox in (False, True)]
 CHANGES = {
     "mark one": (lambda tables: tables.items.change(LIVE, id_of("new"), READ), ["new"]),
-    "press": (lambda tables: tables.items.click(LIVE, id_of("new"), "agree"), ["new", "presses"]),
+    "press": (lambda tables: tables.items.click(LIVE, id_of("new"), "agree"), ["new", "press of new"]),
     "mark by ids": (
         lambda tables: tables.items.mark(LIVE, READ, ids=ALL_IDS, up_to=None),
         ["old", "expiring", "new"],
@@ -157,7 +157,7 @@ async def test_erasure_spares_other_users(tables):
     """Later checks only visit the users who are due, and end when their time is over."""
     database = tables.database
     await tables.retention.erase([Erasure(number=1, user_id=ADA, erased_at=now())])
-    assert await tables.changed() == named(["ada", "ada's tests"], *KINDS, "inbox", "presses")
+    assert await tables.changed() == named(["ada", "ada's tests"], *KINDS, "inbox", "press of expiring")
 
     day = timedelta(days=1)
     for user_id, due_in, ends_in in ((BOB, day, 2 * day), (GUEST, -day, day), (OTHER, -day, -day)):
@@ -186,9 +186,8 @@ async def test_merge_changes_only_the_newer_messages_of_the_remaining_user(table
 
     assert [await tables.merges.apply_next(ADA) is None for _ in range(2)] == [False, True]
 
-    assert await tables.changed() == named(["ada"], "moved", "new", "presses", "inbox") | {
-        ("ada's tests", "inbox")
-    }
+    moved = named(["ada"], "moved", "new", "press of moved", "press of new", "inbox")
+    assert await tables.changed() == moved | {("ada's tests", "inbox")}
     pressed = await database.fetch("select action from presses where user_id = $1 order by action", ADA)
     assert [row["action"] for row in pressed] == ["a", "b", "refuse", "refuse"]
     await tables.deliver(LIVE.person, "later")
@@ -214,4 +213,4 @@ async def test_merge_into_an_erased_user_deletes_only_the_merged_messages(tables
     await tables.database.execute("insert into erased values ($1, now(), now())", GUEST)
 
     assert await tables.merges.apply_next() == []
-    assert await tables.changed() == named(["ada", "ada's tests"], *KINDS, "inbox", "presses")
+    assert await tables.changed() == named(["ada", "ada's tests"], *KINDS, "inbox", "press of expiring")

@@ -120,9 +120,10 @@ async def test_claim_takes_only_due_rows(rows, store, lock):
         "reset": f"accepted_at = now(), check_at = {LATER}",
     }
     await rows.add(due, priority="bulk")
-    for step in ("", "check_at = to_timestamp(0)", "check_at = to_timestamp(3)", "check_at = now()"):
-        ids = await rows.add({f"{step} aside": step, f"{step} locked": step}, priority="critical")
-        store.refusals.note("claim", [ids[f"{step} aside"]], "a trigger")
+    critical = due | {"sorted": "check_at = to_timestamp(0)", "sorted retry": "check_at = to_timestamp(3)"}
+    for name, change in critical.items():
+        ids = await rows.add({f"{name}, aside": change, f"{name}, locked": change}, priority="critical")
+        store.refusals.note("claim", [ids[f"{name}, aside"]], "a trigger")
     await rows.add(NOT_DUE, priority="critical")
     await lock()
 

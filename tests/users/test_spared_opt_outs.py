@@ -6,10 +6,13 @@ import pytest
 
 from support.world import fresh_address
 from users.conftest import fresh_phone
-from users.obstacles import choose, identify
+from users.obstacles import choose, identify, suppress
 from users.stored_rows import changed_since, read_rows
+from users.test_erasing_people import erase
 from users.test_merges import add_audience, add_device, merge, post
-from users.test_opt_outs import wanted
+from users.test_opt_outs import ONE_CLICK, wanted
+from users.test_opting_in import link
+from users.test_separate_guests import import_subscriber
 from users.test_subscriptions import change, lists_of
 
 NEAR_MISSES = {("sms", "marketing", None), ("email", "general", None)}
@@ -144,23 +147,23 @@ async def test_merge_takes_no_opt_out_that_only_some_devices_have(users, add_use
     assert [await opt_outs_of(connection, one) for one in (into, third)] == [set(), set()]
 
 
-async def test_opt_in_restores_only_the_lists_that_its_opt_out_has_left(users, add_user):
+async def test_opt_in_restores_only_the_lists_that_its_opt_out_has_left(users, add_user, connection):
     """A list on another channel or in another category stays left, and one that was never joined stays so."""
     ada = await add_user(phone=fresh_phone())
-    ways = [("marketing", "email"), ("marketing", "sms"), ("general", "email"), ("marketing", "email")]
+    ways = [("marketing", "email"), ("marketing", "sms"), ("general", "email")]
     lists = [await add_audience(users, category=category) for category, _ in ways]
     for name, (_, channel) in zip(lists, ways, strict=True):
         for action in ("subscribe", "unsubscribe"):
             await change(users, action, ada, name, channel=channel)
-    await post(users, f"/audiences/{lists[0]}/members", {"remove": [ada]})
     member = await add_audience(users)
     await post(users, f"/audiences/{member}/members", {"add": [ada]})
     await change(users, "unsubscribe", ada, await add_audience(users, category="marketing"), channel="email")
     await post(users, f"/audiences/{await add_audience(users)}/members", {"remove": [ada]})
 
+    assert await connection.fetchval("select count(*) from left_lists where user_id = $1", ada) == len(lists)
     await choose(users, ada, categories={"marketing": {"email": True}})
 
-    assert set(await lists_of(users, ada)) == {lists[3], member}
+    assert set(await lists_of(users, ada)) == {lists[0], member}
 
 
 @pytest.mark.parametrize("is_own", [True, False])
@@ -255,7 +258,9 @@ async def test_only_a_lasting_opt_out_follows_a_left_list(users, add_user, conne
 async def test_opt_out_stops_no_other_user_at_an_accounts_addresses(users, add_user, connection):
     """Only a guest who is still at an unconfirmed address of this account gets a copy, on that channel."""
     name, phone = uuid4().hex, fresh_phone()
-    addresses = {one: fresh_address() for one in ("guest", "signed up", "moved", "of another account")}
+    addresses = {
+        one: fresh_address() for one in ("guest", "signed up", "moved", "confirmed", "of another account")
+    }
     ids = {one: await add_user(email=address) for one, address in addresses.items()}
     ids["at the number"] = await add_user(email=None, phone=phone)
     bob = uuid4().hex
@@ -263,6 +268,7 @@ async def test_opt_out_stops_no_other_user_at_an_accounts_addresses(users, add_u
         await identify(users, bob, email=email)
     ids["account"] = await identify(users, uuid4().hex, email=addresses["guest"])
     ada = await identify(users, name, phone=phone)
+    await identify(users, name, email=addresses["confirmed"], confirmed=True, merge=False)
     for one in ("signed up", "moved", "guest"):
         await identify(users, name, email=addresses[one], phone=fresh_phone())
     await users.patch(f"/users/{ids['signed up']}", json={"external_id": uuid4().hex})
@@ -272,3 +278,80 @@ async def test_opt_out_stops_no_other_user_at_an_accounts_addresses(users, add_u
     await choose(users, ada, email=False)
 
     assert await changed_since(connection, before, ids) == {"guest"}
+
+
+async def test_opt_out_reaches_only_own_devices_and_only_for_push(users, add_user, connection):
+    """A user without an address gets one copy, at their device."""
+    ada, bob = await add_user(email=None), await add_user()
+    for user_id in (ada, bob):
+        await add_device(users, user_id)
+
+    await choose(users, ada, push=False, inbox=False)
+
+    assert await connection.fetchval("select array_agg(channel) from opt_outs where said_by = $1", ada) == [
+        "push"
+    ]
+
+
+async def test_account_cannot_end_the_opt_out_at_an_address_that_it_never_confirmed(users, add_user):
+    """It has left another confirmed address, and another account has left this one."""
+    ada, bob, address = uuid4().hex, uuid4().hex, fresh_address()
+    for name, first in ((bob, address), (ada, fresh_address())):
+        await identify(users, name, email=first, confirmed=True)
+        user_id = await identify(users, name, email=fresh_address(), confirmed=True)
+    (await users.post(link(user_id, address), data=ONE_CLICK)).raise_for_status()
+
+    await choose(users, user_id, categories={"marketing": {"email": True}})
+
+    assert not await wanted(users, await add_user(email=address))
+
+
+async def test_move_takes_no_suppression_of_another_address(users, connection):
+    """An expired entry of the account's own number does not count either."""
+    name, phone = uuid4().hex, fresh_phone()
+    ada = await identify(users, name, email=fresh_address(), phone=phone, confirmed=True)
+    await suppress(users, fresh_address(), "complaint")
+    for number in (phone, fresh_phone()):
+        await post(users, "/suppressions", {"phone": number, "reason": "stopped"})
+    await connection.execute("update suppressed_phones set expires_at = now() where phone = $1", phone)
+
+    await identify(users, name, email=fresh_address(), phone=fresh_phone(), confirmed=True)
+
+    assert await opt_outs_of(connection, ada) == set()
+
+
+async def test_import_stops_no_other_account_at_the_address(users, connection):
+    """Only the guest gets the opt-out of an unconfirmed account."""
+    email = fresh_address()
+    ada, bob = [await identify(users, uuid4().hex, email=email) for _ in range(2)]
+    await choose(users, ada, email=False)
+
+    guest = await import_subscriber(users, await add_audience(users), email)
+
+    assert [await opt_outs_of(connection, one) for one in (guest, bob)] == [{("email", "", None)}, set()]
+
+
+@pytest.mark.parametrize("end", ["unsubscribing erasure", "erased guest", "merged guest"])
+async def test_end_of_a_pair_spares_other_users(users, add_user, connection, end):
+    """Only its other half gets an opt-out or mutes: no other pair, and no other account at the address."""
+    ids = {}
+    for pair in ("other", "own"):
+        name, email = uuid4().hex, fresh_address()
+        ids[f"{pair} account"] = await add_user(external_id=name, email=email)
+        ids[f"{pair} guest"] = await add_user(email=email)
+        await post(users, f"/users/{ids[f'{pair} guest']}/mutes", {"add": [{"topic": pair}]})
+    ids["stranger"] = await identify(users, uuid4().hex, email=email)
+    before = await read_rows(connection)
+
+    if end == "unsubscribing erasure":
+        await erase(users, external_id=name, unsubscribe=True)
+    elif end == "erased guest":
+        await erase(users, addresses=[email])
+    else:
+        await merge(users, await add_user(), ids["own guest"])
+
+    assert await changed_since(connection, before, ids) == {"own account", "own guest"}
+    mutes = await connection.fetchval(
+        "select array_agg(topic) from mutes where user_id = $1", ids["own account"]
+    )
+    assert mutes == (None if end == "unsubscribing erasure" else ["own"])

@@ -21,6 +21,23 @@ from users.test_suppression_causes import DROP, report, try_email
 
 JOBS = ("deleted_audiences", "opt_outs", "removed_devices", "old_replies", "old_seals", "overdue_erasures")
 SIGNED_OUT = "token-of-all"
+CSV = {"Content-Type": "text/csv"}
+FILLED = {
+    *(
+        "users",
+        "merges",
+        "moves",
+        "placeholders",
+        "erasures",
+        "pending_erasures",
+        "left_addresses",
+        "left_guests",
+    ),
+    *("push_tokens", "removed_push_tokens", "destinations", "removed_destinations", "destination_news"),
+    *("opt_outs", "mutes", "followers", "audience_members", "left_lists", "replies"),
+    *("suppressions", "suppressed_phones", "erased_addresses", "audiences"),
+}
+"""The tables in which the other users have rows."""
 
 
 async def send(users, method, path, body=None):
@@ -49,7 +66,8 @@ async def store_account(users, add_user, lists):
     for action, audience in (("subscribe", lists[0]), ("subscribe", lists[1]), ("unsubscribe", lists[1])):
         await post(users, f"/audiences/{audience}/{action}", {"to": one.id})
     await post(users, "/topics/a/followers", {"add": [one.id]})
-    await post(users, f"/users/{one.id}/mutes", {"add": [{"topic": "a"}]})
+    for user_id, topic in ((one.id, "a"), (one.guest, "b")):
+        await post(users, f"/users/{user_id}/mutes", {"add": [{"topic": topic}]})
     one.device, removed = [await add_device(users, one.id) for _ in range(2)]
     await send(users, "DELETE", f"/users/{one.id}/tokens/{removed['id']}")
     await users.delete(f"/users/{one.id}/tokens/{SIGNED_OUT}")
@@ -62,16 +80,18 @@ async def store_account(users, add_user, lists):
 
 async def store_guests(users, connection):
     """Users and addresses in the states that an account cannot have. Returns the ids of the users."""
-    waiting, inherited, unsubscribed, bounced, expired = [fresh_address() for _ in range(5)]
-    guests = await ids_of(
-        users, waiting, {"email": inherited, "locale": "de"}, fresh_address(), fresh_address()
-    )
+    erased, used, unused, waiting, corrected, inherited = addresses = [fresh_address() for _ in range(6)]
+    guests = await ids_of(users, *({"email": one, "locale": "de"} for one in addresses))
+    await erase(users, addresses=[erased])
+    age = "update users set origin = 'test_send', used_at = now() - interval '60 days' where email = $1"
+    await connection.execute(age, used)
+    await send(users, "GET", f"/users/{(await ids_of(users, used))[0]}/contact")
+    await connection.execute(age, unused)
     await erase(users, addresses=[waiting], after=GOODBYE)
-    await send(users, "PUT", f"/users/external/{uuid4().hex}", {"email": inherited})
-    await connection.execute(
-        "update users set origin = 'test_send', used_at = now() - interval '60 days' where id = $1", guests[2]
-    )
-    await send(users, "DELETE", f"/users/{guests[3]}")
+    await send(users, "PUT", f"/users/external/{guests[4]}", {"email": corrected})
+    await send(users, "PATCH", f"/users/{guests[4]}", {"email": fresh_address()})
+    await send(users, "PUT", f"/users/external/{guests[5]}", {"email": inherited})
+    unsubscribed, bounced, expired = [fresh_address() for _ in range(3)]
     await suppress(users, unsubscribed, "unsubscribe")
     await report(users, bounced, "hard_bounce")
     await try_email(users, bounced, GOODBYE)
@@ -84,7 +104,7 @@ async def store_guests(users, connection):
     return [*guests, (await add_placeholder(users))[0]]
 
 
-async def change_own_data(users, add_user, ada, lists):
+async def change_own_data(users, _add_user, ada, lists):
     path = f"/users/{ada.id}"
     await send(users, "DELETE", f"{path}/tokens/{ada.device['token']}")
     await send(users, "DELETE", f"{path}/destinations/{ada.destination}")
@@ -108,8 +128,9 @@ async def change_own_data(users, add_user, ada, lists):
     await send(users, "POST", "/suppressions/success", {"email": ada.email})
     await suppress(users, ada.email, "unsubscribe")
     await post(users, f"/audiences/{lists[0]}/subscribe", {"to": ada.email})
-    guest = await add_user()
-    await send(users, "GET", f"/users/{guest}/contact")
+    lines = f"external_id,time_zone\n{ada.name},\n"
+    cleared = await users.post("/users/import?empty_cells=clear", content=lines, headers=CSV)
+    assert "cleared" in cleared.text
 
 
 async def merge_and_erase(users, add_user, ada, _lists):
@@ -140,10 +161,13 @@ async def test_other_users_keep_their_rows(users_app, users, add_user, connectio
     """No earlier row changes while a second set of users is stored and changed, and while the jobs run."""
     lists = [await add_audience(users, category=one) for one in ("marketing", "general")]
     await send(users, "PUT", f"/senders/{lists[0]}", {"name": "Blog", "address": "blog@example.com"})
-    bob = await store_account(users, add_user, lists)
-    others = [bob.id, bob.guest, bob.merged, *await store_guests(users, connection)]
     await users_app.state.jobs.run(*JOBS)
+    earlier = await read_rows(connection)
+    bob = await store_account(users, add_user, lists)
     before = await read_rows(connection)
+    others = [bob.id, bob.guest, bob.merged, *await store_guests(users, connection)]
+    before |= await read_rows(connection)
+    assert {row.partition(" ")[0] for row in before - earlier} == FILLED
 
     await store_guests(users, connection)
     await step(users, add_user, await store_account(users, add_user, lists), lists)
@@ -334,3 +358,44 @@ async def test_erasure_keeps_an_address_that_another_account_had_confirmed(users
     await erase(users, addresses=[confirmed, mistyped])
 
     assert set((await users.get(f"/users/{name}/export")).json()["former_addresses"]) == {confirmed, unnamed}
+
+
+async def test_former_addresses_outlast_the_changes_of_other_users(users, add_user, connection):
+    """An account that gets a number unconfirmed, or by a merge, does not take it from its last owner."""
+    phone, email, ada, bob = fresh_phone(), fresh_address(), uuid4().hex, uuid4().hex
+    await identify(users, ada, phone=phone, confirmed=True)
+    await identify(users, bob, email=email, confirmed=True)
+    left = {
+        phone: await identify(users, ada, phone=fresh_phone()),
+        email: await identify(users, bob, email=fresh_address()),
+    }
+
+    for number in (phone, None):
+        await identify(users, bob, phone=number)
+    await merge(users, bob, await add_user(email=None, phone=phone))
+
+    query = "select address, user_id::text from left_addresses where address = any($1)"
+    assert dict(await connection.fetch(query, list(left))) == left
+
+
+async def test_only_its_own_confirmation_keeps_inherited_details(users):
+    """Neither that of the account's number counts, nor that of the address by another account."""
+    name, email = uuid4().hex, fresh_address()
+    await ids_of(users, {"email": email, "locale": "de"})
+    await send(users, "PUT", f"/users/external/{name}", {"email": email})
+    await identify(users, name, phone=fresh_phone(), confirmed=True)
+    await identify(users, uuid4().hex, email=email, confirmed=True)
+
+    corrected = await send(users, "PATCH", f"/users/{name}", {"email": fresh_address()})
+
+    assert corrected.json()["locale"] is None
+
+
+async def test_opt_out_that_another_process_spreads_stays_due(users_app, connection):
+    """The job neither waits for it, nor deletes it."""
+    locked, free = uuid4(), uuid4()
+    await connection.execute("insert into opt_outs_to_spread values ($1), ($2)", locked, free)
+    async with connection.transaction():
+        await connection.execute("select from opt_outs_to_spread where user_id = $1 for update", locked)
+        await users_app.state.jobs.run("opt_outs")
+    assert [row["user_id"] for row in await connection.fetch("table opt_outs_to_spread")] == [locked]
