@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from datetime import timedelta
+from secrets import token_hex
 
 import asyncpg
 import httpx
@@ -266,6 +267,6 @@ async def test_later_use_of_a_key_stays(gateway, new_key: NewKey, admin: asyncpg
 async def test_new_first_key_after_a_rotation(gateway, open_gateway: OpenGateway, new_key: NewKey) -> None:
     """The replaced secret of another key does not keep a new key in the environment from being stored."""
     await gateway.post(f"{KEYS}/{(await new_key())['id']}/rotate")
-    key = "tdg_live_" + "n" * 32
+    key = f"tdg_live_{token_hex(16)}"
     async with open_gateway(bootstrap_api_key=key) as restarted:
         assert await opens(restarted, key)

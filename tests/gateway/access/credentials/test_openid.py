@@ -80,7 +80,8 @@ async def test_keys_of_people_without_a_role(
     await sign_in(gateway, await provider.id_token("lee"))
     assert (await gateway.get(path, headers=key)).json()["creator_active"] is True
     await provider.add("lee", email="lee@example.com", groups=[])
-    others = {"colleague": (provider.url, "kim"), "namesake": ("https://other.example.com", "lee")}
+    other = str(uuid4())
+    others = {f"colleague {other}": (provider.url, other), f"namesake {other}": (other, "lee")}
     add = "insert into people values ($2, $3, $1, $1, 'admin', now())"
     await admin.executemany(add, [(name, *identity) for name, identity in others.items()])
     async with unchanged(admin, others, "people.owner"):

@@ -207,8 +207,8 @@ async def test_dead_letter_repeats_only_the_erasure_of_its_user(stores):
     ours, other = new_id(), new_id()
     await stores.database.execute("insert into erasures select unnest($1::uuid[]), now()", [ours, other])
     await stores.letters.record([letter(msgspec.structs.replace(message(1), user_id=str(ours)))])
-    due = "select array_agg(user_id) from erasures where look_again_at is not null"
-    assert await stores.database.fetchval(due) == [ours]
+    due = "select array_agg(user_id) from erasures where user_id = any($1) and look_again_at is not null"
+    assert await stores.database.fetchval(due, [ours, other]) == [ours]
 
 
 async def test_only_old_counts_are_removed(stores):

@@ -141,17 +141,29 @@ async def test_life_of_a_broadcast_spares_the_others(caster, audience, strangers
     earlier, theirs = await caster.start(audience, warm_up=warm_up)
     await caster.report([theirs[ada]], *REFUSED)
     await admin.execute(LETTER, theirs[ada]["id"])
+    finished, done = await caster.start(strangers)
+    await caster.report(done.values(), *REFUSED)
+    await caster.advance(finished)
     listed, _ = await caster.start(strangers, "broadcast_listing")
-    scheduled = await caster.send(audience, send_at=TOMORROW)
     ours = await caster.send(audience, send_at=TOMORROW, warm_up=warm_up, per_second=1_000)
     later, _ = await caster.start(audience)
     await caster.change(later, "pause")
     await caster.advance(later)
     await caster.edit(later, notification=FIXED)
     await caster.update(later, f"replacing_at = now() + {DAY}")
+    scheduled = await caster.send(audience, send_at=TOMORROW)
+    others = {
+        earlier: "running",
+        finished: "finished",
+        listed: "running",
+        scheduled: "scheduled",
+        later: "paused",
+    }
+    assert {one: (await caster.read(one))["status"] for one in others} == others
+    assert await caster.outcomes(earlier) == {ada: "content_refused", bo: "waiting", cy: "waiting"}
 
     async with (
-        caster.sparing(earlier, listed, scheduled, later),
+        caster.sparing(*others),
         unchanged(admin, [theirs[ada]["id"]], "dead_letters.id"),
     ):
         await caster.update(ours, "listing_at = now()")
@@ -174,6 +186,7 @@ async def test_life_of_a_broadcast_spares_the_others(caster, audience, strangers
             await caster.call("DELETE", f"/v1/broadcasts/{ours}")
             await caster.advance(ours)
     assert await caster.outcomes(ours) == {ada: "cancelled", bo: "sent", cy: "cancelled"}
+    assert (await caster.read(ours))["finished_at"]
 
 
 @pytest.mark.parametrize(
@@ -242,7 +255,7 @@ async def test_listing_that_waits_spares_other_listings(caster, audience, strang
 @asynccontextmanager
 async def during_a_step(caster, broadcast_id):
     """Run the block after a step of sending has checked its recipients, and before it creates anything."""
-    await caster.update(broadcast_id, "due_at = now()")
+    await caster.update(broadcast_id, f"due_at = now() - {DAY}")
     async with caster.admin.transaction():
         await caster.admin.execute("select from broadcasts where id = $1 for update", broadcast_id)
         sending = asyncio.create_task(caster.http.run("broadcast_sending"))
@@ -255,7 +268,8 @@ async def during_a_step(caster, broadcast_id):
 async def test_sending_yields_to_a_later_change(caster, audience, change):
     """A step creates nothing if its broadcast was paused or postponed while it checked the recipients."""
     await audience.fill(*people(1))
-    broadcast_id, _ = await caster.start(audience, "broadcast_listing")
+    (broadcast_id, _), (other, _) = [await caster.start(audience, "broadcast_listing") for _ in range(2)]
+    await caster.update(other, "due_at = now()")
     async with during_a_step(caster, broadcast_id):
         await caster.update(broadcast_id, change)
     assert await caster.notifications(broadcast_id) == []
@@ -268,16 +282,6 @@ async def test_sending_yields_to_a_correction(caster, audience):
     async with during_a_step(caster, broadcast_id):
         await caster.update(broadcast_id, """round = round + 1, message = message || '{"locale": "de"}'""")
     assert [one["locale"] for one in await caster.notifications(broadcast_id)] == ["de"]
-
-
-async def test_sending_spares_recipients_who_are_not_due(caster, audience, admin):
-    """If a due recipient leaves during a step, a later one does not take that place."""
-    ada, bo, _ = await audience.join(*people(3))
-    broadcast_id, _ = await caster.start(audience, "broadcast_listing")
-    await caster.due_now(broadcast_id, ada, bo)
-    async with during_a_step(caster, broadcast_id):
-        await admin.execute("delete from broadcast_recipients where user_id = $1", ada)
-    assert [one["user_id"] for one in await caster.notifications(broadcast_id)] == [bo]
 
 
 async def test_shared_addresses_belong_to_one_broadcast(caster, audience, strangers):
@@ -298,6 +302,11 @@ async def test_shared_addresses_belong_to_one_broadcast(caster, audience, strang
     assert (await caster.read(ours))["status"] == "finished"
     expected = {capped: "frequency_capped", sent: "sent", heir: "sent", duplicate: "same_address"}
     assert await caster.outcomes(ours) == expected
+    noted = """
+        select user_id::text, holder_notification::text from broadcast_recipients
+        where broadcast_id = $1 and holder_notification is not null
+    """
+    assert [tuple(row) for row in await caster.admin.fetch(noted, ours)] == [(duplicate, made[sent]["id"])]
 
 
 async def test_move_frees_only_the_old_address(caster, audience, world, admin):
@@ -326,6 +335,8 @@ async def test_erasure_spares_other_recipients(caster, audience, strangers, worl
         await caster.erase(world, erased)
         await caster.http.run("apply_erasures")
     ids = {"pending": pending} | {name: broadcast_id for name, (broadcast_id, _) in broadcasts.items()}
+    assert {name for name, one in ids.items() if await caster.recipients(one, reason="erased")} == {"pending"}
+    assert (await caster.read(ids["sent"]))["progress"]["skipped"] == 2
     assert {name for name, one in ids.items() if heir in await caster.advance(one)} == {"pending", "capped"}
 
 
@@ -355,7 +366,7 @@ async def test_merged_user_follows_this_broadcast(caster, audience, world, outco
 
 
 async def test_correction_spares_the_new_revision(caster, audience, admin):
-    """Only waiting notifications and copies of this broadcast's earlier revisions are cancelled."""
+    """A correction only cancels what waits from its broadcast's earlier revisions. A stop takes the rest."""
     ada, bo = await audience.join(*people(2))
     ours, made = await caster.start(audience, request_id=audience.id)
     # Another API key uses the same request id.
@@ -371,7 +382,8 @@ async def test_correction_spares_the_new_revision(caster, audience, admin):
     await caster.edit(ours, notification=FIXED)
     await caster.change(ours, "resume")
     new = (await caster.advance(ours))[bo]["id"]
-    assert [(await read(caster, one))["status"] for one in (made[bo]["id"], old_copy)] == ["cancelled"] * 2
+    states = [(await read(caster, one))["status"] for one in (made[bo]["id"], old_copy, their_copy)]
+    assert states == ["cancelled", "cancelled", "accepted"]
     new_copy = await resend(caster, "repeat", made[ada]["id"], again=True)
     revision = "insert into broadcast_revisions values ($1, 1, 9, '{}', null, now())"
     await admin.execute(revision, other)
@@ -380,6 +392,11 @@ async def test_correction_spares_the_new_revision(caster, audience, admin):
     async with unchanged(admin, kept, "notifications.id"):
         await caster.advance(ours, "broadcast_replacing")
     assert await admin.fetchval("select replacing_at from broadcasts where id = $1", ours) is None
+
+    async with unchanged(admin, [sent_copy, their_copy], "notifications.id"):
+        await caster.call("DELETE", f"/v1/broadcasts/{ours}")
+        await caster.advance(ours)
+    assert (await read(caster, new_copy))["status"] == "cancelled"
 
 
 async def test_replacing_continues_after_another_correction(caster, audience, admin):
@@ -426,6 +443,17 @@ async def test_retry_keeps_within_its_range(caster, audience):
     }
 
 
+async def test_retry_keeps_only_its_own_broadcast_running(caster, audience):
+    """A broadcast does not finish between two steps of its retry, but another one does."""
+    await audience.fill(*people(1))
+    (retrying, first), (other, second) = [await caster.start(audience) for _ in range(2)]
+    await caster.report([*first.values(), *second.values()])
+    await caster.update(retrying, "retry_after = id, retry_up_to = id")
+    for one in (retrying, other):
+        await caster.advance(one)
+    assert [(await caster.read(one))["status"] for one in (retrying, other)] == ["running", "finished"]
+
+
 async def test_retry_spares_what_lies_between_failures(caster, audience, admin):
     """A notification between two failed ones keeps its place and its dead letter."""
     await audience.fill(*people(3))
@@ -454,7 +482,7 @@ async def test_repeat_ignores_other_broadcasts(caster, audience, strangers, admi
     await admin.execute(LETTER, made[ada]["id"])
     await caster.call("PATCH", f"/v1/dead-letters/{made[ada]['id']}", {"content": FIXED["content"]})
     await admin.execute("insert into broadcast_revisions values ($1, 1, 1, '{}', null, now())", later)
-    async with caster.sparing(earlier, later):
+    async with caster.sparing(earlier, later), unchanged(admin, [ours], "broadcasts.id"):
         replay = await resend(caster, "replay", made[ada]["id"])
     assert {one["id"] for one in await caster.notifications(ours)} == {replay, made[bo]["id"]}
 

@@ -1,12 +1,13 @@
 """Cancelling many notifications, by request ids, group, schedule or filter."""
 
+from functools import partial
 from uuid import UUID, uuid4
 
 import asyncpg
 import httpx
 import pytest
 
-from gateway.conftest import NewBody
+from gateway.conftest import TEST_API_KEY, NewBody
 from gateway.keys import add_key
 from gateway.sending.cancel.conftest import Caller, in_a_while
 from gateway.sending.spared import unchanged
@@ -243,14 +244,23 @@ async def test_cancelling_by_filter_needs_permission(caller: Caller, admin: asyn
 
 
 @pytest.mark.parametrize("selection", ["request_ids", "group_id", "schedule_id"])
-async def test_selection_spares_other_notifications(caller: Caller, admin, trying, selection: str) -> None:
-    """A cancel takes no other waiting notification, and that of a test key takes no live one."""
+async def test_selection_spares_other_notifications(caller: Caller, admin, selection: str) -> None:
+    """A cancel neither counts nor takes other notifications. Keys that cannot see them find none."""
     name = str(uuid4())
     ours, other = [await caller.send(request_id=one, send_at=in_a_while()) for one in (name, f"{name}-2")]
     await admin.execute("update notifications set schedule_id = id where id = any($1)", [ours, other])
     body = {selection: [name] if selection == "request_ids" else str(ours)}
-    tried = (await trying.post("/v1/notifications/cancel", json=body | {"dry_run": True})).json()
-    assert (tried["left"], (await caller.cancel_many(**body, dry_run=True))["left"]) == (0, 1)
+    # Ids cannot be guessed, so only request ids belong to one live key.
+    keys = [TEST_API_KEY, *([await add_key(admin, "notifications:write")] * (selection == "request_ids"))]
+
+    async def ask_others(**options):
+        post = partial(caller.http.post, "/v1/notifications/cancel", json=body | options)
+        return [(await post(headers={"Authorization": f"Bearer {key}"})).json() for key in keys]
+
+    assert {one["left"] for one in await ask_others(dry_run=True)} == {0}
+    assert (await caller.cancel_many(**body, dry_run=True))["left"] == 1
     async with unchanged(admin, [other], "notifications.id"):
         assert [item["id"] for item in (await caller.cancel_many(**body))["items"]] == [str(ours)]
-    assert (await caller.read(ours))["status"] == "cancelled"
+    assert (await caller.cancel_many(**body, dry_run=True))["left"] == 0
+    for response in await ask_others():
+        assert (response["items"], response["unknown"]) == ([], body.get("request_ids", []))

@@ -47,8 +47,8 @@ async def replay_counts(letters):
 async def test_job_spares_other_jobs(letters, add_letters, admin):
     """Running and cancelling jobs touch none that is cancelled or not due, even with the same letters."""
     *shared, _ = await add_letters(3)
-    cancelled, waiting = [await letters.start() for _ in range(2)]
-    await letters.cancel(cancelled)
+    cancelled = await letters.cancel(await letters.start())
+    waiting = await letters.start()
     await admin.execute(f"update replay_jobs set due_at = {TOMORROW} where id = $1", waiting["id"])
     async with unchanged(admin, [cancelled["id"], waiting["id"]], *OF_JOBS):
         await letters.cancel(cancelled)
@@ -119,14 +119,16 @@ async def test_edit_yields_to_a_concurrent_one(letters, add_letters, admin):
 
 
 async def test_discarding_keeps_to_the_exact_times(letters, add_letters, admin):
-    """Dead letters from just before `since`, and from `until` on, stay."""
-    before, meant, after = await add_letters(3)
+    """Dead letters from just before `since`, from `until` on, and of other users stay."""
+    before, meant, after, foreign = await add_letters(4)
     since = datetime.fromisoformat(meant["recorded_at"])
     until = since + timedelta(microseconds=1)
     for letter, at in ((before, since - timedelta(microseconds=1)), (after, until)):
         await admin.execute("update dead_letters set recorded_at = $2 where id = $1", letter["id"], at)
     wanted = {"user_id": letters.user_id, "since": since.isoformat(), "until": until.isoformat()}
-    await letters.gateway.delete(DEAD_LETTERS, params=wanted)
+    move = "update dead_letters set user_id = 'other', recorded_at = $2 where id = $1"
+    await admin.execute(move, foreign["id"], since)
+    assert (await letters.gateway.delete(DEAD_LETTERS, params=wanted)).json() == {"discarded": 1}
     assert [one["id"] for one in await letters.all()] == [after["id"], before["id"]]
 
 

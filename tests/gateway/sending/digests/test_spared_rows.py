@@ -3,6 +3,7 @@
 Statements also limit the range of ids, so the rows to spare are created between the others.
 """
 
+from dataclasses import replace
 from datetime import timedelta
 from uuid import uuid4
 
@@ -11,6 +12,8 @@ import pytest
 from gateway.sending.digests.conftest import DIGESTED, QUEUED, WAITING, new_comments
 from gateway.sending.digests.test_outcomes import close_pushes, remove
 from gateway.sending.spared import unchanged
+from support.polling import eventually
+from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.kit.ids import now
 
@@ -20,36 +23,55 @@ ROWS = ("notifications.id", "events.notification_id")
 TO_EMAIL = {"channel": "email", "after_seconds": 3_600}
 
 
-@pytest.fixture
-async def other(site):
-    """Another category and another user."""
+@pytest.fixture(scope="module")
+async def category(site):
+    """One category for all tests, because the shared user service has a limit."""
     return await new_comments(site)
 
 
-@pytest.mark.parametrize(("every", "expected"), [("10m", DIGESTED), (None, QUEUED)], ids=["digest", "singly"])
-async def test_closing_spares_other_events(comments, other, every, expected):
+@pytest.fixture
+async def comments(category, world):
+    return replace(category, user_id=await world.add_user(email=fresh_address()))
+
+
+@pytest.fixture
+async def other(category, person):
+    """Another user."""
+    return replace(category, user_id=person)
+
+
+async def spoil(comments, event):
+    """Make an event unreadable, so that the events of its digest are sent singly."""
+    statement = """update notifications set message = message || '{"schema": 99}' where id = $1"""
+    await comments.site.admin.execute(statement, event)
+
+
+@pytest.mark.parametrize("expected", [DIGESTED, QUEUED], ids=["digest", "singly"])
+async def test_closing_spares_other_events(comments, other, expected):
     """The events of another digest, and their fallbacks, keep their key and their time."""
     for one in (comments, other):
         await one.site.world.add_device(one.user_id, uuid4().hex)
     first, kept, last = [
         await one.send_all(channel="push", fallback=TO_EMAIL) for one in (comments, other, comments)
     ]
-    await comments.set_digest(every)
+    if expected == QUEUED:
+        await spoil(comments, last[0])
     async with unchanged(comments.site.admin, kept, *ROWS):
         await comments.close(first[0], last[0])
-    assert await comments.states(first[0], last[0]) == [expected] * 2
+    assert await comments.states(first[0]) == [expected]
 
 
 async def test_fallbacks_that_are_not_due_leave_their_digest(comments, other):
-    """If the category has no digest any more, they keep their time, and other events keep their key."""
+    """If their digest cannot be built, they keep their time, and other events keep their key."""
     first, kept, last = [
         (await one.send_all(channel="inbox", fallback=TO_EMAIL))[1] for one in (comments, other, comments)
     ]
     [event] = await comments.send()
-    await comments.set_digest(None)
+    await spoil(comments, event)
     async with unchanged(comments.site.admin, [kept], *ROWS):
         await comments.close(event)
-    assert await comments.states(first, last, event) == [WAITING, WAITING, QUEUED]
+    assert await comments.states(first, last) == [WAITING] * 2
+    await eventually(lambda: bool(comments.site.emails.of(event)))
 
 
 @pytest.mark.parametrize(
@@ -67,6 +89,20 @@ async def test_fallback_that_no_longer_waits_is_not_moved(comments, change):
         await comments.choose(every="now")
         await comments.site.gateway.run("moves", "digests")
     assert await comments.states(first, last) == [DIGESTED] * 2
+
+
+@pytest.mark.parametrize("change", ["channel = 'fax'", "digest_key = null"])
+async def test_closing_spares_what_other_jobs_send(comments, change):
+    """Notifications on the channel of a newer release, and those without a digest, stay when they are due."""
+    admin = comments.site.admin
+    [event] = await comments.send()
+    await comments.make_due(event)
+    await admin.execute(f"update notifications set {change} where id = $1", event)  # noqa: S608 - our constant
+    try:
+        async with unchanged(admin, [event], *ROWS):
+            await comments.site.gateway.run("digests")
+    finally:
+        await admin.execute("delete from notifications where id = $1", event)
 
 
 async def newest_list(comments):
@@ -140,12 +176,13 @@ async def test_removal_spares_what_it_does_not_cover(comments, other):
     newer = "update notifications set accepted_at = now() + interval '1 hour' where $1 in (id, digest_id)"
     await site.admin.execute(newer, digests[1])
     [unheld] = await other.send(topic="a", priority="critical")
-    await comments.send(topic="a")
+    [covered] = await comments.send(topic="a")
 
     async with unchanged(site.admin, [sent, *digests, unheld], *ROWS, "withdrawn_digests.id"):
         path = f"/v1/users/{comments.user_id}/topics"
         response = await site.gateway.delete(path, params={"topic": "a"})
     assert response.json().get("cancelled") == 1
+    assert (await comments.read(covered))["redacted_at"] is None
 
 
 async def test_last_check_of_a_removal_spares_other_removals(comments, other):

@@ -12,7 +12,7 @@ import pytest
 
 from gateway.conftest import OpenGateway
 from gateway.keys import add_key
-from gateway.sending.schedules.conftest import Add, NewSchedule, made_by, turn_back, wall
+from gateway.sending.schedules.conftest import Add, NewSchedule, made_by, read_schedule, turn_back, wall
 from gateway.sending.schedules.test_worker import copies
 from gateway.sending.spared import after_updates, unchanged
 from support.locks import until_waiting
@@ -269,6 +269,7 @@ async def test_life_of_a_schedule_spares_the_others(gateway, add, admin, world):
     ]
     await gateway.post(f"/v1/schedules/{paused}/pause")
     await gateway.delete(f"/v1/schedules/{ended}")
+    assert [(await read_schedule(gateway, one))["status"] for one in others] == ["active", "paused", "ended"]
     async with unchanged(admin, others, "schedules.id"):
         ours, last = [(await add(name="Ada", notification={"user_id": user_id}))["id"] for _ in range(2)]
         await turn_back(admin, ours, hours=1)
