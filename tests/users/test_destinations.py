@@ -233,7 +233,9 @@ async def test_destinations_survive_a_new_service_secret(users, add_user, users_
         await app.state.jobs.run("old_seals")
         assert await opened(client, user_id, following) == [(url, first["secret"])]
         assert (await add(client, user_id, url)).json() == first | {"secret": None}
-        assert (await sealed(client, user_id))[0].key == before.key
+        (current,) = await sealed(client, user_id)
+        await app.state.jobs.run("old_seals")
+        assert (current.key, await sealed(client, user_id)) == (before.key, [current])
 
 
 DISCORD = "https://discord.com/api/webhooks/123/a-B_c"

@@ -240,9 +240,9 @@ async def test_own_category_only_ends_the_new_opt_outs_of_subscribers(users, add
 async def test_only_a_lasting_opt_out_follows_a_left_list(users, add_user, connection):
     """A user whose opt-out from the old category has ended gets none from the new one."""
     news = await add_audience(users, category="general")
-    ada, bob = await add_user(), await add_user()
-    left = "insert into left_lists select $1, number, 'email', 'marketing' from audiences where id = $2"
-    await connection.executemany(left, [(ada, news), (bob, news)])
+    ada, bob, cy = [await add_user() for _ in range(3)]
+    left = "insert into left_lists select $1, number, 'email', $2 from audiences where id = $3"
+    await connection.executemany(left, [(ada, "marketing", news), (bob, "marketing", news), (cy, news, news)])
     await add_opt_outs(connection, ada, *NEAR_MISSES)
     await add_opt_outs(connection, bob, ("email", "marketing", None))
 
@@ -251,7 +251,7 @@ async def test_only_a_lasting_opt_out_follows_a_left_list(users, add_user, conne
     assert await opt_outs_of(connection, ada) == NEAR_MISSES
     assert await opt_outs_of(connection, bob) == {("email", "marketing", None), ("email", news, None)}
     found = await connection.fetch("select user_id::text from left_lists where category = $1", news)
-    assert [row["user_id"] for row in found] == [bob]
+    assert {row["user_id"] for row in found} == {bob, cy}
     await users.delete(f"/categories/{news}")
 
 
@@ -263,8 +263,9 @@ async def test_opt_out_stops_no_other_user_at_an_accounts_addresses(users, add_u
     }
     ids = {one: await add_user(email=address) for one, address in addresses.items()}
     ids["at the number"] = await add_user(email=None, phone=phone)
-    bob = uuid4().hex
-    for email in (addresses["of another account"], fresh_address()):
+    bob, present = uuid4().hex, fresh_address()
+    ids["at another account"] = await add_user(email=present)
+    for email in (addresses["of another account"], present):
         await identify(users, bob, email=email)
     ids["account"] = await identify(users, uuid4().hex, email=addresses["guest"])
     ada = await identify(users, name, phone=phone)
@@ -355,3 +356,15 @@ async def test_end_of_a_pair_spares_other_users(users, add_user, connection, end
         "select array_agg(topic) from mutes where user_id = $1", ids["own account"]
     )
     assert mutes == (None if end == "unsubscribing erasure" else ["own"])
+
+
+async def test_choice_in_the_first_release_becomes_an_opt_out_of_its_user_alone(users, add_user, connection):
+    """That release only writes the preferences and the audit log."""
+    ada, bob = await add_user(), await add_user()
+    for user_id in (ada, bob):
+        await choose(users, user_id, "caller", email=False)
+
+    entry = "insert into audit_log values ($1, now(), 'recipient', 'preferences.changed', $2, '{}')"
+    await connection.execute(entry, uuid4(), ada)
+
+    assert [await opt_outs_of(connection, one) for one in (ada, bob)] == [{("email", "", None)}, set()]

@@ -7,8 +7,12 @@ from uuid import uuid4
 import pytest
 
 from support.locks import until_waiting
+from support.servers import SERVICE_SECRET
 from support.world import fresh_address
 from tidings.kit.ids import now
+from tidings.users.audiences.store import BATCH
+from tidings.users.erased_addresses import find_erased_addresses
+from tidings.users.opt_outs.rules import padded_keys
 from users.conftest import fresh_phone
 from users.obstacles import choose, identify, suppress
 from users.stored_rows import changed_since, read_rows, rows_with
@@ -91,12 +95,13 @@ async def store_guests(users, connection):
     await send(users, "PUT", f"/users/external/{guests[4]}", {"email": corrected})
     await send(users, "PATCH", f"/users/{guests[4]}", {"email": fresh_address()})
     await send(users, "PUT", f"/users/external/{guests[5]}", {"email": inherited})
-    unsubscribed, bounced, expired = [fresh_address() for _ in range(3)]
+    await ids_of(users, {"external_id": (await add_placeholder(users))[1], "email": used})
+    unsubscribed, bounced = fresh_address(), fresh_address()
     await suppress(users, unsubscribed, "unsubscribe")
     await report(users, bounced, "hard_bounce")
     await try_email(users, bounced, GOODBYE)
-    await report(users, expired, "hard_bounce")
-    await connection.execute("update suppressions set expires_at = now() where email = $1", expired)
+    await report(users, unused, "hard_bounce")
+    await connection.execute("update suppressions set expires_at = now() where email = $1", unused)
     phone = fresh_phone()
     await post(users, "/suppressions", {"phone": phone, "reason": "invalid"})
     await connection.execute("update suppressed_phones set expires_at = now() where phone = $1", phone)
@@ -166,6 +171,7 @@ async def test_other_users_keep_their_rows(users_app, users, add_user, connectio
     bob = await store_account(users, add_user, lists)
     before = await read_rows(connection)
     others = [bob.id, bob.guest, bob.merged, *await store_guests(users, connection)]
+    others.append(await add_user(email=bob.email))
     before |= await read_rows(connection)
     assert {row.partition(" ")[0] for row in before - earlier} == FILLED
 
@@ -175,6 +181,7 @@ async def test_other_users_keep_their_rows(users_app, users, add_user, connectio
 
     after = await read_rows(connection)
     assert before - after == set()
+    assert await find_erased_addresses(connection, [bob.email], [padded_keys(SERVICE_SECRET)]) == set()
     # A new category is turned off for users who only want certain ones.
     assert {row for row in rows_with(after - before, *others) if step is not delete_shared_things} == set()
 
@@ -283,6 +290,10 @@ async def test_emptying_deleted_lists_spares_other_lists(users_app, users, add_u
     for name in lists:
         await post(users, f"/audiences/{name}/members", {"add": [ada]})
     kept = await connection.fetchval("select number from audiences where id = $1", lists[0])
+    earlier = (
+        "insert into audience_members select $1, lpad(n::text, 32, '0')::uuid from generate_series(1, $2) n"
+    )
+    await connection.execute(earlier, kept, BATCH)
     recent, named, unused = broadcasts = [uuid4() for _ in range(3)]
     numbers = {one: await post(users, f"/broadcast-receivers/{one}", {"add": [ada]}) for one in broadcasts}
     await add_audience(users, filter={"field": "broadcast", "is": str(named)})
@@ -354,6 +365,8 @@ async def test_erasure_keeps_an_address_that_another_account_had_confirmed(users
     confirmed, mistyped, unnamed, present = addresses = [fresh_address() for _ in range(4)]
     for address in addresses:
         await identify(users, name, email=address, confirmed=address in {confirmed, present})
+    for address in (mistyped, fresh_address()):
+        await identify(users, f"{name}-owner", email=address, confirmed=True)
 
     await erase(users, addresses=[confirmed, mistyped])
 
