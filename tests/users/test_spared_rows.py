@@ -169,6 +169,9 @@ async def test_other_users_keep_their_rows(users_app, users, add_user, connectio
     await users_app.state.jobs.run(*JOBS)
     earlier = await read_rows(connection)
     bob = await store_account(users, add_user, lists)
+    left = await connection.fetchval("select address from left_addresses where user_id = $1", bob.id)
+    expire = "update suppressions set expires_at = now() where id = $1"
+    await connection.execute(expire, await suppress(users, left, "manual"))
     before = await read_rows(connection)
     others = [bob.id, bob.guest, bob.merged, *await store_guests(users, connection)]
     others.append(await add_user(email=bob.email))
