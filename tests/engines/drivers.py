@@ -153,8 +153,9 @@ def _start_session(url: str, proxy: int) -> Remote:
     options = WebKitGTKOptions()
     options.accept_insecure_certs = True
     options.timeouts = {"script": int(TIMEOUT * 1_000), "pageLoad": int(TIMEOUT * 1_000)}
-    address = f"127.0.0.1:{proxy}"
-    options.proxy = Proxy({"httpProxy": address, "sslProxy": address, "noProxy": ["localhost", "127.0.0.1"]})
+    # With WebDriver's own capability for a proxy, the browser sometimes crashes while it starts.
+    local = ("--ignore-host=localhost", "--ignore-host=127.0.0.1")
+    options.arguments.extend(["--automation", f"--proxy=http://127.0.0.1:{proxy}", *local])
     config = ClientConfig(url, proxy=Proxy({"proxyType": "direct"}), timeout=TIMEOUT)
     session = Remote(RemoteConnection(client_config=config), options=options)
     session.set_window_size(WIDTH, HEIGHT)
