@@ -6,7 +6,7 @@
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
-	@echo "make test        test every promise, with nothing but .venv (about seven minutes on two cores)"
+	@echo "make test        run the main tests, with nothing but .venv (about seven minutes on two cores)"
 	@echo "make test-expensive  run the other tests that need nothing but .venv: those with the mark expensive"
 	@echo "make test-quick  run only the tests that need no server (about a minute)"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
@@ -140,8 +140,8 @@ VERSION_TESTS = tests/test_server_versions.py \
 	tests/cli/test_backup.py tests/cli/test_doctor.py tests/kit/diagnosis \
 	'tests/cli/test_prove.py::test_proof_of_a_broadcast[RabbitMQ]'
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
-	curl git systemd gcc libc6-dev
-LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
+	nginx-light curl git systemd gcc libc6-dev
+LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server \
 	msmtp php-cli libphp-phpmailer node-nodemailer \
 	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel spamassassin npm \
 	firefox-esr webkit2gtk-driver xvfb

@@ -47,6 +47,11 @@ class HostedStack(Stack):
         """The file of the authority that has signed the proxy's certificate."""
         return trusted_certificates().authority
 
+    @property
+    def client_variables(self) -> dict[str, str]:
+        """The variables with which clients and commands reach the gateway, and trust its proxy."""
+        return super().client_variables | {"SSL_CERT_FILE": str(self.authority)}
+
     async def close_smtp_connections(self) -> None:
         """End the connections to the mail server, so that the next rejection ends its attempt."""
         self._smtp.cut()
@@ -140,6 +145,7 @@ def _variables_of_other_channels(simulator_port: int, service_account: str) -> d
     hosts = f"127.0.0.1:{simulator_port},localhost:{simulator_port}"
     return {
         "SIMULATOR_URL": simulator,
+        "TIDINGS_CONSOLE_INBOX_URL": simulator,
         "TIDINGS_OPTIONAL_SERVICES": "inbox,sms,chat",
         "TIDINGS_PUSH_FCM_CREDENTIALS": service_account,
         "TIDINGS_PUSH_FCM_URL": f"{simulator}/fcm",

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import asyncpg
 import httpx
-from playwright.async_api import Browser, Route, async_playwright, expect
+from playwright.async_api import Browser, async_playwright, expect
 
 sys.path.insert(0, str(Path(__file__).parents[2]))
 
-from inbox.browser.conftest import SITE, Site, bell_of
+from inbox.browser.shop import Site, bell_of
 from inbox.conftest import Installation
 from push.browser.chromium import lean_chromium
 from support.browsers import FLAGS
@@ -54,7 +54,7 @@ PAGE = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>Shop</title>
 <link rel="stylesheet" href="/style.css">
-<script type="module" src="/inbox/tidings-inbox.js"></script>
+<script type="module" src="TIDINGS/inbox/tidings-inbox.js"></script>
 <header><b>Northwind</b>
 <tidings-inbox token-url="/inbox-token" tabs='{"orders": "Orders", "reviews": "Reviews"}'></tidings-inbox>
 <i>AL</i></header>
@@ -92,14 +92,6 @@ async def fill(stack: Stack, site: Site) -> None:
     await connection.close()
 
 
-async def look(route: Route) -> None:
-    """The pages of the shop."""
-    is_style = route.request.url.endswith(".css")
-    await route.fulfill(
-        body=STYLE if is_style else PAGE, content_type="text/css" if is_style else "text/html"
-    )
-
-
 async def take(installation: Installation, browser: Browser, person: str) -> None:
     """Take a picture of each size, light and dark."""
     for name, size in SIZES.items():
@@ -107,17 +99,15 @@ async def take(installation: Installation, browser: Browser, person: str) -> Non
             context = await browser.new_context(
                 viewport=size, color_scheme=scheme, device_scale_factor=2, has_touch=name == "-phone"
             )
-            site = Site(installation, context, person, preferences=True)
+            site = Site(installation, context, person, preferences=True, page=PAGE, style=STYLE)
             await context.route(AVATAR, lambda route: route.fulfill(body=FACE, content_type="image/svg+xml"))
-            await context.route(f"{SITE}/**", site.answer)
-            await context.route(f"{SITE}/", look)
-            await context.route(f"{SITE}/style.css", look)
-            page = await site.open()
-            await bell_of(page).click()
-            await expect(page.get_by_role("listitem")).to_have_count(len(MESSAGES))
-            await page.mouse.move(500, 200)
-            await page.screenshot(path=IMAGES / f"inbox{name}{ending}.png")
-            await context.close()
+            async with site.serving():
+                page = await site.open()
+                await bell_of(page).click()
+                await expect(page.get_by_role("listitem")).to_have_count(len(MESSAGES))
+                await page.mouse.move(500, 200)
+                await page.screenshot(path=IMAGES / f"inbox{name}{ending}.png")
+                await context.close()
 
 
 async def main() -> None:

@@ -6,7 +6,7 @@ import re
 import pytest
 from playwright.async_api import APIResponse, Route, expect
 
-from inbox.browser.conftest import SITE, Site, bell_of, focus_in, opened
+from inbox.browser.shop import SITE, Site, bell_of, focus_in, opened
 from support.browsers import assert_accessible
 from support.polling import eventually
 
@@ -131,7 +131,7 @@ async def test_only_pages_are_linked(site: Site) -> None:
     links = ["javascript:alert(1)", "java\nscript:alert(1)", "data:text/html,x"]
 
     async def change(route: Route) -> None:
-        response = await route.fetch(url=site.forwarded(route))
+        response = await route.fetch()
         page = await response.json()
         items = [{**page["items"][0], "id": link, "link": link} for link in links]
         await route.fulfill(json={**page, "items": items})
@@ -164,6 +164,19 @@ async def test_link_marks_as_read(site: Site) -> None:
     await expect(bell_of(page)).to_have_accessible_name("Notifications")
 
 
+async def test_click_does_not_wait_for_earlier_changes(site: Site) -> None:
+    """A click that leaves the page is reported, even if the mark as seen is still on its way."""
+    await site.ring(link="/orders/7")
+    held: list[Route] = []
+    await site.context.route("**/v1/inbox/mark", lambda route: held.append(route), times=1)  # noqa: PLW0108 - needs a function
+    page = await site.open()
+    await opened(page)
+    await eventually(lambda: len(held) == 1)
+    async with site.context.expect_event("request", lambda one: one.url.endswith("/click")):
+        await page.get_by_role("link", name="Order 7").click()
+    await page.wait_for_url(f"{SITE}/orders/7")
+
+
 async def test_button_without_link_opens_link_of_message(site: Site) -> None:
     """A button leads to its own link, and otherwise to that of the message."""
     actions = [{"id": "yes", "title": "Accept", "link": "/accept"}, {"id": "no", "title": "Decline"}]
@@ -193,7 +206,7 @@ async def test_older_list_does_not_overtake(site: Site) -> None:
     held: list[tuple[Route, APIResponse]] = []
 
     async def hold(route: Route) -> None:
-        held.append((route, await route.fetch(url=site.forwarded(route))))
+        held.append((route, await route.fetch()))
 
     await site.context.route(LIST, hold, times=1)
     await page.keyboard.press("Escape")
@@ -223,6 +236,6 @@ async def test_list_waits_for_all_changes(site: Site) -> None:
     await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 2")
     await page.get_by_role("button", name="Move to archive").click()
     async with page.expect_request(lambda one: ITEM.search(one.url) or LIST.search(one.url)) as following:
-        await site.answer(held[0])
+        await held[0].continue_()
     assert (await following.value).post_data_json == {"archived": True}
     await expect(page.get_by_role("listitem")).to_have_text([re.compile("Order 8")])

@@ -2,7 +2,7 @@
 
 from playwright.async_api import Page, Request, Route, expect
 
-from inbox.browser.conftest import SITE, Site, bell_of, without_signature
+from inbox.browser.shop import SITE, Site, bell_of, without_signature
 from support.polling import eventually
 
 ONE, TWO = (f"Notifications. Unread: {number}" for number in (1, 2))
@@ -43,14 +43,14 @@ async def test_tabs_share_one_stream(site: Site) -> None:
 async def test_silent_stream(site: Site) -> None:
     """Behind a proxy that buffers, or after sleep, the bell requests the counts, and then a new stream."""
     held = []
-    await site.context.route(f"{SITE}{STREAM}", held.append, times=1)
+    await site.context.route(f"**{STREAM}", held.append, times=1)
     page = await site.context.new_page()
     await page.clock.install()
     await page.goto(SITE)
     await expect(bell_of(page)).to_have_accessible_name("Notifications")
     await eventually(lambda: len(held) == 1)
     await site.ring()
-    async with page.expect_request(f"{SITE}{STREAM}"):
+    async with page.expect_request(f"**{STREAM}"):
         await page.clock.fast_forward("08:00:00")
     await expect(bell_of(page)).to_have_accessible_name(ONE)
     await site.ring()
@@ -106,7 +106,7 @@ async def test_failed_change_is_repeated(site: Site) -> None:
     await site.ring()
     page = await site.open()
     await bell_of(page).click()
-    await site.context.route(f"{SITE}/v1/inbox/*", fail_once)
+    await site.context.route("**/v1/inbox/*", fail_once)
     await page.get_by_role("button", name="Mark as read").click()
     await expect(bell_of(page)).to_have_accessible_name("Notifications")
     assert len(failed) == 1

@@ -13,7 +13,7 @@ import pytest
 from playwright.async_api import Route, expect
 
 from docs.markdown import ROOT, blocks
-from inbox.browser.conftest import PACKAGE, SITE, Site, bell_of
+from inbox.browser.shop import PACKAGE, SITE, Site, bell_of
 from support.npm import NEXT, NODE, install, run
 from support.polling import eventually
 

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from playwright.async_api import expect
 
-from inbox.browser.conftest import PACKAGE, Site
+from inbox.browser.shop import PACKAGE, Site
 from support.npm import NODE
 from tidings.inbox.component import MODULE, joined_module
 
 LIST = """async () => {
-  const { Inbox } = await import("/inbox/tidings-inbox.js");
+  const { Inbox } = await import(document.scripts[0].src);
   const inbox = new Inbox({ getToken: async () => (await fetch("/inbox-token")).json() });
   const state = (isThere) => new Promise((resolve) => inbox.subscribe((now) => isThere(now) && resolve(now)));
   inbox.open({ status: "unread" });

@@ -3,7 +3,7 @@
 import pytest
 from playwright.async_api import Locator, Page, Route, expect
 
-from inbox.browser.conftest import SITE, Site, bell_of, focus_in, opened
+from inbox.browser.shop import SITE, Site, bell_of, focus_in, opened
 from support.browsers import assert_accessible
 from support.polling import eventually
 
@@ -144,7 +144,7 @@ async def test_failed_change_is_visible(site: Site) -> None:
 
     await site.ring()
     page = await with_list(site)
-    await site.context.route(f"{SITE}/v1/inbox/*", reject)
+    await site.context.route("**/v1/inbox/*", reject)
     await page.get_by_role("button", name="Mark as read").click()
     await expect(part(page, "problem")).to_have_text("Could not save the change")
     await expect(part(page, "problem")).to_be_in_viewport()

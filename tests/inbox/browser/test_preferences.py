@@ -5,7 +5,7 @@ import json
 import pytest
 from playwright.async_api import Page, Route, expect
 
-from inbox.browser.conftest import SITE, Site, bell_of, focus_in, opened
+from inbox.browser.shop import Site, bell_of, focus_in, opened
 from support.browsers import assert_accessible
 from support.polling import eventually
 
@@ -19,6 +19,14 @@ async def _comments(installation):
     """A category with a digest."""
     category = {"name": "Comments", "digest": {"template_id": "comments", "every": "10m"}}
     (await installation.api.put("/v1/categories/comments", json=category)).raise_for_status()
+
+
+async def add_addresses(site: Site) -> str:
+    """Give the person a device and an email address, which get switches. Returns the address."""
+    api, address = site.installation.api, f"{site.person}@example.com"
+    await api.put(f"/v1/users/external/{site.person}", json={"email": address})
+    await api.post(f"/v1/users/{site.person}/tokens", json={"provider": "fcm", "token": site.person})
+    return address
 
 
 async def in_workspace(site: Site) -> Page:
@@ -81,6 +89,7 @@ async def test_workspace_has_its_own_bell(site: Site) -> None:
 async def test_mutes_and_preferences(site: Site) -> None:
     """A person mutes a topic, undoes it, and changes preferences everywhere and for one workspace."""
     site.preferences, issue = True, {"topic": "workspace:4/issue:1"}
+    await add_addresses(site)
     page = await in_workspace(site)
     await site.installation.notify(site.person, "Lamp", category="comments", **issue)
     await opened(page)
@@ -112,6 +121,7 @@ async def test_mutes_and_preferences(site: Site) -> None:
 async def test_muted_prefix(site: Site) -> None:
     """A muted prefix shows on its messages and switches, until the person removes it in the preferences."""
     site.preferences, prefix, issue = True, {"topic": "workspace:4/"}, {"topic": "workspace:4/issue:1"}
+    await add_addresses(site)
     page = await in_workspace(site)
     await site.installation.notify(site.person, "Lamp", category="comments", **issue)
     await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 1")
@@ -138,8 +148,9 @@ async def test_preferences_during_an_outage(site: Site) -> None:
         await route.fulfill(status=503)
 
     site.preferences = True
-    await site.context.route(f"{SITE}/v1/inbox/choices*", fail, times=1)
-    await site.context.route(f"{SITE}/v1/inbox/preferences", fail)
+    await add_addresses(site)
+    await site.context.route("**/v1/inbox/choices*", fail, times=1)
+    await site.context.route("**/v1/inbox/preferences", fail)
     page = await site.open()
     await opened(page)
     await page.get_by_role("button", name="Preferences").click()
@@ -154,9 +165,7 @@ async def test_switches_show_what_arrives(site: Site) -> None:
     """A complaint locks the switches for email. The person can end an opt-out from the sender."""
     site.preferences = True
     api = site.installation.api
-    address = f"{site.person}@example.com"
-    await api.put(f"/v1/users/external/{site.person}", json={"email": address})
-    await api.post(f"/v1/users/{site.person}/tokens", json={"provider": "fcm", "token": site.person})
+    address = await add_addresses(site)
     await api.post("/v1/suppressions", json={"email": address, "reason": "complaint"})
     sender_off = {"categories": {"sender:default": {"push": False}}}
     await api.patch(f"/v1/users/{site.person}/preferences?by=recipient", json=sender_off)
@@ -180,7 +189,7 @@ async def test_newsletters_come_first(site: Site) -> None:
     """With one usable channel, each thing has one switch, and a button turns all off. Push is folded away."""
     site.preferences = True
     api = site.installation.api
-    await api.put(f"/v1/users/external/{site.person}", json={"email": f"{site.person}@example.com"})
+    await api.put(f"/v1/users/external/{site.person}", json={})  # only the inbox reaches this person
     for name in ("weekly", "unknown"):
         await api.put(f"/v1/audiences/{name}", json={"name": name.title(), "category": name})
     subscription = {"to": {"external_id": site.person}}
@@ -198,7 +207,7 @@ async def test_newsletters_come_first(site: Site) -> None:
     await expect(page.get_by_role("switch", checked=True)).to_have_count(0)
 
     async def is_stored() -> bool:
-        return (await stored(site, "preferences"))["email"] is False
+        return (await stored(site, "preferences"))["inbox"] is False
 
     await eventually(is_stored)
     await page.get_by_role("button", name="Turn on again").click()

@@ -5,7 +5,7 @@ import re
 import pytest
 from playwright.async_api import APIResponse, Page, Route, expect
 
-from inbox.browser.conftest import SITE, Site, bell_of, opened
+from inbox.browser.shop import SITE, Site, bell_of, opened
 from support.polling import eventually
 
 ELEMENT = "document.querySelector('tidings-inbox')"
@@ -13,7 +13,7 @@ RENDER = f"() => {{ {ELEMENT}.getToken = async () => (await fetch('/inbox-token'
 NOTE_COUNTS = """window.counted = [];
 addEventListener("tidings-counts", (event) => counted.push(event.detail.unread));"""
 OWN_LIST = """async () => {
-  const { Inbox } = await import("/inbox/tidings-inbox.js");
+  const { Inbox } = await import(document.scripts[0].src);
   window.inbox = new Inbox({ getToken: async () => (await fetch("/inbox-token")).json() });
   window.mount = () => {
     window.shown = [];
@@ -61,7 +61,7 @@ async def test_reset_drops_late_responses(site: Site) -> None:
     held: list[tuple[Route, APIResponse]] = []
 
     async def hold(route: Route) -> None:
-        held.append((route, await route.fetch(url=site.forwarded(route))))
+        held.append((route, await route.fetch()))
 
     await site.context.route(re.compile(r"/v1/inbox\?status="), hold, times=1)
     await page.get_by_role("button", name="Unread", exact=True).click()
@@ -99,7 +99,7 @@ async def test_opening_the_list_checks_the_person(site: Site, title: str) -> Non
     await bell_of(page).click()
     await eventually(lambda: len(held) == 1)
     assert await page.get_by_role("listitem").count() == 0
-    await site.answer(held[0])
+    await held[0].continue_()
     await expect(page.get_by_role("listitem")).to_contain_text(title)
 
 
@@ -155,7 +155,7 @@ async def test_rendering_again_keeps_the_list(site: Site) -> None:
 @pytest.mark.parametrize("response", [{"status": 404}, {"content_type": "text/html", "body": "Shop"}])
 async def test_missing_url_is_named(site: Site, response: dict) -> None:
     """If the own site responds instead of Tidings, the console names the attribute."""
-    await site.context.route(f"{SITE}/v1/**", lambda route: route.fulfill(**response))
+    await site.context.route("**/v1/**", lambda route: route.fulfill(**response))
     async with site.context.expect_console_message(lambda one: one.type == "warning") as message:
         await site.open()
     assert "Set `url` to the address of your gateway" in (await message.value).text

@@ -164,9 +164,10 @@ export class Inbox {
   /** Report that the person opened the item's link, or pressed one of its buttons. */
   click(id, action) {
     const press = (one) => (one.id === action ? { ...one, pressed: true } : one);
-    return this.#write("POST", `/${encodeURIComponent(id)}/click`, action ? { action } : {}, (item) =>
-      item.id === id ? { ...item, ...timesOf({ read: true }), actions: item.actions.map(press) } : item,
-    );
+    const edit = (item) =>
+      item.id === id ? { ...item, ...timesOf({ read: true }), actions: item.actions.map(press) } : item;
+    // A click often leaves the page, so it cannot wait for earlier changes.
+    return this.#write("POST", `/${encodeURIComponent(id)}/click`, action ? { action } : {}, edit, Promise.resolve());
   }
 
   /** The person's preferences, with the channels and categories, named in the language of `locale`. */
@@ -322,7 +323,7 @@ export class Inbox {
   }
 
   /** Show a change immediately, and send it after those before it, so that the last one wins. */
-  #write(method, path, body, edit) {
+  #write(method, path, body, edit, turn = this.#writing) {
     const [connection, visit] = [this.#connection, this.#visit];
     const isCurrent = () => connection === this.#connection && visit === this.#visit;
     this.#changes += 1;
@@ -330,7 +331,7 @@ export class Inbox {
       const items = this.#state.items.map(edit).filter((item) => belongs(item, this.#state.status));
       this.#set({ items });
     }
-    const sent = this.#writing.then(async () => {
+    const sent = turn.then(async () => {
       const { counts } = await save(connection, path, { method, body });
       if (!isCurrent()) return;
       // If nothing else has changed, the list is complete without loading it again.
@@ -339,7 +340,7 @@ export class Inbox {
       if (this.#state.hasMore && this.#state.items.length === 0) this.#listed = -1;
       this.#feed?.share(counts);
     });
-    this.#writing = sent.catch(() => { this.#listed = -1; });
+    this.#writing = Promise.all([this.#writing, sent.catch(() => { this.#listed = -1; })]).then(() => {});
     this.#writing.then(() => isCurrent() && this.#load());
     return sent;
   }
