@@ -1,13 +1,13 @@
-"""A running system with a browser on its console. All tests of the console share both."""
+"""A running system with a browser on its console. The tests of the console share both."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
-from importlib.resources import files
 
 import pytest
 from playwright.async_api import Browser, BrowserContext, Page, StorageState, expect
 
 from console.callback_receiver import Receiver, callback_receiver
 from support.browsers import assert_accessible, open_browser
+from support.hosted import SMS_PROVIDERS, hosted_stack
 from support.openid_provider import CLIENT, OpenIdProviderProcess, openid_provider
 from support.ports import free_port
 from support.stack import Stack, default_stack
@@ -37,22 +37,21 @@ async def provider() -> AsyncIterator[OpenIdProviderProcess]:
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """All tests share one system."""
+    """The tests share `tidings serve` behind nginx. Those with the mark `up` share a `tidings up`."""
     if "stack" in metafunc.fixturenames:
-        metafunc.parametrize("stack", ["@console"], indirect=True, scope="session")
+        system = "@separate" if metafunc.definition.get_closest_marker("up") else "@console"
+        metafunc.parametrize("stack", [system], indirect=True, scope="session")
 
 
 @pytest.fixture(scope="session")
 async def stack(
-    receiver_port: int, provider: OpenIdProviderProcess, tmp_path_factory: pytest.TempPathFactory
+    request: pytest.FixtureRequest, receiver_port: int, provider: OpenIdProviderProcess
 ) -> AsyncIterator[Stack]:
-    """The system of `make up`, but callbacks are retried after an hour, and one number is for advertising."""
-    usual = files("tidings.cli.up").joinpath("sms-providers.toml").read_text()
+    """An installation in which callbacks are retried after an hour, and one number is for advertising."""
     table = "[providers.simulator]\n"
-    sms_providers = tmp_path_factory.mktemp("console") / "sms-providers.toml"
-    sms_providers.write_text(usual.replace(table, f'{table}advertising_from = ["{OFFERS}"]\n'))
-    async with default_stack(
-        TIDINGS_SMS_PROVIDERS_FILE=str(sms_providers),
+    start = default_stack if request.param == "@separate" else hosted_stack
+    async with start(
+        TIDINGS_SMS_PROVIDERS=SMS_PROVIDERS.replace(table, f'{table}advertising_from = ["{OFFERS}"]\n'),
         TIDINGS_CALLBACK_HOSTS=f"127.0.0.1:{receiver_port}",
         TIDINGS_GATEWAY_CALLBACK_RETRY_DELAYS="3600",
         TIDINGS_OPENID_ISSUER=provider.url,
@@ -71,7 +70,7 @@ async def browser() -> AsyncIterator[Browser]:
 
 @pytest.fixture(scope="session")
 async def signed_in(stack: Stack, browser: Browser) -> StorageState:
-    """The cookies of a user who has signed in with the key that `make up` prints."""
+    """The cookies of a user who has signed in with the first key."""
     async with await open_context(stack, browser) as context:
         await sign_in(await context.new_page(), str(stack.ready["api_key"]))
         return await context.storage_state()

@@ -4,6 +4,7 @@ import os
 import signal
 from contextlib import asynccontextmanager
 
+import pytest
 from playwright.async_api import expect
 
 from console.conftest import open_context, sign_in, start_session
@@ -36,6 +37,7 @@ async def end_sessions_of(context, stack):
         await tidings.sessions.end()
 
 
+@pytest.mark.up
 async def test_gateway_is_down(stack, page):
     """The page reports the outage and recovers automatically. A form keeps its text, and can be sent then."""
     other = await page.context.new_page()
@@ -55,6 +57,7 @@ async def test_gateway_is_down(stack, page):
     await page.wait_for_url("**/notifications/*")
 
 
+@pytest.mark.up
 async def test_audit_log_while_the_user_service_is_down(stack, page):
     """The log shows the changes in the other services, and says which are missing, but offers no file."""
     async with without("users", stack):
@@ -66,6 +69,7 @@ async def test_audit_log_while_the_user_service_is_down(stack, page):
         assert "This list is not complete" in await answer.text()
 
 
+@pytest.mark.up
 async def test_lists_while_the_user_service_hangs(stack, page):
     """Lists are shown without names, before the gateway gives up on the service for the third time."""
     await stack.accept()

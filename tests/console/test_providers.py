@@ -118,6 +118,7 @@ async def test_lanes_are_only_shown_where_providers_replace_each_other(page):
         assert not re.search("lane|choice", text, re.IGNORECASE)
 
 
+@pytest.mark.up
 async def test_failing_provider(stack, page, check):
     """The open page says who has to fix a provider, and the page of a waiting email names the outage."""
     await page.goto("/providers")

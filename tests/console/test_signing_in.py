@@ -79,7 +79,7 @@ async def test_signing_out_of_an_expired_session(stack):
     """A person whose session has already ended can still sign out."""
     async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
         await client.post("/sign-in", data={"key": stack.ready["api_key"]})
-        async with Tidings(stack.gateway, client.cookies["tidings_session"]) as tidings:
+        async with Tidings(stack.gateway, client.cookies["__Host-tidings_session"]) as tidings:
             await tidings.sessions.end()
         answer = await client.post("/sign-out")
     assert (answer.status_code, answer.headers["location"]) == (303, "/sign-in")

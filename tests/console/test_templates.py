@@ -419,6 +419,7 @@ async def test_two_people_edit_one_template(page, authoring, template_id, check)
     assert (email.subject, email.html) == ("Good morning", "<p>Hello {{ name }}, says Ada</p>")
 
 
+@pytest.mark.up
 async def test_typed_template_survives_an_outage(stack, browser, authoring, template_id):
     """While the template service is down, and after the session has ended, the typed text stays."""
     context = await open_context(stack, browser)

@@ -1,6 +1,10 @@
-"""The running systems that journeys share: on embedded servers, on real servers, with every email provider.
+"""The running systems that journeys share.
 
-Each has a name that begins with `@` and is part of its tests' ids, so that these run in one process.
+Each has a name that begins with `@` and is part of its tests' ids, so that these run in one process:
+
+- `@hosted` is `tidings serve` behind nginx. A test with the mark `smoke` gets `@served`, without the proxy.
+- `@embedded` is `tidings up`, for tests with the mark `up`.
+- `@real` is `tidings up` with RabbitMQ, and `@email` has every email provider.
 """
 
 from collections.abc import AsyncIterator, Iterator
@@ -12,6 +16,7 @@ from journeys.service_secrets import ServiceSecrets
 from support.collector import Collector, collecting_spans
 from support.commands import folder_for_homes
 from support.email_world import EmailWorld, email_world
+from support.hosted import hosted_stack, served_stack
 from support.ports import free_port, free_port_base
 from support.postgres import PostgresNode
 from support.rabbitmq import RabbitNode
@@ -50,16 +55,54 @@ url = "http://127.0.0.1:{nothing}/fcm"
 kind = "expo"
 url = "http://127.0.0.1:{http}/expo"
 """
+_FIXTURES = {
+    "@hosted": "shared_hosted_stack",
+    "@served": "shared_served_stack",
+    "@embedded": "shared_embedded_stack",
+    "@real": "shared_real_world",
+}
+_REAL = pytest.param("@real", marks=pytest.mark.rabbitmq)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Choose the system of `stack` by the test's marks. `world` also runs on RabbitMQ."""
+    marks = {mark.name for mark in metafunc.definition.iter_markers()}
+    system = "@embedded" if "up" in marks else "@served" if "smoke" in marks else "@hosted"
+    if "shared_stack" in metafunc.fixturenames:
+        metafunc.parametrize("shared_stack", [system], indirect=True)
+    if "with_each_broker" in metafunc.fixturenames:
+        metafunc.parametrize("with_each_broker", [system, _REAL], indirect=True)
 
 
 @pytest.fixture(scope="session")
-async def shared_stack() -> AsyncIterator[Stack]:
-    """The default start, with the database as broker and short retry delays."""
+async def shared_hosted_stack() -> AsyncIterator[Stack]:
+    """The recommended installation."""
+    async with hosted_stack() as stack:
+        yield stack
+
+
+@pytest.fixture(scope="session")
+async def shared_served_stack() -> AsyncIterator[Stack]:
+    """The recommended installation without its proxy."""
+    async with served_stack() as stack:
+        yield stack
+
+
+@pytest.fixture(scope="session")
+async def shared_embedded_stack() -> AsyncIterator[Stack]:
+    """The default start of `tidings up`, with the database as broker and short retry delays."""
     async with default_stack() as stack:
         yield stack
 
 
-@pytest.fixture(params=["@embedded"])
+@pytest.fixture
+def shared_stack(request: pytest.FixtureRequest) -> Stack:
+    """A system with the database as broker."""
+    return request.getfixturevalue(_FIXTURES[request.param])
+
+
+@pytest.fixture
 async def stack(shared_stack: Stack) -> Stack:
     """The shared stack with an empty simulator without faults."""
     await shared_stack.clear()
@@ -159,27 +202,24 @@ def _file(path: Path, text: str) -> str:
     return str(path)
 
 
-@pytest.fixture(params=[pytest.param("@real", marks=pytest.mark.rabbitmq)])
+@pytest.fixture(params=[_REAL])
 async def real_world(shared_real_world: Stack) -> Stack:
     """The stack on real servers with an empty simulator without faults."""
     await shared_real_world.clear()
     return shared_real_world
 
 
-@pytest.fixture(params=["@embedded", pytest.param("@real", marks=pytest.mark.rabbitmq)])
-def shared_world(request: pytest.FixtureRequest) -> Stack:
-    """Each of the two systems in turn, because both must behave in the same way."""
-    stack: Stack = request.getfixturevalue(
-        "shared_stack" if request.param == "@embedded" else "shared_real_world"
-    )
-    return stack
+@pytest.fixture
+def with_each_broker(request: pytest.FixtureRequest) -> Stack:
+    """A system with each broker in turn, because both must behave in the same way."""
+    return request.getfixturevalue(_FIXTURES[request.param])
 
 
 @pytest.fixture
-async def world(shared_world: Stack) -> Stack:
+async def world(with_each_broker: Stack) -> Stack:
     """One of the two systems, with an empty simulator without faults."""
-    await shared_world.clear()
-    return shared_world
+    await with_each_broker.clear()
+    return with_each_broker
 
 
 @pytest.fixture(scope="session", params=["@email"])

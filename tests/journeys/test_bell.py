@@ -9,6 +9,7 @@ from support.stack import Stack
 pytestmark = pytest.mark.journey
 
 
+@pytest.mark.up
 async def test_bell_page_rings(stack: Stack) -> None:
     """The button sends a message to the inbox that the page shows, and an email if it is not seen."""
     page = f"{stack.simulator}/bell/"

@@ -102,6 +102,7 @@ async def broadcasts(stack: Stack) -> AsyncIterator[Broadcasts]:
     await stack.clear()
 
 
+@pytest.mark.up
 async def test_broadcast_survives_kills(broadcasts: Broadcasts) -> None:
     """A gateway and a worker are killed in the middle. Each recipient gets one email."""
     # However fast the others are, the broadcast cannot finish before the second kill.
@@ -141,7 +142,7 @@ async def test_critical_email_during_a_broadcast(broadcasts: Broadcasts) -> None
     found = await broadcasts.read()
     assert (sent["status"], found["status"], found["progress"]["sent"]) == ("sent", "running", 0)
     await stack.faults()
-    await stack.restart("email")  # otherwise it waits for the server's replies
+    await stack.close_smtp_connections()  # otherwise the worker waits for the server's replies
     assert (await broadcasts.wait_for("finished"))["progress"]["sent"] == FEW
 
 
@@ -180,6 +181,7 @@ async def test_outage_of_an_hour(broadcasts: Broadcasts) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.up
 async def test_broadcast_through_a_slow_provider_and_an_outage(broadcasts: Broadcasts) -> None:
     """A slow provider, an outage, two pauses and kills delay a broadcast, but no email is lost."""
     await broadcasts.send(MANY)

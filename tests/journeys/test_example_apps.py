@@ -64,10 +64,9 @@ async def running(name: str, folder: Path, stack: Stack) -> AsyncIterator[httpx.
 
 
 async def _start(folder: Path, stack: Stack, arguments: Sequence[str]) -> asyncio.subprocess.Process:
-    env = {"TIDINGS_URL": stack.gateway, "TIDINGS_API_KEY": stack.ready["api_key"]}
     with (folder / "shown.txt").open("ab") as shown:
         return await asyncio.create_subprocess_exec(
-            sys.executable, *arguments, cwd=folder, env=env, stdout=shown, stderr=shown
+            sys.executable, *arguments, cwd=folder, env=stack.client_variables, stdout=shown, stderr=shown
         )
 
 
@@ -171,7 +170,7 @@ async def _discuss(http: httpx.AsyncClient, stack: Stack, folder: Path, address:
     """Ada, who is signed in, gets one email about Bo's comments, and none after she mutes the product."""
     assert await (await _start(folder, stack, ("app.py",))).wait() == 0
     pushed = await run_command(
-        "templates", "push", "--folder", f"{folder}/templates", "--home", str(stack.home)
+        "templates", "push", "--folder", f"{folder}/templates", env=stack.client_variables
     )
     assert pushed[0] == 0, pushed
     product = secrets.token_hex(4)
@@ -197,7 +196,7 @@ async def _discuss(http: httpx.AsyncClient, stack: Stack, folder: Path, address:
         assert [await told(http, "Thanks."), await told(bo, "You are welcome.")] == [1, 0]
         await http.post(f"{path}/follow")
         assert await told(bo, "Welcome back.") == 1
-    await run_command("cancel", "--topic", f"product:{product}", "--home", str(stack.home))
+    await run_command("cancel", "--topic", f"product:{product}", env=stack.client_variables)
 
 
 @pytest.mark.parametrize("name", ["flask", "fastapi"])

@@ -133,6 +133,7 @@ async def test_new_user_and_template(world: Stack) -> None:
     assert email["subject"] == "Tchau Grace"
 
 
+@pytest.mark.up
 async def test_api_key_for_all_services(world: Stack) -> None:
     """The user and template services accept the API key too, and no other key."""
     for service, path in (("users", f"/users/{world.ready['user_id']}"), ("templates", "/templates/welcome")):
@@ -142,6 +143,7 @@ async def test_api_key_for_all_services(world: Stack) -> None:
         assert stranger.json()["code"] == "unknown_api_key"
 
 
+@pytest.mark.up
 async def test_health_metrics_and_description(world: Stack) -> None:
     """Each of the five services has these pages."""
     for entry in world.ready["services"].values():
@@ -159,6 +161,8 @@ async def _passes(world: Stack, url: str) -> bool:
     return bool(ready["status"] == "pass")
 
 
+@pytest.mark.up
+@pytest.mark.smoke
 async def test_send_command_waits(world: Stack) -> None:
     """`tidings send --wait` succeeds once the notification is finished, and shows its timeline."""
     code, shown = await run_command(
@@ -169,6 +173,7 @@ async def test_send_command_waits(world: Stack) -> None:
     assert "sent" in shown
 
 
+@pytest.mark.up
 async def test_ids_for_tracing_in_the_log(world: Stack) -> None:
     """The worker's log line contains the request's correlation id and trace id."""
     trace_id = "4bf92f3577b34da6a3ce929d0e0e4736"

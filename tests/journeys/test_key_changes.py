@@ -43,6 +43,7 @@ async def has_one_email(stack):
     return len(await stack.inbox(to="ada@example.com")) == 1
 
 
+@pytest.mark.up
 async def test_removed_scope_stops_as_soon_as_a_revoked_key(stack):
     """The user and template services remember both keys, and keep the scope no longer than the other key."""
     services = stack.ready["services"]

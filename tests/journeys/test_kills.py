@@ -35,6 +35,7 @@ async def test_push_service_killed_twice(real_world: Stack) -> None:
     assert counts.duplicates <= 2 * IN_FLIGHT
 
 
+@pytest.mark.up
 async def test_gateway_killed_under_load(world: Stack) -> None:
     """All notifications that it had accepted are delivered once and finish."""
     await world.faults({"provider": "smtp", "latency_s": 0.5})  # so that there is a middle

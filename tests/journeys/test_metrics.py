@@ -3,6 +3,7 @@
 import re
 from pathlib import Path
 
+import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from support.stack import Stack
@@ -14,6 +15,7 @@ NAME = re.compile(r"\b(?:tidings|process)_\w+\b")
 PARTS = ("_bucket", "_count", "_sum")
 
 
+@pytest.mark.up
 async def test_watched_metrics_exist(stack: Stack) -> None:
     """A running service exports each metric in a query of an alert or a panel."""
     await stack.wait_settled(await stack.accept())

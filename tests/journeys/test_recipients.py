@@ -81,6 +81,7 @@ async def test_one_click_unsubscribe(world: Stack) -> None:
 
 
 @pytest.mark.usefixtures("news")
+@pytest.mark.up
 async def test_links_are_not_logged(world: Stack) -> None:
     """A link is a credential, so neither the gateway nor the user service logs it."""
     user_id = await new_person(world, "vera")

@@ -38,6 +38,7 @@ async def test_busy_mail_server(world: Stack) -> None:
     [{"smtp_code": 451}, {"drop_connection": True}, {"drop_response": True}],
     ids=["451", "dropped-before-the-body", "dropped-after-the-body"],
 )
+@pytest.mark.up
 async def test_retried_until_exhausted(
     world: Stack, fault: dict[str, Any], request: pytest.FixtureRequest
 ) -> None:

@@ -161,6 +161,7 @@ async def test_alertmanager(stack: Stack, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("committed", [True, False])
+@pytest.mark.up
 async def test_killed_before_the_reply(stack: Stack, *, committed: bool) -> None:
     """The program repeats an email without a reply. Each recipient gets it once, committed before or not."""
     email = EmailMessage()

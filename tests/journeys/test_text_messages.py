@@ -59,6 +59,7 @@ async def test_dry_run_shows_the_parts(stack, confidential, words):
     assert rendered["detail"] == words
 
 
+@pytest.mark.up
 async def test_password_after_worker_was_killed(stack):
     """If push fails, the password comes as one text message, although the SMS service is killed meanwhile."""
     phone = british()
@@ -73,6 +74,7 @@ async def test_password_after_worker_was_killed(stack):
     assert stack.service_pid("sms") != killed
 
 
+@pytest.mark.up
 async def test_password_while_worker_is_killed(stack):
     """If the service is killed between the text message and its response, the message is not sent twice."""
     phone = british()
@@ -297,6 +299,7 @@ async def test_magic_numbers(stack, digit, status):
     assert await texts_to(stack, phone) == []
 
 
+@pytest.mark.up
 async def test_sign_ups_with_numbers_of_one_prefix(stack):
     """At most 100 a day get a password, and the metric of the alert grows."""
 

@@ -36,7 +36,7 @@ ORDER = {
 
 async def subscribed(stack: Stack) -> dict[str, Any]:
     """The subscription that a page sends to its backend after the user has allowed notifications."""
-    key = (await stack.http.get(f"{stack.ready['services']['push']['url']}/webpush/public-key")).text
+    key = (await stack.http.get(f"{stack.gateway}/webpush/public-key")).text
     answer = await stack.http.post(
         f"{stack.simulator}/api/webpush/subscriptions", json={"applicationServerKey": key}
     )

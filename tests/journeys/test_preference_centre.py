@@ -1,13 +1,13 @@
 """The preference centre on a small phone, in a real browser."""
 
-from urllib.parse import urlsplit
 from uuid import UUID, uuid4
 
-import msgspec
 import pytest
 from playwright.async_api import expect
 
 from support.browsers import assert_accessible, open_browser
+from support.connections import http_client
+from support.hosted import hosted_stack
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import preferences_path
 from users.obstacles import obstacles_of
@@ -18,11 +18,17 @@ PICTURE = """<svg xmlns="http://www.w3.org/2000/svg" width="200" height="200">
 <circle cx="100" cy="100" r="100" fill="#ffd400"/></svg>"""
 
 
+pytestmark = pytest.mark.journey
+
+
 @pytest.fixture(scope="module")
-def users_settings(users_settings):
-    """An installation with all channels."""
-    here = "http://127.0.0.1:1"
-    return msgspec.structs.replace(users_settings, inbox_url=here, sms_url=here, chat_url=here)
+async def users():
+    """The API of an installation that no other test shares, because these tests change its brand."""
+    async with (
+        hosted_stack(TIDINGS_SERVICE_SECRET=SERVICE_SECRET) as stack,
+        http_client(f"{stack.gateway}/v1", headers=stack.http.headers) as api,
+    ):
+        yield api
 
 
 @pytest.fixture(scope="module")
@@ -40,26 +46,14 @@ async def browser(users):
 
 async def open_as_subscriber(browser, users, fields, **options):
     """Subscribe a new user to two newsletters; returns the id, and the page from an email."""
-
-    async def forward(route):
-        request = route.request
-        response = await users.request(
-            request.method, urlsplit(request.url).path, content=request.post_data, headers=request.headers
-        )
-        await route.fulfill(
-            status=response.status_code, headers=dict(response.headers), body=response.content
-        )
-
     address = f"ada-{uuid4().hex[:8]}@example.com"
     user_id = (await users.post("/users", json={"email": address, **fields})).raise_for_status().json()["id"]
     for list_id in NEWSLETTERS:
         (await users.post(f"/audiences/{list_id}/subscribe", json={"to": address})).raise_for_status()
     page = await browser.new_page(viewport={"width": 375, "height": 667}, **options)
-    await page.route("http://shop.localhost/**", forward)
     await page.route(LOGO, lambda route: route.fulfill(body=PICTURE, content_type="image/svg+xml"))
-    await page.goto(
-        f"http://shop.localhost{preferences_path(SERVICE_SECRET, UUID(user_id), address=address)}"
-    )
+    path = preferences_path(SERVICE_SECRET, UUID(user_id), address=address)
+    await page.goto(str(users.base_url.join(path)))
     return user_id, page
 
 
