@@ -21,6 +21,8 @@ is_there() {
   prometheus-alertmanager) command -v amtool >/dev/null ;;
   systemd) command -v systemd-analyze >/dev/null ;;
   kannel) [ -e /usr/sbin/bearerbox ] ;;
+  webkit2gtk-driver) command -v WebKitWebDriver >/dev/null ;;
+  xvfb) command -v Xvfb >/dev/null ;;
   git-email | lib*) [[ $(dpkg-query --show --showformat='${Status}' "$1" 2>/dev/null) == *'ok installed' ]] ;;
   *) [ -e "/usr/sbin/$1" ] || command -v "$1" >/dev/null ;;
   esac

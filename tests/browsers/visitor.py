@@ -5,7 +5,7 @@ from typing import Any
 
 from selenium.common import WebDriverException
 
-from engines.drivers import Firefox, WebKit
+from browsers.drivers import Firefox, WebKit
 from support.polling import eventually
 
 _FIND = """(selector, text) => [document, document.querySelector("tidings-inbox")?.shadowRoot]

@@ -6,9 +6,9 @@ from uuid import uuid4
 
 import pytest
 
-from engines.conftest import Shop
-from engines.drivers import open_firefox, open_webkit
-from engines.visitor import Visitor
+from browsers.conftest import Shop
+from browsers.drivers import open_firefox, open_webkit
+from browsers.visitor import Visitor
 from support.polling import eventually
 from support.stack import Stack
 
