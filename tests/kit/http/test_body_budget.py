@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import AsyncExitStack
+from dataclasses import dataclass
 
 import httpx
 import pytest
@@ -11,6 +12,7 @@ from kit.slow_process import running
 from support.polling import eventually
 from support.slow_sender import all_of, problem_in
 from support.timeouts import TIMEOUT
+from tidings.kit.http.body_budget import BodyBudget
 
 KIB = 1024
 MIB = 1024 * KIB
@@ -70,6 +72,35 @@ async def test_finished_bodies_free_the_budget(service, start_upload):
     for _ in range(BUDGET // MIB + 1):
         assert (await service.post("/take", content=bytes(MIB))).status_code == httpx.codes.CREATED
     assert not response.done()
+
+
+@dataclass(eq=False)
+class Upload:
+    is_complete: bool = False
+    is_refused: bool = False
+
+    def refuse(self):
+        self.is_refused = True
+
+
+def charge(budget, size, *, is_complete=False):
+    upload = Upload(is_complete)
+    budget.charge(upload, size)
+    return upload
+
+
+def test_half_a_report_is_not_refused_for_large_bodies():
+    """The oldest large body makes room, although a small one is older."""
+    budget = BodyBudget()
+    uploads = [charge(budget, size) for size in (300, 5 * MIB, 5 * MIB, 5 * MIB)]
+    assert [one.is_refused for one in uploads] == [False, True, False, False]
+
+
+def test_complete_bodies_stay_and_leave_room_for_reports():
+    """Bodies that are being handled are never refused. The next large one is, but not a small one."""
+    budget = BodyBudget()
+    uploads = [charge(budget, size, is_complete=True) for size in (4 * MIB,) * 4 + (2 * KIB,)]
+    assert [one.is_refused for one in uploads] == [False, False, False, True, False]
 
 
 async def count_responses(service, status):
