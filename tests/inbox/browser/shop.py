@@ -33,7 +33,7 @@ POLICY = "default-src 'self' TIDINGS; img-src 'self' https://cdn.example; requir
 
 @dataclass
 class Site:
-    """The application. In its `page`, the word TIDINGS stands for the public URL."""
+    """The application. In its `page` and `policy`, the word TIDINGS stands for the public URL."""
 
     installation: Installation
     context: BrowserContext
@@ -45,6 +45,7 @@ class Site:
     """Whether new tokens open the preferences."""
     page: str = PAGE
     style: str = STYLE
+    policy: str = POLICY
 
     async def open(self, path: str = "/") -> Page:
         """Open a page in a new tab."""
@@ -85,7 +86,7 @@ class Site:
         if request.path == "/style.css":
             return web.Response(text=self.style, content_type="text/css")
         url = self.installation.url
-        headers = {"Content-Security-Policy": POLICY.replace("TIDINGS", url)}
+        headers = {"Content-Security-Policy": self.policy.replace("TIDINGS", url)}
         return web.Response(text=self.page.replace("TIDINGS", url), content_type="text/html", headers=headers)
 
     async def _new_token(self) -> str:

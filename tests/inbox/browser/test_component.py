@@ -177,6 +177,24 @@ async def test_click_does_not_wait_for_earlier_changes(site: Site) -> None:
     await page.wait_for_url(f"{SITE}/orders/7")
 
 
+async def test_click_waits_for_mark_as_unread(site: Site) -> None:
+    """A click after a change to unread is sent after it, so that the message ends as read."""
+    await site.ring()
+    page = await site.open()
+    async with page.expect_response("**/v1/inbox/mark"):
+        await opened(page)
+    events: list[str] = []
+    page.on("request", lambda one: ITEM.search(one.url) and events.append(one.method))
+    page.on("response", lambda one: ITEM.search(one.url) and events.append("response"))
+    await page.evaluate("""async () => {
+      const { inbox } = document.querySelector("tidings-inbox");
+      const [{ id }] = inbox.getState().items;
+      await Promise.all([inbox.change(id, { read: false }), inbox.click(id)]);
+    }""")
+    await eventually(lambda: len(events) == 4)
+    assert events == ["PATCH", "response", "POST", "response"]
+
+
 async def test_button_without_link_opens_link_of_message(site: Site) -> None:
     """A button leads to its own link, and otherwise to that of the message."""
     actions = [{"id": "yes", "title": "Accept", "link": "/accept"}, {"id": "no", "title": "Decline"}]

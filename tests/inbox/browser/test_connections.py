@@ -1,8 +1,10 @@
 """How bells stay up to date: many tabs, silence, expired tokens, and other people in the same browser."""
 
+import re
+
 from playwright.async_api import Page, Request, Route, expect
 
-from inbox.browser.shop import SITE, Site, bell_of, without_signature
+from inbox.browser.shop import SITE, Site, bell_of, opened, without_signature
 from support.polling import eventually
 
 ONE, TWO = (f"Notifications. Unread: {number}" for number in (1, 2))
@@ -120,3 +122,23 @@ async def test_other_person_in_same_browser(site: Site) -> None:
     site.person = f"{site.person}-2"
     await page.evaluate(SIGN_IN)
     await expect(bell_of(page)).to_have_accessible_name("Notifications")
+
+
+async def test_paths_forwarded_by_the_application(site: Site) -> None:
+    """If the application forwards the paths of the inbox, its policy need not name Tidings."""
+
+    async def forward(route: Route) -> None:
+        if route.request.url.endswith(STREAM):  # Playwright can only pass on responses that end
+            await route.abort()
+        else:
+            url = route.request.url.replace(SITE, site.installation.url)
+            await route.fulfill(response=await route.fetch(url=url))
+
+    site.page = site.page.replace("TIDINGS", "")
+    site.policy = site.policy.replace("TIDINGS", "")
+    for path in ("/inbox/", "/v1/inbox"):
+        await site.context.route(re.compile(f"^{SITE}{path}"), forward)
+    await site.ring()
+    page = await site.open()
+    await opened(page)
+    await expect(page.get_by_role("listitem")).to_contain_text("Order 7")

@@ -45,6 +45,8 @@ export class Inbox {
   #loading = null; // the connection over which the list is being loaded
   #changes = 0;
   #writing = Promise.resolve();
+  /** Ends when the last change that removes a mark, such as "Mark as unread", has been sent. */
+  #unmarking = Promise.resolve();
   #channel = null;
 
   /**
@@ -139,9 +141,11 @@ export class Inbox {
 
   /** Change one item: `{ seen, read, archived }`, each `true` or `false`. */
   change(id, changes) {
-    return this.#write("PATCH", `/${encodeURIComponent(id)}`, changes, (item) =>
+    const sent = this.#write("PATCH", `/${encodeURIComponent(id)}`, changes, (item) =>
       item.id === id ? { ...item, ...timesOf(changes) } : item,
     );
+    if (Object.values(changes).includes(false)) this.#unmarking = this.#writing;
+    return sent;
   }
 
   /** Mark the items that were on the screen. */
@@ -166,8 +170,8 @@ export class Inbox {
     const press = (one) => (one.id === action ? { ...one, pressed: true } : one);
     const edit = (item) =>
       item.id === id ? { ...item, ...timesOf({ read: true }), actions: item.actions.map(press) } : item;
-    // A click often leaves the page, so it cannot wait for earlier changes.
-    return this.#write("POST", `/${encodeURIComponent(id)}/click`, action ? { action } : {}, edit, Promise.resolve());
+    // A click often leaves the page, so it only waits for changes that could undo it.
+    return this.#write("POST", `/${encodeURIComponent(id)}/click`, action ? { action } : {}, edit, this.#unmarking);
   }
 
   /** The person's preferences, with the channels and categories, named in the language of `locale`. */
@@ -251,6 +255,7 @@ export class Inbox {
     if (this.#channel) {
       this.#visit += 1;
       this.#writing = Promise.resolve();
+      this.#unmarking = Promise.resolve();
     }
     this.#checking = null;
     this.#listed = -1;
@@ -322,7 +327,7 @@ export class Inbox {
     return (await this.#connection.send(`?${query}`)).json();
   }
 
-  /** Show a change immediately, and send it after those before it, so that the last one wins. */
+  /** Show a change immediately, and send it after `turn`: usually all earlier ones, so that the last one wins. */
   #write(method, path, body, edit, turn = this.#writing) {
     const [connection, visit] = [this.#connection, this.#visit];
     const isCurrent = () => connection === this.#connection && visit === this.#visit;
