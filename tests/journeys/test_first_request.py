@@ -162,7 +162,6 @@ async def _passes(world: Stack, url: str) -> bool:
 
 
 @pytest.mark.up
-@pytest.mark.smoke
 async def test_send_command_waits(world: Stack) -> None:
     """`tidings send --wait` succeeds once the notification is finished, and shows its timeline."""
     code, shown = await run_command(

@@ -45,8 +45,12 @@ class Certificates:
 def trusted_certificates() -> Certificates:
     """Certificates that this process trusts from now on, and so do the programs that it starts."""
     certificates = Certificates(Path(tempfile.mkdtemp(prefix="certificates-")))
-    for variable in ("SSL_CERT_FILE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"):
-        os.environ[variable] = str(certificates.authority)
+    os.environ["SSL_CERT_FILE"] = str(certificates.authority)
+    # npm may need the authorities that the machine has added, to reach its registry.
+    authorities = filter(None, [certificates.authority, os.environ.get("NODE_EXTRA_CA_CERTS")])
+    for_node = certificates.authority.with_name("for-node.pem")
+    for_node.write_text("\n".join(Path(one).read_text() for one in authorities))
+    os.environ["NODE_EXTRA_CA_CERTS"] = str(for_node)
     # aiohttp has read the variable during its import.
     aiohttp.connector._SSL_CONTEXT_VERIFIED.load_verify_locations(certificates.authority)
     return certificates

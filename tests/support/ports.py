@@ -14,8 +14,8 @@ from itertools import cycle, islice
 from tidings.lab.prove.valkeys import BUS_OFFSET
 
 FIRST, LAST = 13_100, 32_767
-OFFSETS = (*range(11), 25, 26, 27)
-"""The ports of `tidings up`, relative to its first one."""
+OFFSETS = (*range(12), 25, 26, 27)
+"""The ports of `tidings up` and `tidings serve`, relative to the first one."""
 
 _FIRST_BUS = 11_100
 """The ports from here to `FIRST` are for the buses of Valkey clusters."""

@@ -224,7 +224,9 @@ async def test_requests_spare_broadcasts_in_other_states(caster, audience, statu
     path = f"/v1/broadcasts/{broadcast_id}"
     async with caster.sparing(broadcast_id):
         for action in actions:
-            await (caster.http.delete(path) if action == "stop" else caster.http.post(f"{path}/{action}"))
+            request = caster.http.delete(path) if action == "stop" else caster.http.post(f"{path}/{action}")
+            response = await request
+            assert response.is_success or response.json()["code"] == "broadcast_ended"
 
 
 @pytest.mark.parametrize("change", ["listed_after = id", "listing_at = null", "status = 'stopped'"])
