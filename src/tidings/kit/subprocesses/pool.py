@@ -15,9 +15,7 @@ from tidings.kit.subprocesses.limits import HEAD, ProcessLimits
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_PASSED_VARIABLES = re.compile(
-    r"PYTHON[A-Z]+|HOME|PATH|LD_LIBRARY_PATH|LD_PRELOAD|LANG|LANGUAGE|LC_[A-Z]+|TZ|TZDIR"
-)
+_PASSED_VARIABLES = re.compile(r"PYTHON[A-Z]+|HOME|PATH|LD_LIBRARY_PATH|LANG|LANGUAGE|LC_[A-Z]+|TZ|TZDIR")
 """Python finds its packages, its locale and its time zone by these. Any other variable may be a secret."""
 
 
