@@ -2,6 +2,7 @@
 
 import asyncio
 import io
+import json
 import re
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -127,10 +128,32 @@ async def test_stalled_uploads(stack, path, size):
     assert '"status":500' not in stack.output[logged:]
 
 
-async def test_known_callers_are_outside_the_budget(stack):
-    """A colleague and an API key can each send more than the whole budget."""
+async def test_large_import_in_the_console(stack):
+    """A colleague can send more than the whole budget."""
     await import_in_console(stack, size=17 * MIB)
-    lines = b'{"email": "large-import@example.com"}' + (b" " * (32 * 1024) + b"\n") * (17 * 32)
+
+
+@pytest.mark.parametrize("path", ["/v1/users/import", "/v1/suppressions/import"])
+async def test_large_import_through_the_proxy(stack, path):
+    """An import can be larger than the budget. Its progress does not keep nginx from sending the rest."""
+    reason = ', "reason": "manual"' if "suppressions" in path else ""
+    lines = (f'{{"email": "{number}@large.example.com"{reason}}}'.ljust(16 * 1024) for number in range(2_000))
     kind = {"Content-Type": "application/x-ndjson"}
-    response = await stack.http.post(f"{stack.gateway}/v1/users/import", content=lines, headers=kind)
-    assert '"created":1,' in response.text, response.text
+    response = await stack.http.post(f"{stack.gateway}{path}", content="\n".join(lines), headers=kind)
+    assert json.loads(response.text.splitlines()[-1])["summary"]["created"] == 2_000
+
+
+async def test_caller_leaves_during_an_import(stack):
+    """A caller who disconnects after the first progress causes no error in the log."""
+    logged = len(stack.output)
+    reader, writer = await asyncio.open_connection("127.0.0.1", stack.port_base)
+    key = stack.ready["api_key"]
+    head = f"POST /v1/users/import HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {key}"
+    lines = "".join(f'{{"external_id": "leaving-{number}"}}\n' for number in range(600))
+    form = "Content-Type: application/x-ndjson\r\nTransfer-Encoding: chunked"
+    writer.write(f"{head}\r\n{form}\r\n\r\n{len(lines):x}\r\n{lines}\r\n".encode())
+    await reader.readuntil(b'"progress"')
+    writer.close()
+    await eventually(lambda: stack.output[logged:].count('/users/import"') == 2)
+    await stack.http.get(f"{stack.gateway}/health/live")  # an error follows the request's line
+    assert '"level":"error"' not in stack.output[logged:]

@@ -43,6 +43,7 @@ from tidings.users.imports.responses import (
     NDJSON,
     RESPONSES,
     drain,
+    receive_upload,
     refusing,
     stream_events,
     upload_of,
@@ -205,7 +206,7 @@ async def import_users(
     the import was interrupted, and you can send it again.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload = request.stream()
+    upload = receive_upload(request)
     report = Report(_max_rows(request, max_rows), {} if with_rejected else None)
 
     known = await category_store.all()
@@ -298,7 +299,7 @@ async def import_suppressions(
     `expires_at`, so you can send lists exported from providers unchanged, also as `application/json`.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload = request.stream()
+    upload = receive_upload(request)
     report = Report(_max_rows(request))
     seen = set[str]()
     lines = _read_upload_lines(request, upload, workbooks, sheet, report)

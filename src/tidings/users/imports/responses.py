@@ -1,5 +1,6 @@
-"""The response to an import. It begins while the upload is still running."""
+"""The response to an import. It can begin while the upload is still running."""
 
+from collections import deque
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
@@ -15,8 +16,9 @@ from tidings.contracts.users import ImportEvent
 from tidings.kit.errors import ContentTooLarge, Forbidden, TooSlow, Unprocessable
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.examples import example_of
+from tidings.kit.security.auth import AuthenticatedRequest
 from tidings.users import examples
-from tidings.users.imports.lines import XLSX, Chunks, TooLargeImport, UnreadableImport
+from tidings.users.imports.lines import MAX_BYTES, XLSX, Chunks, TooLargeImport, UnreadableImport
 
 NDJSON, CSV = "application/x-ndjson", "text/csv"
 MAX_UNREAD_BYTES = 64 * 1024 * 1024
@@ -56,6 +58,20 @@ def upload_of(shown: Mapping[str, str], *, answer: object = None) -> type[Operat
             self.request_body = RequestBody(content=content, description=description, required=True)
 
     return Described
+
+
+async def receive_upload(request: AuthenticatedRequest) -> Chunks:
+    """The parts of an upload. If its length is known, they only begin when all have arrived.
+
+    nginx stops sending a body once the response has begun, and it always names the length.
+    """
+    upload = request.stream()
+    if 0 < (request.content_length or 0) <= MAX_BYTES:
+        waiting = deque([chunk async for chunk in upload])
+        while waiting:
+            yield waiting.popleft()
+    async for chunk in upload:
+        yield chunk
 
 
 async def stream_events(upload: Chunks, events: AsyncIterator[ImportEvent]) -> DuplexResponse:

@@ -15,7 +15,7 @@ from multidict import CIMultiDict
 from yarl import URL
 
 from tidings.kit.errors import Problem, ProblemError, TooSlow, Unavailable
-from tidings.kit.http.callers import until_caller_leaves
+from tidings.kit.http.callers import check_caller, until_caller_leaves
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.problems import PROBLEM_JSON
 from tidings.kit.telemetry.logs import trace_headers
@@ -150,5 +150,9 @@ def _rewrite_problem_path(path: str, body: bytes) -> bytes:
 async def _stream_response_body(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
     async with response:
         with suppress(TooSlow):  # leaving closes our connection, so the service stops too
-            while chunk := await until_caller_leaves(response.content.readany()):
-                yield chunk
+            try:
+                while chunk := await until_caller_leaves(response.content.readany()):
+                    yield chunk
+            except aiohttp.ClientError:
+                check_caller()  # if the caller has left during its upload, we have closed the response
+                raise
