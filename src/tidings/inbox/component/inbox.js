@@ -45,8 +45,8 @@ export class Inbox {
   #loading = null; // the connection over which the list is being loaded
   #changes = 0;
   #writing = Promise.resolve();
-  /** Ends when the last change that removes a mark, such as "Mark as unread", has been sent. */
-  #unmarking = Promise.resolve();
+  /** For each item's id, the last change that removes a mark, such as "Mark as unread". */
+  #unmarking = new Map();
   #channel = null;
 
   /**
@@ -144,7 +144,7 @@ export class Inbox {
     const sent = this.#write("PATCH", `/${encodeURIComponent(id)}`, changes, (item) =>
       item.id === id ? { ...item, ...timesOf(changes) } : item,
     );
-    if (Object.values(changes).includes(false)) this.#unmarking = this.#writing;
+    if (Object.values(changes).includes(false)) this.#unmarking.set(id, this.#writing);
     return sent;
   }
 
@@ -171,7 +171,8 @@ export class Inbox {
     const edit = (item) =>
       item.id === id ? { ...item, ...timesOf({ read: true }), actions: item.actions.map(press) } : item;
     // A click often leaves the page, so it only waits for changes that could undo it.
-    return this.#write("POST", `/${encodeURIComponent(id)}/click`, action ? { action } : {}, edit, this.#unmarking);
+    const turn = this.#unmarking.get(id) ?? Promise.resolve();
+    return this.#write("POST", `/${encodeURIComponent(id)}/click`, action ? { action } : {}, edit, turn);
   }
 
   /** The person's preferences, with the channels and categories, named in the language of `locale`. */
@@ -255,7 +256,7 @@ export class Inbox {
     if (this.#channel) {
       this.#visit += 1;
       this.#writing = Promise.resolve();
-      this.#unmarking = Promise.resolve();
+      this.#unmarking.clear();
     }
     this.#checking = null;
     this.#listed = -1;

@@ -3,6 +3,7 @@
 from collections import deque
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
+from time import monotonic
 from typing import Any
 
 import msgspec
@@ -23,6 +24,9 @@ from tidings.users.imports.lines import MAX_BYTES, XLSX, Chunks, TooLargeImport,
 NDJSON, CSV = "application/x-ndjson", "text/csv"
 MAX_UNREAD_BYTES = 64 * 1024 * 1024
 """How much is still read of an upload that has failed, so that its sender reads the response."""
+QUICK_SECONDS = 4.0
+QUICK_BYTES_PER_SECOND = 500_000
+"""A quick upload has this rate after its first seconds. The TypeScript client waits 5 s, at half the rate."""
 RESPONSES = {
     200: ResponseSpec(
         ImportEvent,
@@ -61,15 +65,22 @@ def upload_of(shown: Mapping[str, str], *, answer: object = None) -> type[Operat
 
 
 async def receive_upload(request: AuthenticatedRequest) -> Chunks:
-    """The parts of an upload. If its length is known, they only begin when all have arrived.
+    """The parts of an upload. If it has a length and arrives quickly, they only begin when all are here.
 
-    nginx stops sending a body once the response has begun, and it always names the length.
+    nginx sends a body in this way, and stops once the response has begun. Slow callers get their response
+    earlier, because their clients would give up.
     """
     upload = request.stream()
+    waiting = deque[bytes]()
     if 0 < (request.content_length or 0) <= MAX_BYTES:
-        waiting = deque([chunk async for chunk in upload])
-        while waiting:
-            yield waiting.popleft()
+        deadline = monotonic() + QUICK_SECONDS
+        async for chunk in upload:
+            waiting.append(chunk)
+            deadline += len(chunk) / QUICK_BYTES_PER_SECOND
+            if monotonic() > deadline:
+                break
+    while waiting:
+        yield waiting.popleft()
     async for chunk in upload:
         yield chunk
 

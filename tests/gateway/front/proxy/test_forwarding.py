@@ -18,9 +18,11 @@ from gateway.conftest import API_KEY, NewBody, OpenGateway
 from gateway.keys import add_key
 from support.ports import free_port
 from support.serving import serving
+from support.timeouts import TIMEOUT
 from support.world import World, fresh_address
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
+from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.ids import now
 
 
@@ -263,6 +265,37 @@ async def test_import_outlasts_a_pause_in_its_progress(open_gateway):
         csv = {"Content-Type": "text/csv"}
         response = await gateway.post("/v1/users/import", content=b"email\n\n", headers=csv)
     assert json.loads(response.text.splitlines()[-1]) == {"summary": {}}
+
+
+@pytest.mark.expensive
+async def test_slow_import_with_a_length_is_streamed(settings: GatewaySettings) -> None:
+    """A slow upload gets its progress before its end, so that its client does not give up."""
+    port = free_port()
+    async with open_app(settings) as app, serving(app, port) as url:
+        lines = "".join(f'{{"external_id": "import-{uuid4()}"}}\n' for _ in range(600)).encode()
+        empty_lines = 10_000
+        progressed = asyncio.Event()
+
+        async def upload() -> AsyncIterator[bytes]:
+            yield lines
+            for left in range(empty_lines, 0, -1):
+                if await is_set_within(progressed, 0.2):  # the upload has to be slow
+                    yield b"\n" * left
+                    return
+                yield b"\n"
+
+        headers = {
+            "Content-Type": "application/x-ndjson",
+            "Content-Length": str(len(lines) + empty_lines),
+            "Authorization": f"Bearer {API_KEY}",
+        }
+        async with (
+            asyncio.timeout(TIMEOUT),
+            aiohttp.ClientSession() as session,
+            session.post(f"{url}/v1/users/import", data=upload(), headers=headers) as response,
+        ):
+            progressed.set()
+            assert json.loads((await response.text()).splitlines()[-1])["summary"]["created"] == 600
 
 
 @pytest.mark.expensive

@@ -127,7 +127,7 @@ async def _relay_response(
     response: aiohttp.ClientResponse, path: str, response_headers: Collection[str]
 ) -> ASGIResponse:
     headers = {name: response.headers[name] for name in response_headers if name in response.headers}
-    # An import has no length: it responds while it is still being sent.
+    # The response to an import has no length, and may begin during the upload.
     if response.content_length is None and response.status not in WITHOUT_BODY:
         return DuplexResponse(
             iterator=_stream_response_body(response), status_code=response.status, headers=headers
