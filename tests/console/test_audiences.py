@@ -172,7 +172,7 @@ async def test_new_lists_are_separate_newsletters(page, stack):
     await eventually(lambda: stack.inbox(address))
     (summary,) = await stack.inbox(address)
     email = (await stack.http.get(f"{stack.simulator}/api/inbox/{summary['id']}")).json()
-    await page.goto(re.search(r"http://[\w.:]+/unsubscribe/[\w.~-]+", email["text"])[0])
+    await page.goto(re.search(r"https://[\w.:]+/unsubscribe/[\w.~-]+", email["text"])[0])
     await page.get_by_role("button", name="Unsubscribe").first.click()
     await page.get_by_role("link", name="Change your notification settings").click()
     await expect(page.get_by_role("switch", name=f"Recipes {tag}")).to_be_checked()

@@ -32,7 +32,7 @@ async def test_signing_in_with_a_provider(context, stack, provider):
     await page.locator("summary").filter(has_text="grace@example.com").click()
     await page.get_by_text("developer").wait_for()
     assert await page.get_by_role("link", name="Audit log").count() == 0
-    (cookie,) = [one for one in await context.cookies() if one["name"] == "tidings_session"]
+    (cookie,) = [one for one in await context.cookies() if one["name"] == "__Host-tidings_session"]
     assert (cookie["httpOnly"], cookie["sameSite"]) == (True, "Strict")
     async with Tidings(stack.gateway, cookie["value"]) as hers:
         session = await hers.sessions.current()

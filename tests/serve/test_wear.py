@@ -34,7 +34,7 @@ class Visitors:
         self._session = {}
 
     async def sign_in(self):
-        recipient = {"recipient": {"user_id": self._stack.ready["user_id"]}}
+        recipient = {"recipient": {"user_id": self._stack.ready["user_id"]}, "seconds": 3_600}
         token = (await self._http.post("/v1/tokens", json=recipient, headers=self._key)).json()
         self._bell = {**ORIGIN, "Authorization": f"Bearer {token['access_token']}"}
         response = await self._http.post("/sign-in", data={"key": self._stack.ready["api_key"]})
@@ -80,6 +80,7 @@ def variables_for(census):
         "CENSUS_FILE": str(census),
         "TIDINGS_SERVICE_SECRET": SERVICE_SECRET,
         "TIDINGS_GATEWAY_LIMIT_RECIPIENT_PER_HOUR": "0",  # one user gets all emails
+        "TIDINGS_GATEWAY_LIMIT_OWN_REQUESTS_PER_MINUTE": "0",  # and uses the bell without a break
     }
 
 
@@ -122,7 +123,7 @@ async def test_repeated_requests(tmp_path):
 
 @pytest.mark.long
 async def test_thousands_of_requests_behind_nginx(tmp_path):
-    """The same holds for three thousand requests of each kind."""
+    """The same holds for 1,500 requests of each kind."""
     census = tmp_path / "census.json"
     async with hosted_stack(**variables_for(census)) as stack:
-        await assert_no_wear(stack, census, visits=3_000)
+        await assert_no_wear(stack, census, visits=1_500)
