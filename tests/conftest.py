@@ -64,6 +64,7 @@ LONGEST_FILES = (
     "tests/journeys/test_merge_kills.py",
     "tests/journeys/test_plugin_kills.py",
     "tests/stories/test_stories.py",
+    "tests/serve/test_wear.py",
 )
 """Their tests come next, for the same reason. The first ones compute while those of `@real` wait."""
 FILES_PER_PROCESS = 2
