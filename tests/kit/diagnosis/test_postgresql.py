@@ -10,7 +10,7 @@ import pytest
 from support.commands import folder_for_homes
 from support.polling import eventually
 from support.postgres import PostgresNode
-from support.postgres_replica import PostgresReplica
+from support.postgres_replica import PostgresReplica, open_synchronous_pair
 from support.servers import create_database, open_schema, provision
 from support.skips import needs_root
 from support.small_disk import small_disk
@@ -40,6 +40,20 @@ def replica(primary):
     replica.remove()
 
 
+@pytest.fixture(scope="module")
+async def pair_without_fsync():
+    """A server whose synchronous standby has the name of Neon's storage, and a service's URL for it."""
+    async with open_synchronous_pair() as pair:
+        source = await pair.on_standby.fetchval("show primary_conninfo")
+        await pair.on_standby.execute(
+            f"alter system set primary_conninfo = $${source} application_name=walproposer$$"
+        )
+        await pair.on_standby.execute("select pg_reload_conf()")
+        has_name = "select count(*) = 1 from pg_stat_replication where application_name = 'walproposer'"
+        await eventually(lambda: pair.on_primary.fetchval(has_name))
+        yield pair, await provision(pair.primary.admin_dsn, "users")
+
+
 async def test_missing_index_is_named(primary):
     """It is a warning, because the service works without it."""
     url = await provision(await create_database(primary.admin_dsn), "users")
@@ -48,6 +62,31 @@ async def test_missing_index_is_named(primary):
         tables, _ = database_checks(database, url, schema="users", production=True)
         (finding,) = await tables.examine()
     assert (finding.severity, finding.detail.endswith(": audit_log_by_correlation")) == ("warning", True)
+
+
+@pytest.mark.parametrize(
+    ("standby", "commit", "severity"),
+    [("walproposer", "on", "ok"), ("walproposer", "local", "error"), ("*", "on", "error")],
+)
+async def test_neon_needs_no_fsync(pair_without_fsync, standby, commit, severity):
+    """Without fsync, commits are only safe if they wait for Neon's storage."""
+    pair, url = pair_without_fsync
+    await pair.on_primary.execute(f"alter system set synchronous_standby_names = '{standby}'")
+    await pair.on_primary.execute(f"alter system set synchronous_commit = {commit}")
+    await pair.on_primary.execute("select pg_reload_conf()")
+    async with open_schema(url, "users") as database:
+        _, server = database_checks(database, url, schema="users", production=True)
+
+        async def is_reloaded():
+            settings = (
+                "select current_setting('synchronous_standby_names'), current_setting('synchronous_commit')"
+            )
+            return tuple(*await database.fetch(settings)) == (standby, commit)
+
+        await eventually(is_reloaded)
+        found = {one.subject: one.severity for one in await server.examine() if one.area == "database"}
+    assert found["postgresql"] == severity
+    assert severity == "error" or set(found.values()) == {"ok"}
 
 
 @pytest.fixture

@@ -18,6 +18,8 @@ from tidings.kit.settings import CannotStart
 _DURABILITY_SETTINGS = ("fsync", "synchronous_commit", "full_page_writes")
 _LOCAL = frozenset({"off", "local"})
 """Values of `synchronous_commit` with which commits do not wait for a replica."""
+_NEON_STORAGE = "walproposer"
+"""The synchronous standby through which Neon stores commits. Its servers keep no data, and need no fsync."""
 _REPLICAS = Subject(Area.DATABASE, "postgresql replicas")
 _STANDBY = (
     f"It {NO_WRITES}",
@@ -150,6 +152,8 @@ def _check_replicas(row: asyncpg.Record) -> Iterable[Finding]:
 def _check_durability(server: Subject, row: asyncpg.Record, *, production: bool) -> Finding:
     if row["standby"]:
         return server.error(*_STANDBY)
+    if row["synchronous_standby_names"] == _NEON_STORAGE and row["synchronous_commit"] not in _LOCAL:
+        return server.ok("It responds, and each commit waits for Neon's storage")
     off = [name for name in _DURABILITY_SETTINGS if row[name] == "off"]
     if not off:
         return server.ok("It responds, and writes each commit to its disk")
