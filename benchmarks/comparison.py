@@ -1,7 +1,7 @@
 """Tidings beside what else one would build: `.venv/bin/python benchmarks/comparison.py`.
 
 Four systems take turns, with the same requests, users, texts and mail server. Two are Tidings as production
-runs it: a process for each service with RabbitMQ, and `tidings run all` with PostgreSQL as the broker. Each
+runs it: `tidings serve` with PostgreSQL as the broker, and a process for each service with RabbitMQ. Each
 of them has its own PostgreSQL and Valkey. The others are in `peers`: Django with Celery, as a Python team
 would build it, and FastAPI with aio-pika, the leanest that a good engineer would write, which promises
 nothing. They share a PostgreSQL. There is only one RabbitMQ.
@@ -14,7 +14,8 @@ CPU time includes the servers and the mail server. Memory is the PSS of a system
 server also holds the data of the other systems.
 
 Each request names a different stored user by the caller's own id, address and name, as an application does.
-Each system would store a new or changed user, but the run has none.
+Each system would store a new or changed user, but the run has none. No system signs its emails. Tidings
+logs each request, as it does by default, and the peers log only warnings.
 
 At full load, every system has the same 32 connections of the same client. PostgreSQL always waits for the
 disk at each commit. Each peer has as many processes as make it fastest on two cores.
@@ -39,7 +40,7 @@ from paced import random_moments
 from peers_running import ASYNCIO, CELERY, Peer, install_peers
 from sink import Sink, running_sink
 from steady_cost import measure_idle, measure_steady
-from tidings_installed import ONE_PROCESS, SEPARATE_PROCESSES, InstalledTidings, install_tidings
+from tidings_installed import InstalledTidings, install_separate_processes, install_serve
 
 from support.commands import folder_for_homes
 from tidings.kit.telemetry.logs import configure_logging
@@ -110,14 +111,12 @@ async def _contenders(
         "asyncio": Peer(engines, sink, ASYNCIO),
     }
     async with AsyncExitStack() as servers:
+        if "serve" in names:
+            installing = install_serve(folder / "serve", sink)
+            contenders["serve"] = await servers.enter_async_context(installing)
         if "tidings" in names:
-            installing = install_tidings(
-                folder / "separate", sink, SEPARATE_PROCESSES, rabbitmq_url=engines.broker
-            )
+            installing = install_separate_processes(folder / "separate", sink, engines.broker)
             contenders["tidings"] = await servers.enter_async_context(installing)
-        if "run_all" in names:
-            installing = install_tidings(folder / "all", sink, ONE_PROCESS)
-            contenders["run_all"] = await servers.enter_async_context(installing)
         yield {name: contenders[name] for name in NAMES if name in names}
 
 

@@ -6,8 +6,8 @@ from machine import Machine
 from steady_cost import SteadyCost
 
 NAMES = {
+    "serve": "Tidings, `serve`, PostgreSQL as the broker",
     "tidings": "Tidings, a process for each service, RabbitMQ",
-    "run_all": "Tidings, `run all`, PostgreSQL as the broker",
     "celery": "Django and Celery",
     "asyncio": "FastAPI and aio-pika",
 }

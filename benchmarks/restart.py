@@ -1,6 +1,6 @@
-"""How long `tidings run all` takes to start and to stop: `.venv/bin/python benchmarks/restart.py`.
+"""How long `tidings serve` takes to start and to stop: `.venv/bin/python benchmarks/restart.py`.
 
-A start lasts until all services are ready. Its CPU time is that of the process and its children. The first
+A start lasts until the public port is ready. Its CPU time is that of the process and its children. The first
 start, which migrates the database, does not count.
 """
 
@@ -16,7 +16,7 @@ import uvloop
 from paced import send_at
 from sink import Sink, running_sink
 from tables import print_head, print_row
-from tidings_installed import ONE_PROCESS, InstalledTidings, install_tidings
+from tidings_installed import InstalledTidings, install_serve
 
 from support.commands import folder_for_homes
 from tidings.kit.telemetry.logs import configure_logging
@@ -45,7 +45,7 @@ def main() -> None:
 
 async def _measure(rounds: int, sink: Sink, folder: Path) -> list[Restart]:
     customers = count()
-    async with install_tidings(folder / "all", sink, ONE_PROCESS) as tidings:
+    async with install_serve(folder / "serve", sink) as tidings:
         await _start_and_stop(tidings, sink, customers)
         return [await _start_and_stop(tidings, sink, customers) for _ in range(rounds)]
 
@@ -54,7 +54,7 @@ async def _start_and_stop(tidings: InstalledTidings, sink: Sink, customers: Iter
     began = perf_counter()
     async with tidings.running() as system:
         ready = perf_counter()
-        cpu = system.cpu()["all"]
+        cpu = system.cpu()["serve"]
         await send_at([0], system, sink, customers)
         sent = perf_counter()
     return Restart(start=ready - began, start_cpu=cpu, first_email=sent - ready, stop=perf_counter() - sent)
