@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 import pytest
 from redis.exceptions import ConnectionError as RedisConnectionError
 
+from tidings.kit.concurrency.sharing import sharing
 from tidings.kit.installation.guard import InstallationGuard, current_guard
 from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.marks import RedisMarks
@@ -39,3 +40,21 @@ async def test_redis_serves_only_the_first_installation(any_valkey_url):
                     await marks.remove()
         finally:
             await marks.remove()
+
+
+async def test_each_service_of_a_process_is_checked(any_valkey_url):
+    """A service of another installation cannot use a shared connection, and does not block the others."""
+    with sharing():
+        async with open_redis(any_valkey_url) as unguarded:
+            marks = RedisMarks(unguarded)
+            try:
+                async with client_of(any_valkey_url, marks, "first") as first:
+                    await first.get("guarded")
+                    async with client_of(any_valkey_url, marks, "second") as second:
+                        with pytest.raises(RedisConnectionError, match="another installation"):
+                            await second.get("guarded")
+                        with pytest.raises(RedisConnectionError, match="another installation"):
+                            await second.pipeline().get("guarded").execute()
+                        assert await first.get("guarded") is None
+            finally:
+                await marks.remove()

@@ -8,7 +8,6 @@ from math import inf
 from time import monotonic
 from typing import Final
 
-import structlog
 from cachetools import LRUCache
 
 from tidings.chat.providers.http import ChatProvider, OutboundChat
@@ -17,7 +16,8 @@ from tidings.chat.targets import Pace
 from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.delivery.outcome import Held, ProviderResponse, Refused
 from tidings.kit.ids import new_id, now
-from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+from tidings.kit.redis.outages import log_redis_failure
+from tidings.kit.redis.servers import UNREACHABLE
 
 REMEMBERED: Final = 10_000
 LONGEST_HOLD_SECONDS: Final = 3600.0
@@ -30,8 +30,6 @@ _WAITS: Final = {
     "throttled": (Reason.PROVIDER_THROTTLED, "asked for a pause"),
     "failed": (Reason.PROVIDER_UNAVAILABLE, "is paused, because its last request failed"),
 }
-
-log = structlog.get_logger(__name__)
 
 
 class DestinationPacer:
@@ -102,7 +100,7 @@ class DestinationPacer:
                 key, outbound.message, self._list_paces(outbound), request, max_wait
             )
         except UNREACHABLE as error:
-            log.warning("pace_not_shared", error=redis_reason(error))
+            log_redis_failure("pace_not_shared", error)
             wait = self._free_at.get(key, 0.0) - monotonic()
             decision = (
                 QueueDecision("park", max(wait, MAX_SLEEP_SECONDS)) if wait > 0 else QueueDecision("go", 0)

@@ -22,6 +22,7 @@ from tidings.kit.concurrency.background import background
 from tidings.kit.concurrency.batching import linger_for
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
+from tidings.kit.telemetry.outages import log_outage
 
 if TYPE_CHECKING:  # Services without a database do not load its driver.
     from tidings.kit.postgres.database import Database
@@ -319,7 +320,7 @@ class Jobs:
         is_outage = isinstance(error, (Unavailable, ConnectionError, *job.outages))
         RUNS.labels(f"{self._service}.{job.name}", "waits" if is_outage else "failed").inc()
         if is_outage:
-            log.warning(job.waits, job=job.name, error=str(error) or repr(error))
+            log_outage(job.waits, job=job.name, error=str(error) or repr(error))
         else:
             log.error(job.failed or job.waits, job=job.name, exc_info=error)
 

@@ -15,7 +15,6 @@ from hashlib import sha256
 from typing import Final, cast
 from uuid import UUID
 
-import structlog
 from prometheus_client import Counter
 from redis.asyncio import Redis
 
@@ -26,8 +25,8 @@ from tidings.delivery.health.allowances import AUDIENCE, describe_wait
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.formats.phone_numbers import country_of
 from tidings.kit.redis.hash_slots import with_hash_tag
-from tidings.kit.redis.outages import unless_redis_fails
-from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+from tidings.kit.redis.outages import log_redis_failure, unless_redis_fails
+from tidings.kit.redis.servers import UNREACHABLE
 from tidings.sms.composed_sms import OutboundSms
 
 HOUR: Final = 3600
@@ -89,8 +88,6 @@ return {'', neighbours, 0}
 
 COUNTRIES_VARIABLE: Final = "TIDINGS_SMS_COUNTRIES"
 COUNTRIES_IN_FILE: Final = "`countries` in the providers file"
-
-log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,7 +157,7 @@ class SmsGuard:
                 ],
             )
         except UNREACHABLE as error:
-            log.warning("sms_limits_unchecked", error=redis_reason(error))
+            log_redis_failure("sms_limits_unchecked", error)
             return self._without_redis(outbound, at.timestamp(), is_listed=is_listed, counts=counts)
         reached, neighbours, seconds = cast("tuple[bytes, int, int]", answer)
         if neighbours >= MANY_NEIGHBOURS:

@@ -7,6 +7,7 @@ from uuid import uuid4
 
 import pytest
 from redis.asyncio import Redis
+from redis.exceptions import RedisError
 
 from support.ledger_claims import claim_send, release_send
 from support.polling import eventually
@@ -325,3 +326,14 @@ async def test_claim_survives_loss_of_all_redis_data(on_own_valkey: Ledger, own_
     own_valkey.stop()
     own_valkey.start()
     assert await claim_send(on_own_valkey, notification_id, "email", "smtp") is Claim.BUSY
+
+
+async def test_health_notices_that_the_own_connection_is_refused(own_valkey: ValkeyNode) -> None:
+    """The check fails if Redis has no room for the ledger's connection, although the pool has one."""
+    async with open_redis(own_valkey.url) as redis:
+        await redis.config_set("maxclients", 1)
+        async with open_ledger(redis) as ledger:
+            with pytest.raises(RedisError, match=r"refuses clients.*needs 20"):
+                await ledger.ping()
+            await redis.config_set("maxclients", 20)
+            await ledger.ping()

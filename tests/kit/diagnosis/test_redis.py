@@ -151,3 +151,21 @@ async def test_missing_redis_permissions_are_named(node):
         await admin.execute_command(*["ACL", "SETUSER", "tidings", "-info"])
         *_, unknown = await redis_check(redis, production=False).examine()
     assert (unknown.severity, permissions in unknown.remedy) == ("unknown", True)
+
+
+async def test_too_few_clients_are_reported():
+    """The doctor names the limit and the need, and a client that Redis refuses names the need."""
+    node = ValkeyNode(maxclients="10")
+    try:
+        async with open_redis(node.url) as redis:
+            few = {one.subject: one for one in await redis_check(redis, production=False).examine()}
+            await redis.config_set("maxclients", 1)
+            full = {one.subject: one for one in await redis_check(redis, production=False).examine()}
+            async with open_redis(node.url) as further:
+                (refused,) = await redis_check(further, production=False).examine()
+    finally:
+        node.stop()
+    assert "allows 10 clients. Tidings needs 20 clients for one copy, and 40" in few["redis clients"].detail
+    assert "refuses further ones" in full["redis clients"].detail
+    assert "needs 20 clients" in refused.detail
+    assert "maxclients" in refused.remedy

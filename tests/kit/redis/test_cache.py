@@ -145,7 +145,7 @@ async def test_only_a_new_server_loses_the_key(node: ValkeyNode, commands, is_ke
         await redis.set("generation", "1")
         for command in commands:
             await redis.execute_command(*command.split())
-        await asyncio.gather(*(redis.ping() for _ in range(5)))
+        await asyncio.gather(redis.blpop(["growing"]), redis.rpush("growing", "item"))
         assert len(await redis.client_list()) > 1
         assert await redis.exists("generation") == is_kept
 

@@ -1,12 +1,15 @@
 """URLs for Sentinel and for a cluster, and what the errors and the doctor say about them."""
 
 import asyncio
+from urllib.parse import urlsplit
 
 import pytest
 from redis.exceptions import RedisError
 
+from support.certificates import Certificates
 from support.polling import eventually
 from support.ports import free_cluster_ports, free_port
+from support.relay import relay_to
 from support.servers import PATIENCE, ValkeyNode
 from support.valkeys import PASSWORD, port_of, running_valkeys
 from tidings.kit.diagnosis.redis import redis_check
@@ -165,5 +168,20 @@ async def test_cluster_without_slots():
         async with open_redis(node.url.replace("redis:", "redis+cluster:")) as redis:
             with pytest.raises(RedisError, match="has any slots"):
                 await redis.get("any")
+    finally:
+        node.stop()
+
+
+@pytest.mark.parametrize("scheme", ["redis", "rediss"])
+async def test_advice_for_a_cluster_keeps_tls(scheme, tmp_path):
+    """The URL that the error recommends has the scheme of the one that was given."""
+    certificates = Certificates(tmp_path)
+    node = ValkeyNode(port=next(free_cluster_ports()), **{"cluster-enabled": "yes"})
+    try:
+        async with relay_to(urlsplit(node.url).port, certificates.server("good")) as (url, _):
+            with_tls = f"rediss://localhost:{urlsplit(url).port}?ssl_ca_certs={certificates.authority}"
+            with pytest.raises(SettingsError, match=rf"as {scheme}\+cluster://"):
+                async with open_redis(with_tls if scheme == "rediss" else node.url, seconds=PATIENCE):
+                    pass
     finally:
         node.stop()

@@ -9,8 +9,6 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from uuid import UUID
 
-import structlog
-
 from tidings.client.http import RemoteUnavailable, ServiceHttp
 from tidings.contracts.claims import NewClaim
 from tidings.contracts.codes import Priority
@@ -33,8 +31,7 @@ from tidings.delivery.ledger.store import Ledger, LedgerUnavailable
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.kit.jobs import Jobs
-
-log = structlog.get_logger(__name__)
+from tidings.kit.telemetry.outages import log_outage
 
 
 class SendClaimRequest(ClaimRequest, frozen=True, kw_only=True):
@@ -170,7 +167,7 @@ class ClaimArbiter:
         if stored is None and outage:
             if send.at_most_once:
                 raise LedgerUnavailable(f"{outage}. TIDINGS_GATEWAY_URL names no gateway that can decide")
-            log.warning("sending_unclaimed", notification_id=str(notification_id), error=str(outage))
+            log_outage("sending_unclaimed", error=str(outage))
         # If both know of an earlier send, Redis has more details.
         if stored is None or (is_granted(stored) and granted is not Claim.GRANTED):
             return granted

@@ -55,6 +55,7 @@ from tidings.kit.redis.cache import dedicated_connection, fails_over
 from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import PerKeyScript, check_writes, with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+from tidings.kit.telemetry.outages import log_outage
 
 RENEW_SECONDS = 1.5
 FAST_RENEW_SECONDS = 0.1
@@ -205,9 +206,7 @@ class Ledger:
             try:
                 replies = await self._call_redis(partial(self._steps.add, [*changes, *claims]))
             except LedgerUnavailable as error:
-                for step in changes:
-                    about = step.key.rpartition(":")[2]
-                    log.warning("ledger_unavailable", step=step.verb, notification_id=about, error=str(error))
+                log_outage("ledger_unavailable", error=str(error))
                 if not claims or not self._outage.may_end_soon:
                     raise
                 changes = ()
@@ -296,8 +295,9 @@ class Ledger:
         log.info("ledger_restored", entries=len(entry_keys))
 
     async def ping(self) -> None:
-        """Raise unless Redis accepts writes."""
+        """Raise unless Redis accepts writes, and has room for the ledger's own connection."""
         await check_writes(self._redis)
+        await self._steps.submit([])
 
     async def renew_lease(self, *, announce_every: float = 0.0) -> None:
         """Renew this worker's lease, and restore entries that Redis lost.

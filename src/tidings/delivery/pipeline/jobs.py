@@ -22,6 +22,7 @@ from tidings.delivery.pipeline.settlement import RetrySchedule, plan_settlement
 from tidings.delivery.reporting.messages import DeliveryKind
 from tidings.kit.broker.port import Delay, Delivery, Settlement
 from tidings.kit.ids import now
+from tidings.kit.telemetry.outages import log_outage
 
 REPORT_SECONDS: Final = 0.2
 """How long a finished message waits for others, of its list or later ones, to share a report."""
@@ -165,6 +166,10 @@ def _log_and_count_event(message: DeliveryMessage, event: StatusEvent, outcome: 
     """Log a status event. Unless it is about a single device or copy, also update the metrics."""
     provider = event.provider or ""
     level = log.info if event.status in _INFO_STATUSES else log.warning
+    if isinstance(outcome, Retry) and outcome.reason is Reason.SERVICE_UNAVAILABLE:
+        # Every waiting message comes back within seconds, for as long as the outage lasts.
+        log_outage("deliveries_wait", error=outcome.detail)
+        level = log.debug
     level(
         "delivery",
         status=event.status,

@@ -8,15 +8,14 @@ from typing import Final
 from urllib.parse import parse_qsl
 
 import msgspec
-import structlog
 from redis.asyncio import Redis
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.webhook_records import WebhookRecord, WebhookResult
 from tidings.delivery.receipts.webhook import DETAIL_CHARS
 from tidings.kit.ids import now
-from tidings.kit.redis.outages import unless_redis_fails
-from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+from tidings.kit.redis.outages import log_redis_failure, unless_redis_fails
+from tidings.kit.redis.servers import UNREACHABLE
 from tidings.kit.telemetry.logs import mask_address
 
 KEPT_SECONDS: Final = 24 * 3600
@@ -30,8 +29,6 @@ _CLASS_FIELD: Final = re.compile(r"(?:event|type|severity|status|reason|classifi
 _CLASS_VALUE: Final = re.compile(r"[A-Za-z._-]{1,40}|[245]\.\d{1,3}\.\d{1,3}")
 """One word or a status code. A sentence may be a server's reply, which can quote a name or a subject."""
 _FIELD_NAME: Final = re.compile(r"(?!.*\d{3})[\w.:\[\]-]{1,40}", re.ASCII)
-
-log = structlog.get_logger(__name__)
 
 
 class WebhookActivity:
@@ -83,7 +80,7 @@ class WebhookActivity:
             stored = await self._redis.hvals(self._build_redis_key(provider))
             stored += await self._redis.hvals(self._build_redis_key(UNKNOWN_PROVIDER))
         except UNREACHABLE as error:
-            log.warning("webhook_activity_unavailable", error=redis_reason(error))
+            log_redis_failure("webhook_activity_unavailable", error)
             return None
         records = (msgspec.json.decode(one, type=WebhookRecord) for one in stored)
         return sorted((one for one in records if one.at >= since), key=attrgetter("at"), reverse=True)

@@ -8,7 +8,6 @@ from itertools import product
 from operator import attrgetter
 from uuid import UUID
 
-import structlog
 from msgspec import structs
 from prometheus_client import Counter, Histogram
 
@@ -39,6 +38,7 @@ from tidings.kit.broker.port import (
     consuming,
 )
 from tidings.kit.ids import now
+from tidings.kit.telemetry.outages import log_outage
 
 CONCURRENCY = 4
 """The number of reports that are processed at the same time."""
@@ -62,8 +62,6 @@ _STEPS = {
     ReceiptKind.HARD_BOUNCE: (Status.BOUNCED, Reason.HARD_BOUNCE),
     ReceiptKind.COMPLAINT: (Status.DELIVERED, Reason.COMPLAINED),
 }
-
-log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,7 +118,7 @@ class ReceiptsConsumer:
             for reply in report.replies:
                 await self.users.replies.add(reply)
         except (RemoteUnavailable, BrokerUnavailable) as error:
-            log.warning("receipts_wait", error=str(error))
+            log_outage("receipts_wait", error=str(error))
             return Delay(SERVICE_DOWN_SECONDS, counted=False)
         return Acknowledge()
 

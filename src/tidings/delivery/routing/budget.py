@@ -7,7 +7,6 @@ from time import monotonic
 from typing import Literal, NamedTuple
 
 import msgspec
-import structlog
 from prometheus_client import Counter, Histogram
 from redis.asyncio import Redis
 
@@ -17,7 +16,8 @@ from tidings.contracts.providers import BudgetLeft
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.delivery.routing.batch_accumulator import BatchAccumulator
 from tidings.kit.concurrency.batching import Batcher
-from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+from tidings.kit.redis.outages import log_redis_failure
+from tidings.kit.redis.servers import UNREACHABLE
 
 MAX_BUDGET_WAIT = 30.0
 """Seconds that a message waits in its worker for a slot in the budget, which holds back the queue."""
@@ -87,8 +87,6 @@ UNCHECKED = Counter(
     "Sends without a check of the budget, because Redis did not respond",
     ["channel", "provider"],
 )
-
-log = structlog.get_logger(__name__)
 
 
 class _SlotRequest(NamedTuple):
@@ -317,4 +315,4 @@ class Budget:
         UNCHECKED.labels(*self._labels).inc()
         if monotonic() >= self._log_from:
             self._log_from = monotonic() + _LOG_EVERY
-            log.warning("budget_unchecked", provider=self._labels[1], error=redis_reason(error))
+            log_redis_failure("budget_unchecked", error, provider=self._labels[1])

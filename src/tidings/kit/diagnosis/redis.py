@@ -6,24 +6,32 @@ from datetime import UTC, datetime
 from typing import Any
 
 from redis.asyncio import Redis
-from redis.exceptions import NoPermissionError, RedisError, ResponseError
+from redis.exceptions import MaxClientsReachedError, NoPermissionError, RedisError, ResponseError
 
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.ids import now
 from tidings.kit.redis.hash_slots import check_writes, primaries
-from tidings.kit.redis.servers import REDIS_CALLS, UNREACHABLE, redis_reason, require_standalone_server
+from tidings.kit.redis.servers import (
+    CLIENTS_NEEDED,
+    MIN_CLIENTS,
+    REDIS_CALLS,
+    UNREACHABLE,
+    redis_reason,
+    require_standalone_server,
+)
 from tidings.kit.settings import SettingsError
 
 PERMISSIONS = "ACL SETUSER tidings +info +config|get"
 _FULL = 0.9
 _SECONDS = 2.0
 _TWICE = "notifications may be sent twice"
+_MORE_CLIENTS = "Raise `maxclients`, choose a larger plan, or stop other programs that use this Redis"
 
 
 def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
-    """Build the diagnostic check of Redis: whether it accepts writes, its clock, memory and persistence."""
+    """Build the diagnostic check of Redis: writes, its clock, clients, memory and persistence."""
     server = Subject(Area.CACHE, "redis")
 
     async def examine() -> Iterable[Finding]:
@@ -42,6 +50,7 @@ def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
                 found.append(await compare_redis_clock(node, at))
                 info = await node.info()
                 found += (
+                    *_check_clients(info, at),
                     _check_memory(info, at),
                     await _check_persistence(node, info, at, production=production),
                 )
@@ -54,6 +63,8 @@ def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
         except NoPermissionError as error:
             remedy = f"Add the permissions: `{PERMISSIONS}`"
             return [*found, server.unknown(f"The doctor may not read the settings: {error}", remedy)]
+        except MaxClientsReachedError as error:
+            return [*found, server.error(_describe_redis_failure(error), _MORE_CLIENTS)]
         except UNREACHABLE as error:
             remedy = (
                 "Check whether it runs, whether its certificate is valid, and the address, user and password "
@@ -74,6 +85,17 @@ async def compare_redis_clock(redis: Redis, at: str = "") -> Finding:
 
 def _describe_redis_failure(error: Exception) -> str:
     return f"It cannot be used ({redis_reason(error).rstrip('.')}): {_TWICE}, and limits do not count"
+
+
+def _check_clients(info: Mapping[str, Any], at: str) -> Iterable[Finding]:
+    """Warn if Redis allows too few clients, or all are in use. Some servers do not show their limit."""
+    limit = info.get("maxclients")
+    used = info.get("connected_clients", 0)
+    if not limit or (limit >= MIN_CLIENTS and used < limit):
+        return []
+    state = ", and refuses further ones" if used >= limit else ""
+    message = f"It allows {limit} clients{state}. {CLIENTS_NEEDED}"
+    return [Subject(Area.CACHE, f"redis clients{at}").warning(message, _MORE_CLIENTS)]
 
 
 def _check_memory(info: Mapping[str, Any], at: str) -> Finding:

@@ -2,14 +2,13 @@
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from typing import Any, cast
 from urllib.parse import unquote, urlsplit
 
 import hiredis
-import structlog
 from prometheus_client import Counter
 from redis.asyncio import BlockingConnectionPool, Connection, ConnectionPool, Redis, SSLConnection
 from redis.asyncio.connection import parse_url
@@ -19,17 +18,19 @@ from redis.exceptions import TimeoutError as RedisTimeoutError
 from redis.maint_notifications import MaintNotificationsConfig
 
 from tidings.kit.concurrency.background import background
+from tidings.kit.concurrency.sharing import shared
 from tidings.kit.installation.guard import current_guard
 from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import with_hash_tag
 from tidings.kit.redis.marks import guard_connections
+from tidings.kit.redis.outages import log_redis_failure
+from tidings.kit.redis.pool import Connections, ServicePool
 from tidings.kit.redis.sentinel import PrimaryConnection, PrimaryTlsConnection, PrimaryTracker
 from tidings.kit.redis.servers import (
     UNREACHABLE,
     Address,
     FailoverRetry,
     on_new_server,
-    redis_reason,
     require_standalone_server,
 )
 from tidings.kit.settings import SettingsError
@@ -62,8 +63,6 @@ end
 
 _DRIVER = DriverInfo()
 """Otherwise each new connection would read the version of the library from the disk."""
-
-log = structlog.get_logger(__name__)
 
 
 class Cache:
@@ -116,8 +115,8 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
 
     The URL names one server, the Sentinels (`redis+sentinel://`), or nodes of a cluster (`redis+cluster://`).
     It can set other limits, in seconds: `timeout` to wait for a free connection, `socket_connect_timeout`
-    to connect, and `socket_timeout` for a response. In a burst of more than 50 calls, some wait for a
-    connection. This is not an outage.
+    to connect, and `socket_timeout` for a response. In a burst, calls wait for a connection. This is not an
+    outage. Except in a cluster, the services of a process share the connections for the same arguments.
 
     A connection to a new server first deletes the key `deleting`, and fails if it cannot. So the client never
     reads a value of that key from before a restart or a failover. In a service, the Redis of another
@@ -128,40 +127,63 @@ async def open_redis(url: str, *, seconds: float = 0.5, deleting: str | None = N
     """
     kind, servers, name, options = _parse_cache_url(url)
     sentinel_login = {part: options.pop(f"sentinel_{part}", None) for part in ("username", "password")}
-    pool = partial(
-        BlockingConnectionPool,
-        max_connections=50,
-        timeout=seconds,
-        socket_timeout=seconds,
-        socket_connect_timeout=seconds,
-        retry=FailoverRetry(),
-        driver_info=_DRIVER,
+    options = {
+        "max_connections": 50,
+        "timeout": seconds,
+        "socket_timeout": seconds,
+        "socket_connect_timeout": seconds,
+        "retry": FailoverRetry(),
+        "driver_info": _DRIVER,
         # With these notifications, the pool would hand out connections that the server has closed.
-        maint_notifications_config=MaintNotificationsConfig(enabled=False),
-    )
-    pool = partial(pool, **options)
+        "maint_notifications_config": MaintNotificationsConfig(enabled=False),
+        **options,
+    }
+    pool = partial(BlockingConnectionPool, **options)
     guard = current_guard.get()
-    connect = guard_connections(guard, on_new_server(partial(_delete_key, deleting)) if deleting else None)
     async with AsyncExitStack() as stack:
-
-        def close_on_exit(client: Redis) -> Redis:
-            stack.push_async_callback(_close_client, client)
-            return client
-
         if kind == "cluster":
-            yield close_on_exit(Cluster(servers, pool, deleting, guard))
+            cluster = Cluster(servers, pool, deleting, guard)
+            stack.push_async_callback(_close_client, cluster)
+            yield cluster
             return
         if kind == "sentinel":
-            pools = [pool(host=host, port=port, db=0, **sentinel_login) for host, port in servers]
-            primary = PrimaryTracker(url, name, [close_on_exit(Redis.from_pool(one)) for one in pools])
-            await stack.enter_async_context(background(primary.follow()))
+            follow = partial(_follow_primary, url, name, servers, partial(pool, db=0, **sentinel_login))
+            options["primary"] = await stack.enter_async_context(shared(("sentinel", url, seconds), follow))
             has_tls = options.get("connection_class") is SSLConnection
-            pool = partial(
-                pool, primary=primary, connection_class=PrimaryTlsConnection if has_tls else PrimaryConnection
-            )
-        redis = close_on_exit(Redis.from_pool(pool(redis_connect_func=connect)))
+            options["connection_class"] = PrimaryTlsConnection if has_tls else PrimaryConnection
+        # A call waits for its guard while it holds a connection, so the guards need connections of their own.
+        key = ("redis", url, seconds, deleting, guard is None)
+        open_new = partial(_open_connections, options["max_connections"])
+        connections = await stack.enter_async_context(shared(key, open_new))
+        delete = on_new_server(partial(_delete_key, deleting)) if deleting else None
+        options["redis_connect_func"] = guard_connections(guard, delete)
+        redis = Redis(connection_pool=ServicePool(connections, guard, **options))
         await require_standalone_server(redis, seconds=seconds)
         yield redis
+
+
+@asynccontextmanager
+async def _open_connections(max_size: int) -> AsyncIterator[Connections]:
+    connections = Connections(max_size)
+    try:
+        async with background(connections.keep_closing_spares()):
+            yield connections
+    finally:
+        await connections.close()
+
+
+@asynccontextmanager
+async def _follow_primary(
+    url: str, name: str, servers: Sequence[Address], pool: Callable[..., ConnectionPool]
+) -> AsyncIterator[PrimaryTracker]:
+    """Keep asking the Sentinels at `servers` for the primary `name`, while the block runs."""
+    sentinels = [Redis.from_pool(pool(host=host, port=port)) for host, port in servers]
+    async with AsyncExitStack() as stack:
+        for sentinel in sentinels:
+            stack.push_async_callback(_close_client, sentinel)
+        primary = PrimaryTracker(url, name, sentinels)
+        await stack.enter_async_context(background(primary.follow()))
+        yield primary
 
 
 def fails_over(redis: Redis) -> bool:
@@ -289,4 +311,4 @@ async def dedicated_connection(redis: Redis, *, like_pool: bool = False) -> Asyn
 
 def report_cache_error(call: str, error: Exception) -> None:
     CACHE_ERRORS.labels(call).inc()
-    log.warning("cache_unavailable", call=call, error=redis_reason(error))
+    log_redis_failure("cache_unavailable", error, call=call)

@@ -5,9 +5,10 @@ from contextlib import suppress
 
 from redis.asyncio import Connection, Redis
 from redis.exceptions import ConnectionError as RedisConnectionError
-from redis.exceptions import ResponseError
+from redis.exceptions import MaxClientsReachedError, ResponseError
 
 from tidings.kit.installation.guard import OWNERS, InstallationGuard, NotAdmitted, SharedService, redis_key
+from tidings.kit.redis.servers import CLIENTS_NEEDED
 
 ConnectHook = Callable[[Connection], Awaitable[None]]
 
@@ -32,19 +33,28 @@ class RedisMarks:
             await self._redis.delete(redis_key(owner))
 
 
-def guard_connections(guard: InstallationGuard | None, connect: ConnectHook | None) -> ConnectHook | None:
-    """Extend a pool's `redis_connect_func`, so that no connection to another installation's Redis opens."""
-    if guard is None or (marks := guard.cache) is None:
-        return connect
+async def admit_service(guard: InstallationGuard | None) -> None:
+    """Raise a connection error unless the service of this guard may use its Redis."""
+    if guard is None or guard.cache is None or SharedService.CACHE in guard.admitted:
+        return
+    try:
+        with suppress(ResponseError):  # If Redis rejects commands, the caller's own command reports this.
+            await guard.admit(SharedService.CACHE, guard.cache)
+    except NotAdmitted as error:
+        raise RedisConnectionError(str(error)) from error
+
+
+def guard_connections(guard: InstallationGuard | None, connect: ConnectHook | None) -> ConnectHook:
+    """Extend a pool's `redis_connect_func`, so that no connection to another installation's Redis opens.
+
+    If Redis has no room for the connection, the error says how many clients Tidings needs.
+    """
 
     async def connect_if_admitted(connection: Connection) -> None:
-        if SharedService.CACHE not in guard.admitted:
-            try:
-                # If Redis rejects commands, the caller's own command reports this.
-                with suppress(ResponseError):
-                    await guard.admit(SharedService.CACHE, marks)
-            except NotAdmitted as error:
-                raise RedisConnectionError(str(error)) from error
-        await (connect(connection) if connect else connection.on_connect())
+        await admit_service(guard)
+        try:
+            await (connect(connection) if connect else connection.on_connect())
+        except MaxClientsReachedError as error:
+            raise MaxClientsReachedError(f"Redis refuses clients ({error}). {CLIENTS_NEEDED}") from error
 
     return connect_if_admitted

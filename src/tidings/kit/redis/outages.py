@@ -3,11 +3,8 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import structlog
-
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
-
-log = structlog.get_logger(__name__)
+from tidings.kit.telemetry.outages import log_outage
 
 
 @contextmanager
@@ -16,4 +13,9 @@ def unless_redis_fails(event: str, **fields: str) -> Iterator[None]:
     try:
         yield
     except UNREACHABLE as error:
-        log.warning(event, **fields, error=redis_reason(error))
+        log_redis_failure(event, error, **fields)
+
+
+def log_redis_failure(event: str, error: Exception, **fields: object) -> None:
+    """Log the warning `event` with the reason, once in half a minute for the same `fields`."""
+    log_outage(event, **fields, error=redis_reason(error))

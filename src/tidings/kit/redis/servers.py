@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from redis.asyncio import Connection, Redis
+from redis.asyncio import Connection, Redis, SSLConnection
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 from redis.exceptions import (
@@ -32,14 +32,18 @@ REDIS_CALLS = CallKind(
     "Redis rejects calls, so notifications may be sent twice, and limits may not count",
     "Give Redis free memory, disk space, and the replicas that min-replicas-to-write requires. "
     "TIDINGS_CACHE_URL must lead to a primary, or begin with "
-    "redis+sentinel:// for Sentinel or redis+cluster:// for shards. Its user must be able to run scripts",
+    "redis+sentinel:// for Sentinel or redis+cluster:// for shards. With TLS, write rediss instead of redis. "
+    "Its user must be able to run scripts",
 )
+MIN_CLIENTS = 20
+"""The clients that Redis must allow for one `tidings serve`."""
+CLIENTS_NEEDED = f"Tidings needs {MIN_CLIENTS} clients for one copy, and {2 * MIN_CLIENTS} during a deploy"
 _SCRIPT_PREFIX = re.compile(r"^Error running script .*@user_script: ?\d+: -?")
 """Redis 6.2 puts this before the error of a command in a script."""
 _OTHER_MODES = {
-    b"cluster": "a node of a Redis Cluster. Write it as redis+cluster://host:6379,host:6379",
-    b"sentinel": "a Sentinel, which stores no data. Write it as redis+sentinel://host:26379,host:26379/name, "
-    "with the name of the primary",
+    b"cluster": "a node of a Redis Cluster. Write it as {scheme}+cluster://host:6379,host:6379",
+    b"sentinel": "a Sentinel, which stores no data. "
+    "Write it as {scheme}+sentinel://host:26379,host:26379/name, with the name of the primary",
 }
 
 
@@ -131,7 +135,8 @@ async def require_standalone_server(redis: Redis, *, seconds: float) -> None:
         return
     fields = hello if isinstance(hello, dict) else dict(zip(hello[::2], hello[1::2], strict=False))
     if other := _OTHER_MODES.get(fields.get(b"mode", b"")):
-        raise SettingsError(f"TIDINGS_CACHE_URL leads to {other}")
+        scheme = "rediss" if issubclass(redis.connection_pool.connection_class, SSLConnection) else "redis"
+        raise SettingsError(f"TIDINGS_CACHE_URL leads to {other.format(scheme=scheme)}")
 
 
 def _is_replica_error(error: ResponseError) -> bool:

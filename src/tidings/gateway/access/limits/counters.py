@@ -5,7 +5,6 @@ from collections.abc import Awaitable, Sequence
 from operator import attrgetter
 
 import msgspec
-import structlog
 from prometheus_client import Counter
 from redis.asyncio import Redis
 
@@ -14,7 +13,8 @@ from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
 from tidings.kit.concurrency.breaker import CallBreaker
 from tidings.kit.redis.hash_slots import check_writes, with_hash_tag
-from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+from tidings.kit.redis.outages import log_redis_failure
+from tidings.kit.redis.servers import UNREACHABLE
 
 COOLDOWN_SECONDS = 1.0
 """How long Redis is skipped after a timeout. It is also how often that is logged."""
@@ -28,8 +28,6 @@ UNCHECKED = Counter(
 )
 
 _limit_of = attrgetter("limit")
-
-log = structlog.get_logger(__name__)
 
 
 class Charge(msgspec.Struct, frozen=True):
@@ -116,7 +114,7 @@ class RateLimitCounters:
         except UNREACHABLE as error:
             self._breaker.failed()
             UNCHECKED.inc(len(batch))
-            log.warning("limits_unchecked", seconds_without=COOLDOWN_SECONDS, error=redis_reason(error))
+            log_redis_failure("limits_unchecked", error, seconds_without=COOLDOWN_SECONDS)
             return [None] * len(batch)
         self._breaker.succeeded()
         results = msgspec.json.decode(reply, type=list[list[int]])

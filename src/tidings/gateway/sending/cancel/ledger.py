@@ -7,7 +7,6 @@ from functools import partial
 from typing import Final, cast
 from uuid import UUID
 
-import structlog
 from redis.asyncio import Redis
 
 from tidings.contracts.ledger import (
@@ -27,13 +26,13 @@ from tidings.kit.redis.cache import open_redis
 from tidings.kit.redis.cluster import Cluster
 from tidings.kit.redis.hash_slots import PerKeyScript, check_writes, with_hash_tag
 from tidings.kit.redis.servers import UNREACHABLE, redis_reason
+from tidings.kit.telemetry.outages import log_outage
 
 AT_ONCE: Final = 100
 """Number of notifications in one call, so that no call blocks Redis for long."""
 REDELIVERY_TIME: Final = timedelta(seconds=30)
 """How long other workers may need to take over the messages of one that has died."""
 
-log = structlog.get_logger(__name__)
 
 # Any other field in the hash is an address or device that a worker is sending to, or has sent to.
 _BAR = """
@@ -98,7 +97,7 @@ class CancelLedger:
         try:
             began_at = await _read_ledger_start(self._redis)
         except UNREACHABLE as error:
-            log.warning("cancels_undecided", count=len(ids), error=redis_reason(error))
+            log_outage("cancels_undecided", error=redis_reason(error))
             return {}
         if due_at and began_at and began_at + REDELIVERY_TIME > now():
             ids = [one for one in ids if due_at[one] >= began_at]
@@ -132,7 +131,7 @@ class CancelLedger:
                 responses = []
                 why = redis_reason(error)
             if not responses:
-                log.warning("cancels_undecided", count=len(some), error=why)
+                log_outage("cancels_undecided", error=why)
                 break
             decisions |= {one: response == 1 for one, response in zip(some, responses, strict=True)}
         return decisions
