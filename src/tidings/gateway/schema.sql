@@ -85,6 +85,7 @@ CREATE TABLE broadcast_changes (
     change integer NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
+ALTER TABLE broadcast_changes REPLICA IDENTITY FULL;
 
 
 CREATE TABLE broadcast_counts (
@@ -224,6 +225,7 @@ CREATE TRIGGER revisions_are_redacted AFTER UPDATE OF message ON broadcasts
 CREATE TABLE bundling (
     by_default boolean NOT NULL
 );
+ALTER TABLE bundling REPLICA IDENTITY FULL;
 
 
 CREATE TABLE callback_deliveries (
@@ -393,6 +395,7 @@ CREATE TABLE digest_periods (
 CREATE TABLE earlier_release (
     until timestamptz NOT NULL
 );
+ALTER TABLE earlier_release REPLICA IDENTITY FULL;
 
 
 CREATE TABLE erasures (
@@ -428,6 +431,7 @@ CREATE TABLE events (
     subject text
 )
 PARTITION BY RANGE (notification_id);
+ALTER TABLE events REPLICA IDENTITY FULL;
 CREATE UNIQUE INDEX events_identity ON events (notification_id, attempt, status, COALESCE(reason, ''),
         COALESCE(target, ''));
 CREATE INDEX events_in_order ON events (transaction, number) WHERE (transaction IS NOT NULL);
@@ -641,6 +645,7 @@ CREATE TABLE outcome_changes (
     change smallint NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
+ALTER TABLE outcome_changes REPLICA IDENTITY FULL;
 
 
 CREATE TABLE outcome_totals (
@@ -672,6 +677,7 @@ CREATE TABLE past_removals (
     topic text NOT NULL COLLATE pg_catalog."C",
     removed_at timestamptz NOT NULL
 );
+ALTER TABLE past_removals REPLICA IDENTITY FULL;
 CREATE INDEX past_removals_by_age ON past_removals (removal_id);
 CREATE INDEX past_removals_by_user ON past_removals (user_id);
 
@@ -780,6 +786,7 @@ CREATE TABLE result_changes (
     is_digested boolean
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
+ALTER TABLE result_changes REPLICA IDENTITY FULL;
 
 
 CREATE TABLE results (

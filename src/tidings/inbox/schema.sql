@@ -33,6 +33,7 @@ CREATE TABLE erased (
 CREATE TABLE erasures_read (
     number bigint NOT NULL
 );
+ALTER TABLE erasures_read REPLICA IDENTITY FULL;
 
 
 CREATE TABLE inboxes (

@@ -8,6 +8,7 @@ CREATE SEQUENCE contact_cache_paused_until;
 CREATE TABLE address_salt (
     salt bytea NOT NULL
 );
+ALTER TABLE address_salt REPLICA IDENTITY FULL;
 CREATE UNIQUE INDEX address_salt_by_salt ON address_salt (salt);
 
 
@@ -162,6 +163,7 @@ CREATE INDEX followers_by_user ON followers (user_id, topic);
 CREATE TABLE guest_takeovers (
     by_default boolean NOT NULL
 );
+ALTER TABLE guest_takeovers REPLICA IDENTITY FULL;
 
 
 CREATE TABLE installation (
@@ -266,6 +268,7 @@ CREATE TABLE pending_erasures (
     CONSTRAINT pending_erasures_address_key UNIQUE (address),
     CONSTRAINT pending_erasures_user_id_key UNIQUE (user_id)
 );
+ALTER TABLE pending_erasures REPLICA IDENTITY FULL;
 CREATE INDEX pending_erasures_by_id ON pending_erasures (erasure_id);
 
 
