@@ -12,6 +12,7 @@ from litestar.params import JSONBody
 
 from tidings.contracts.changes import AppliedChanges, Changes, DestinationNews
 from tidings.contracts.users.destinations import Destination
+from tidings.kit.http.requests import POLLED
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 from tidings.kit.postgres.database import Connection, Database
@@ -40,7 +41,7 @@ _REMOVALS_APPLIED = """
 routes = Routes("/changes", guards=[requires("users:write"), only_services], include_in_schema=False)
 
 
-@routes.get()
+@routes.get(opt={POLLED: True})
 async def list_changes(database: NamedDependency[Database]) -> Changes:
     """The oldest changes that no gateway has applied yet. Without any, this costs one statement."""
     if not await database.fetchval(_ANY):

@@ -8,6 +8,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.inbox.arrivals.store import Arrived
 from tidings.inbox.people import Person
 from tidings.inbox.retention.store import RetentionStore
+from tidings.kit.http.process import wait_for_predecessor
 from tidings.kit.jobs import Wakeup
 
 EVERY: Final = 100
@@ -40,6 +41,7 @@ class Trimmer:
 
 async def follow_erasures(store: RetentionStore, users: UsersClient, merges: MergeFeed) -> bool:
     """Delete the messages of the next erased users, and store new merges; returns whether to continue."""
+    await wait_for_predecessor("users")
     page = await users.erasures(after=await store.last_received())
     if page.erasures:
         await store.erase(page.erasures)

@@ -2,6 +2,7 @@
 
 import re
 from functools import cache
+from http import HTTPStatus
 from time import perf_counter
 
 import structlog
@@ -22,6 +23,8 @@ REQUEST_SECONDS = Histogram(
 _request_seconds = cache(REQUEST_SECONDS.labels)
 UNLOGGED_PATH = "unlogged_path"
 """An option of routes whose path contains a credential. It keeps the path out of the log."""
+POLLED = "polled"
+"""An option of routes that our background jobs poll. Only for routes that accept nothing but services."""
 CORRELATION_ID = b"x-correlation-id"
 _BEFORE_PUSH_TOKEN = re.compile(r"(?:/v1)?/users/.+?/tokens/(?=.)", re.DOTALL)
 _QUIET = ("/health", "/metrics")
@@ -85,7 +88,7 @@ def record_request(scope: HTTPScope, method: str, status: int, seconds: float) -
     """Log and measure a request after its response."""
     route = scope.get("path_template") or "unmatched"
     _request_seconds(method, route, f"{status // 100}xx").observe(seconds)
-    if not scope["path"].startswith(_QUIET):
+    if not scope["path"].startswith(_QUIET) and not _is_successful_poll(scope, status):
         log.info(
             "request",
             method=method,
@@ -95,17 +98,26 @@ def record_request(scope: HTTPScope, method: str, status: int, seconds: float) -
         )
 
 
+def _is_successful_poll(scope: HTTPScope, status: int) -> bool:
+    """A call on behalf of a caller or a notification is not a poll, and brings their correlation id."""
+    return (
+        status < HTTPStatus.BAD_REQUEST
+        and _has_option(scope, POLLED)
+        and all(name != CORRELATION_ID for name, _ in scope["headers"])
+    )
+
+
 def path_for_logs(scope: Scope) -> str:
     """The path of a request without credentials and push tokens.
 
     A push token is found by its place, because no route matches if a caller has not encoded its slashes.
     """
-    if _is_unlogged(scope):
+    if _has_option(scope, UNLOGGED_PATH):
         return scope.get("path_template") or "unmatched"
     before = _BEFORE_PUSH_TOKEN.match(scope["path"])
     return f"{before[0]}…" if before else scope["path"]
 
 
-def _is_unlogged(scope: Scope) -> bool:
+def _has_option(scope: Scope, option: str) -> bool:
     has_route = "route_handler" in scope
-    return has_route and bool(scope["route_handler"].opt.get(UNLOGGED_PATH))
+    return has_route and bool(scope["route_handler"].opt.get(option))

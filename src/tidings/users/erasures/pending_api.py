@@ -6,6 +6,7 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery
 
 from tidings.contracts.users.erasures import PendingErasure
+from tidings.kit.http.requests import POLLED
 from tidings.kit.http.routes import Routes
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import only_services, requires
@@ -20,7 +21,7 @@ routes = Routes(
 )
 
 
-@routes.get()
+@routes.get(opt={POLLED: True})
 async def list_pending_erasures(
     database: NamedDependency[Database], after: FromQuery[UUID | None] = None
 ) -> list[PendingErasure]:

@@ -10,6 +10,7 @@ from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
 from tidings.contracts.users import Erasure, Erasures
+from tidings.kit.http.requests import POLLED
 from tidings.kit.http.routes import Routes
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.security.auth import only_services, requires
@@ -36,7 +37,7 @@ async def hold_erasures(connection: Connection) -> None:
 routes = Routes("/erasures", guards=[requires("erasures:read"), only_services], include_in_schema=False)
 
 
-@routes.get()
+@routes.get(opt={POLLED: True})
 async def list_erasures(database: NamedDependency[Database], after: After = 0) -> Erasures:
     """For Tidings' own services: erased users, oldest first, up to 200.
 

@@ -3,6 +3,7 @@
 from litestar.di import NamedDependency
 
 from tidings.contracts.users import Moves
+from tidings.kit.http.requests import POLLED
 from tidings.kit.http.routes import Routes
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import only_services, requires
@@ -16,7 +17,7 @@ SELECT_MOVES = "select number, user_id from moves where number > $1 order by num
 routes = Routes("/moves", guards=[requires("users:read"), only_services], include_in_schema=False)
 
 
-@routes.get()
+@routes.get(opt={POLLED: True})
 async def list_moves(database: NamedDependency[Database], after: After = 0) -> Moves:
     """For Tidings' own services: the users who changed, oldest change first, up to 500.
 

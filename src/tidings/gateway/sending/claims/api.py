@@ -5,6 +5,7 @@ from litestar.params import JSONBody
 
 from tidings.contracts.claims import CLAIMS_PATH, HALTED_PATH, ClaimsRequest, ClaimsResponse
 from tidings.gateway.sending.claims.store import ClaimStore
+from tidings.kit.http.requests import POLLED
 from tidings.kit.http.routes import Routes
 from tidings.kit.security.auth import only_services, requires
 
@@ -22,7 +23,7 @@ async def exchange_claims(
     return await claim_store.exchange(data)
 
 
-@routes.get(HALTED_PATH)
+@routes.get(HALTED_PATH, opt={POLLED: True})
 async def list_halted_broadcasts(claim_store: NamedDependency[ClaimStore]) -> list[str]:
     """List the request ids of paused or stopped broadcasts that still have notifications to cancel.
 
