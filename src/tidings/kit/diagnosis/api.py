@@ -5,19 +5,13 @@ from litestar.di import NamedDependency
 
 from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.diagnosis.findings import Finding
-from tidings.kit.http.requests import POLLED
 from tidings.kit.security.auth import only_services, requires
 
 PROCESS = "Tidings-Process"
 """The header with the name of the process that responds."""
 
 
-@get(
-    "/diagnosis",
-    guards=[requires("metrics:read"), only_services],
-    opt={POLLED: True},
-    include_in_schema=False,
-)
+@get("/diagnosis", guards=[requires("metrics:read"), only_services], include_in_schema=False)
 async def diagnose(examination: NamedDependency[CheckRunner]) -> Response[list[Finding]]:
     """Run this service's diagnostic checks and return the findings, for the gateway's `GET /v1/diagnosis`."""
     process = examination.process
