@@ -146,7 +146,7 @@ LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server \
 	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel spamassassin npm \
 	firefox-esr webkit2gtk-driver xvfb
 SHELL_SCRIPTS := .ci/run $(filter-out %.env %.conf %.yaml,$(wildcard deploy/compose/*)) deploy/server/deploy \
-	$(wildcard deploy/systemd/*/*.sh scripts/*.sh tests/*/*/*.sh)
+	$(wildcard deploy/image/*.sh deploy/systemd/*/*.sh scripts/*.sh tests/*/*/*.sh)
 # These scripts define names for other scripts, which the linter takes for unused.
 SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layout/preview.js
 

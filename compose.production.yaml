@@ -50,7 +50,8 @@ x-tool: &tool
   healthcheck: { disable: true }
 
 x-health: &health
-  interval: 10s
+  interval: 60s # `tidings health` starts Python, which costs more than an idle service
+  retries: 2
   timeout: 5s
   start_period: 2m
   start_interval: 1s

@@ -30,7 +30,8 @@ x-service: &service
     valkey: { condition: service_healthy }
 
 x-health: &health
-  interval: 10s
+  interval: 60s # `tidings health` starts Python, which costs more than an idle service
+  retries: 2
   timeout: 5s
   start_period: 2m
   start_interval: 1s

@@ -213,6 +213,10 @@ async def _send_through_default_command(store: ImageStore, folder: Path) -> None
         stack.push_async_callback(container.http.aclose)
         await eventually(container.is_listening)
         assert "Ada" in await platform.deliver_welcome(container)
+        check = store.command(
+            store.container("tidings", hosts=[]), options, ["/usr/local/lib/health-check.sh"]
+        )
+        assert await (await asyncio.create_subprocess_exec(*check)).wait() == 0
 
 
 async def _kill_with_children(process: asyncio.subprocess.Process) -> None:
