@@ -3,8 +3,8 @@
 from broker.scripted import messages
 from support.servers import create_database, provision
 from tidings.kit.broker.postgres import store
+from tidings.kit.broker.postgres.connections import open_connection
 from tidings.kit.broker.postgres.schema import ensure_schema
-from tidings.kit.broker.postgres.session import open_connection
 
 BACKLOG = 1_000
 OWNER = 1
@@ -18,7 +18,7 @@ async def consume_one(connection) -> None:
     [(seq, *_)] = await store.claim(connection, "queue", OWNER, 1)
     await store.renew(connection, "queue", OWNER)
     await store.acknowledge(connection, OWNER, [seq])
-    await store.seconds_until_work(connection, ["queue"], most=1)
+    await store.read_queue_states(connection, [("queue", OWNER)])
 
 
 async def test_backlog_is_not_read(postgres_admin_url):

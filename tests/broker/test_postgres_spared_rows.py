@@ -7,7 +7,7 @@ import pytest
 
 from support.servers import create_database, provision
 from tidings.kit.broker.postgres import store
-from tidings.kit.broker.postgres.session import check_publishing, open_connection
+from tidings.kit.broker.postgres.connections import open_connection
 from tidings.kit.ids import now
 
 OWN, LIVING, DEAD = 1, 2, 3
@@ -48,7 +48,7 @@ class Messages:
 async def connections(postgres_admin_url):
     url = await provision(await create_database(postgres_admin_url), "broker")
     async with open_connection(url, "own") as own, open_connection(url, "other") as other:
-        await store.take_ownership(other, LIVING)
+        await store.register_consumer(other, "work", LIVING)
         yield own, other
 
 
@@ -120,5 +120,5 @@ async def test_reclaiming(stored, postgres_admin_url):
 async def test_health_check_deletes_only_its_test_message(stored):
     """Waiting messages stay."""
     await stored.add("waiting")
-    await check_publishing(stored.connection, always_writes=True)
+    await store.check_publishing(stored.connection, always_writes=True)
     assert await stored.connection.fetchval("select array_agg(id) from broker.message") == ["waiting"]

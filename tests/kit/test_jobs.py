@@ -13,7 +13,8 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 from tidings.kit.jobs import Job, Jobs, PollConfig, Wakeup, read_job_states
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.urls import create_pool
+from tidings.kit.postgres.pool import open_pool
+from tidings.kit.postgres.urls import connected
 
 NEVER = 3600
 
@@ -36,9 +37,10 @@ class Step:
 @pytest.fixture
 async def database(postgres_admin_url):
     """One connection, with a temporary table of times."""
-    async with create_pool(postgres_admin_url, min_size=1, max_size=1) as pool:
-        await pool.execute("create temporary table times (at timestamptz)")
-        yield Database(pool, min_timeout=PATIENCE)
+    async with open_pool(postgres_admin_url, size=1, seconds=PATIENCE) as pool:
+        database = Database(pool, min_timeout=PATIENCE)
+        await database.execute("create temporary table times (at timestamptz)")
+        yield database
 
 
 def deleting(database, deleted):
@@ -123,7 +125,7 @@ async def test_blocked_query_delays_no_other_job(database, postgres_admin_url):
         Job("blocked", Step(), due="select now() from pg_advisory_xact_lock(4217)", waits="waits"),
         Job("other", other, due="select min(at) from times", waits="waits"),
     ]
-    async with create_pool(postgres_admin_url, min_size=1, max_size=1) as pool, pool.acquire() as holder:
+    async with connected(postgres_admin_url) as holder:
         await holder.execute("select pg_advisory_lock(4217)")
         with capture_logs() as lines:
             async with Jobs("test", listed, PollConfig(database, 0.001)).running():

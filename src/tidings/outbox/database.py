@@ -9,9 +9,9 @@ import asyncpg
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.planner import BY_KEY, NO_JIT, PlannerSettings, planner_sql
+from tidings.kit.postgres.pool import Pool, open_pool
 from tidings.kit.postgres.pooler import keep_jit_of_session
 from tidings.kit.postgres.session_limits import application_limits_sql
-from tidings.kit.postgres.urls import close_pool, create_pool
 
 STATEMENT_SECONDS: Final = 10.0
 CONNECTIONS: Final = 4
@@ -49,7 +49,7 @@ class UnreadableData(Refused):
 class ApplicationDatabase:
     """Runs all statements in transactions, because a pooler only keeps those in one session."""
 
-    def __init__(self, pool: asyncpg.Pool) -> None:
+    def __init__(self, pool: Pool) -> None:
         self._pool = pool
         self._database = Database(pool, min_timeout=STATEMENT_SECONDS)
 
@@ -111,14 +111,13 @@ async def open_application_database(url: str) -> AsyncIterator[ApplicationDataba
     options: dict[str, Any] = {
         "server_settings": {"application_name": "tidings-outbox"},
         "statement_cache_size": 0,
-        "init": keep_jit_of_session,
+        "prepare": keep_jit_of_session,
         "target_session_attrs": "read-write",
         "timeout": STATEMENT_SECONDS / 2,
     }
     address, _, query = url.partition("?")
     query = "&".join(one for one in query.split("&") if one.partition("=")[0] not in _ONLY_FOR_PRISMA)
-    pool = await create_pool(f"{address}?{query}", min_size=0, max_size=CONNECTIONS, **options)
-    try:
+    async with open_pool(
+        f"{address}?{query}", size=CONNECTIONS, seconds=STATEMENT_SECONDS, **options
+    ) as pool:
         yield ApplicationDatabase(pool)
-    finally:
-        await close_pool(pool)

@@ -7,6 +7,7 @@ import pytest
 from support.servers import PATIENCE
 from support.traffic_classes import in_traffic_class
 from tidings.kit.concurrency.fair_queuing import AGING_INTERVAL, URGENT, TrafficClass
+from tidings.kit.postgres.connection_limit import ConnectionLimit
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, open_database
 from tidings.kit.postgres.pool_slots import PoolSlots
 from tidings.kit.postgres.urls import connected
@@ -61,20 +62,25 @@ async def test_locked_statements_leave_connections_for_others(url):
         await asyncio.gather(*locked)
 
 
+def one_slot():
+    return PoolSlots(1, lambda: 1, ConnectionLimit())
+
+
 @pytest.mark.parametrize("has_slot", [False, True])
 async def test_cancelled_wait_loses_no_slot(has_slot):
     """It makes no difference whether the task has just been given its slot."""
-    slots, holder = PoolSlots(1), (TrafficClass(), False)
+    slots, holder = one_slot(), (TrafficClass(), False)
 
     async def use():
-        async with slots.hold_slot(holder, PATIENCE):
-            pass
+        await slots.take(holder, PATIENCE)
+        slots.free(holder)
 
-    async with slots.hold_slot(holder, PATIENCE):
-        first, second = asyncio.create_task(use()), asyncio.create_task(use())
-        await asyncio.sleep(0)
-        if not has_slot:
-            first.cancel()
+    await slots.take(holder, PATIENCE)
+    first, second = asyncio.create_task(use()), asyncio.create_task(use())
+    await asyncio.sleep(0)
+    if not has_slot:
+        first.cancel()
+    slots.free(holder)
     first.cancel()
     await second
     assert first.cancelled()
@@ -82,12 +88,13 @@ async def test_cancelled_wait_loses_no_slot(has_slot):
 
 async def test_urgent_traffic_class_starves_no_other():
     """Background work gets a slot although urgent work is always waiting."""
-    slots, served = PoolSlots(1), []
+    slots, served = one_slot(), []
 
     async def use(traffic_class):
-        async with slots.hold_slot((traffic_class, False), PATIENCE):
-            served.append(traffic_class)
-            await asyncio.sleep(0)
+        await slots.take((traffic_class, False), PATIENCE)
+        served.append(traffic_class)
+        await asyncio.sleep(0)
+        slots.free((traffic_class, False))
 
     await asyncio.gather(*map(use, [*[TrafficClass(URGENT, "login")] * 3 * AGING_INTERVAL, TrafficClass()]))
     assert served.index(TrafficClass()) <= AGING_INTERVAL

@@ -14,7 +14,9 @@ from support.certificates import Certificates
 from support.relay import relay_to
 from support.servers import PATIENCE
 from support.timeouts import TIMEOUT
-from tidings.kit.postgres.urls import connect, create_pool
+from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.pool import open_pool
+from tidings.kit.postgres.urls import connect
 
 LIBPQ = (
     "connect_timeout=10&keepalives=1&keepalives_idle=30&tcp_user_timeout=1000&gssencmode=disable&sslsni=1"
@@ -43,8 +45,8 @@ async def settings_at(url: str) -> tuple[str, ...]:
 async def test_parameters_of_libpq(postgres_admin_url: str) -> None:
     """Parameters for the server reach it, and those without an effect here are ignored."""
     assert await settings_at(f"{postgres_admin_url}&{LIBPQ}") == ("shop", "5MB")
-    async with create_pool(f"{postgres_admin_url}&{LIBPQ}", min_size=1, max_size=1) as pool:
-        assert await pool.fetchval("select current_setting('work_mem')") == "5MB"
+    async with open_pool(f"{postgres_admin_url}&{LIBPQ}", size=1, seconds=PATIENCE) as pool:
+        assert await Database(pool, min_timeout=PATIENCE).fetchval("show work_mem") == "5MB"
 
 
 async def test_built_in_types_are_looked_up_once(postgres_admin_url: str) -> None:

@@ -1,6 +1,7 @@
 """Checks a service's PostgreSQL: its schema, its clock, and whether commits are durable and replicated."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 
 import asyncpg
 
@@ -10,9 +11,10 @@ from tidings.kit.diagnosis.configuration import fault_and_remedy
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
+from tidings.kit.postgres.connection_limit import LIMITS, NEED, find_shortage
 from tidings.kit.postgres.database import NO_WRITES, Database
 from tidings.kit.postgres.migrations import Migrator
-from tidings.kit.postgres.urls import connected
+from tidings.kit.postgres.urls import connected_in_turn
 from tidings.kit.settings import CannotStart
 
 _DURABILITY_SETTINGS = ("fsync", "synchronous_commit", "full_page_writes")
@@ -25,6 +27,7 @@ _STANDBY = (
     f"It {NO_WRITES}",
     "During a failover, wait. Otherwise put the address of the primary into the database URLs",
 )
+_MORE_CONNECTIONS = f"{NEED}. Raise the limit, or let other programs use fewer"
 
 
 def database_checks(
@@ -52,12 +55,7 @@ def database_checks(
         try:
             (row,) = await database.fetch(_STATE)
         except Unavailable as error:
-            if isinstance(error.__cause__, asyncpg.TargetServerAttributeNotMatched):
-                return [server.error(*_STANDBY)]
-            if isinstance(error.__cause__, asyncpg.DiskFullError):
-                return [server.error("It has no disk space left", "Free space on its disk, or enlarge it")]
-            message = "It is not responding, or has no connection left"
-            return [server.error(message, "Check its log, its disk and `max_connections`")]
+            return [_explain_outage(server, error.__cause__)]
         found = [
             _check_durability(server, row, production=production),
             compare_clock("postgresql", row["at"], asked_at),
@@ -73,6 +71,22 @@ def database_checks(
     return DiagnosticCheck(tables, check_migrations), DiagnosticCheck(server, check_server, quick=True)
 
 
+def connection_limit_check(database: Database, url: str) -> DiagnosticCheck:
+    """A check that names the limit while work of this process fails for lack of connections."""
+    subject = Subject(Area.DATABASE, "postgresql connections")
+
+    async def examine() -> Iterable[Finding]:
+        if (shortage := find_shortage()) is None:
+            return []
+        message = f"Notifications wait or requests fail, for lack of connections: {shortage.refusal}"
+        if shortage is LIMITS[url]:
+            with suppress(Unavailable):  # the check of the server reports this
+                message = f"{message}. This role's limit is {await database.fetchval(_LIMIT)}"
+        return [subject.error(message, _MORE_CONNECTIONS)]
+
+    return DiagnosticCheck(subject, examine, quick=True)
+
+
 def dead_messages_check(broker_url: str) -> DiagnosticCheck:
     """Build a check that warns if an old transaction slows down the PostgreSQL broker.
 
@@ -82,7 +96,7 @@ def dead_messages_check(broker_url: str) -> DiagnosticCheck:
 
     async def examine() -> Iterable[Finding]:
         try:
-            async with connected(broker_url, writable=False) as connection:
+            async with connected_in_turn(broker_url) as connection:
                 holder = await connection.fetchval(_KEEPS_DEAD_MESSAGES)
         except (OSError, ValueError, asyncpg.PostgresError):
             return []  # the check of the connection reports this
@@ -99,7 +113,7 @@ def broker_pooler_check(broker_url: str) -> DiagnosticCheck:
 
     async def examine() -> Iterable[Finding]:
         try:
-            async with connected(broker_url, writable=False) as connection:
+            async with connected_in_turn(broker_url) as connection:
                 # A pooler gives its clients invented process ids.
                 status = await connection.execute(
                     f"select where pg_backend_pid() = {connection.get_server_pid():d}"
@@ -110,6 +124,18 @@ def broker_pooler_check(broker_url: str) -> DiagnosticCheck:
         return [] if status == "SELECT 1" else [subject.warning(message, "Set it to PostgreSQL itself")]
 
     return DiagnosticCheck(subject, examine)
+
+
+def _explain_outage(server: Subject, cause: BaseException | None) -> Finding:
+    match cause:
+        case asyncpg.TargetServerAttributeNotMatched():
+            return server.error(*_STANDBY)
+        case asyncpg.DiskFullError():
+            return server.error("It has no disk space left", "Free space on its disk, or enlarge it")
+        case asyncpg.TooManyConnectionsError():
+            return server.error(f"It has no connection left: {cause}", _MORE_CONNECTIONS)
+        case _:
+            return server.error("It is not responding", "Check its log, its disk and its locks")
 
 
 async def _check_synchronous_commit(database: Database) -> Finding:
@@ -177,6 +203,14 @@ from (
         select active_pid from pg_replication_slots where slot_type = 'logical' and active_pid is not null
     )
 ) as standbys
+"""
+_LIMIT = """
+select least(
+    (select nullif(rolconnlimit, -1) from pg_roles where rolname = session_user),
+    (select nullif(datconnlimit, -1) from pg_database where datname = current_database()),
+    current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+        - coalesce(current_setting('reserved_connections', true)::int, 0)
+)
 """
 # Only privileged roles see when another role's transaction began. Others count the later transactions.
 # Autovacuum has no role.

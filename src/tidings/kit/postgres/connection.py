@@ -4,7 +4,7 @@ import asyncio
 import socket
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, Self
 
 import asyncpg
 import structlog
@@ -47,6 +47,10 @@ class Connection(asyncpg.Connection):
         super().__init__(*arguments, **named)
         self.plans = SessionPlans()
         self.primary_id = ""
+
+    def without_proxy(self) -> Self:
+        """This connection, also if the call comes through the proxy that asyncpg's pool lends."""
+        return self
 
     async def identify_server(self) -> None:
         """Read the server's start time into `primary_id`, by which restarts and failovers are detected.

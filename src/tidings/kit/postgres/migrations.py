@@ -13,6 +13,7 @@ import asyncpg
 import structlog
 
 from tidings.kit.formats.logins import address_without_login
+from tidings.kit.postgres.connection_limit import NEED
 from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_indexes
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
 from tidings.kit.postgres.session_limits import (
@@ -21,7 +22,7 @@ from tidings.kit.postgres.session_limits import (
     lock_timeout_sql,
     migration_limits_sql,
 )
-from tidings.kit.postgres.urls import connected
+from tidings.kit.postgres.urls import connected, connected_in_turn
 from tidings.kit.settings import CannotStart, SettingsError
 from tidings.kit.telemetry.outage_logger import OutageLogger
 
@@ -36,7 +37,7 @@ _TRANSIENT_ERRORS = (
     OSError,
     asyncpg.PostgresConnectionError,
     asyncpg.OperatorInterventionError,  # the server is starting or shutting down
-    asyncpg.InsufficientResourcesError,  # no free connection
+    asyncpg.InsufficientResourcesError,  # a full disk, or no free memory
     asyncpg.ReadOnlySQLTransactionError,  # a standby that will take over
     asyncpg.DeadlockDetectedError,  # an index build and a migration wait for each other
     asyncpg.InternalClientError,  # the connection ended in the middle of a response
@@ -142,6 +143,8 @@ async def retry_until_available(
     while True:
         try:
             return await work()
+        except asyncpg.TooManyConnectionsError as error:
+            outage.log_failure(at=address, error=str(error), hint=NEED)
         except (*_TRANSIENT_ERRORS, *OTHER_SESSION) as error:
             if is_from_pooler(error):
                 direct = f"TIDINGS_{schema.upper()}_{DIRECT_URL_SETTING}"
@@ -226,7 +229,7 @@ async def _find_missing_migrations(
 ) -> MissingMigrations:
     # The doctor may come through a pooler, so nothing outlasts the transaction.
     timeout = max(CONNECT_TIMEOUT, min_timeout)
-    async with connected(url, timeout=timeout, writable=False, statement_cache_size=0) as connection:
+    async with connected_in_turn(url, timeout=timeout, statement_cache_size=0) as connection:
         await connection.execute(f'begin; set local search_path to "{schema}"')
         for table, column in (("migrations", "number"), ("alembic_version", "version_num")):
             if await connection.fetchval("select to_regclass($1) is not null", table):

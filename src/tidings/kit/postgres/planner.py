@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
-from asyncpg.pool import PoolConnectionProxy
+import asyncpg
 
 PlannerSettings = dict[str, str]
 """Values by the names of settings. Combine them with `|`."""
@@ -46,7 +46,7 @@ def planner_sql(settings: PlannerSettings, *, local: bool = True) -> str:
 
 
 @asynccontextmanager
-async def planned(connection: PoolConnectionProxy, settings: PlannerSettings) -> AsyncIterator[None]:
+async def planned(connection: asyncpg.Connection, settings: PlannerSettings) -> AsyncIterator[None]:
     """Apply settings only to the block, which must be in a transaction.
 
     They then return to their defaults. So do not use it in another such block, or on a `by_key` connection.

@@ -6,25 +6,26 @@ knows some of them. It treats all others as settings of the server, which then r
 
 import asyncio
 import os
+import re
 import ssl
 from collections import defaultdict
 from collections.abc import AsyncIterator
-from contextlib import ExitStack, asynccontextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
-from functools import partial
-from typing import Any, Final, cast
+from functools import cache, partial
+from typing import Any, Final
 from urllib.parse import parse_qsl, urlsplit
 from weakref import WeakSet
 
 import asyncpg
 
+from tidings.kit.concurrency.sharing import shared
 from tidings.kit.formats.logins import find_login_fault
 from tidings.kit.postgres.connection import Connection
+from tidings.kit.postgres.connection_limit import LIMITS
 from tidings.kit.postgres.hosts import connect_to_any, split_hosts
 
 CONNECT_SECONDS: Final = 30.0
-CONNECT_SHARE: Final = 0.8
-"""The part of a caller's time limit for connecting. With all of it, the hosts' errors would come too late."""
 CONNECT_ERRORS: Final = (
     OSError,
     ValueError,
@@ -73,8 +74,8 @@ _UNSUPPORTED: Final = frozenset(
         "sslkeylogfile",
     }
 )
-IDLE_SECONDS: Final = 15.0
-"""A pool closes a connection that was not used for this long."""
+_FULL_POOLER: Final = re.compile("max[ _]?client", re.IGNORECASE)
+"""Supabase's pooler and PgBouncer say this if they have no connection left. Their codes are general ones."""
 _REJECTED: Final = (
     asyncpg.UndefinedObjectError,  # unknown setting
     asyncpg.InvalidParameterValueError,
@@ -105,33 +106,6 @@ _PRIMARIES: Final[defaultdict[str, _Primary]] = defaultdict(_Primary)
 """By URL. If one pool, listener or consumer finds a new primary, the others of the process follow."""
 
 
-def create_pool(url: str, **options: Any) -> "asyncpg.Pool[Any]":  # noqa: ANN401 - as asyncpg has it
-    """A pool whose connections are opened by `connect`. `options` are those of `asyncpg.create_pool`."""
-    defaults: dict[str, Any] = {
-        "connection_class": Connection,
-        "max_inactive_connection_lifetime": IDLE_SECONDS,
-        "reset": _skip_connection_reset,
-    }
-    return asyncpg.create_pool(url, connect=cast("Any", connect), **(defaults | options))
-
-
-async def _skip_connection_reset(_connection: asyncpg.Connection) -> None:
-    """Skip the reset between two uses: it costs a round trip, and behind a pooler it reaches another session.
-
-    So all settings and locks of a statement must end with its transaction, except those of `SessionPlans`.
-    Open transactions are rolled back.
-    """
-
-
-async def close_pool(pool: "asyncpg.Pool[Any]", seconds: float = 5.0) -> None:
-    """Close a pool, even if its server hangs or its connections stay in use."""
-    try:
-        async with asyncio.timeout(seconds):
-            await pool.close()
-    except (OSError, asyncpg.PostgresError, asyncpg.InterfaceError, asyncpg.InternalClientError):
-        pool.terminate()
-
-
 async def connect(
     url: str,
     *,
@@ -158,7 +132,11 @@ async def connect(
     primary = _PRIMARIES[url]
     hosts = split_hosts(address, parameters, first=primary.host)
     connect_to_host = partial(_connect_to_host, writable=writable, timeout=timeout, **options)
-    host, connection = await connect_to_any(hosts, connect_to_host, timeout)
+    try:
+        host, connection = await connect_to_any(hosts, connect_to_host, timeout)
+    except asyncpg.TooManyConnectionsError as error:
+        LIMITS[url].note_refusal(str(error))
+        raise
     if connection.primary_id:
         primary.register_connection(host.name, connection)
     return connection
@@ -169,6 +147,12 @@ async def _connect_to_host(url: str, *, writable: bool, **options: Any) -> Conne
         connection: Connection = await asyncpg.connect(url, **options)
     except _REJECTED as error:
         raise ValueError(f"PostgreSQL rejects a parameter of the URL: {error}") from error
+    except (asyncpg.InternalServerError, asyncpg.ProtocolViolationError) as error:
+        if _FULL_POOLER.search(str(error)):
+            raise asyncpg.TooManyConnectionsError(str(error)) from error
+        if isinstance(error, asyncpg.InternalServerError):  # hosted proxies give all their errors this code
+            raise ConnectionError(str(error)) from error
+        raise
     with ExitStack() as on_error:
         on_error.callback(connection.terminate)
         connection.enable_keepalives()
@@ -220,6 +204,20 @@ async def connected(
         await connection.close()
 
 
+@asynccontextmanager
+async def connected_in_turn(url: str, **options: Any) -> AsyncIterator[asyncpg.Connection]:  # noqa: ANN401 - those of `connect`
+    """Open a connection for a short check, which a standby can answer too.
+
+    The services of a process take turns, because a diagnosis starts all their checks together.
+    """
+    async with (
+        shared((connected_in_turn, url), lambda: nullcontext(asyncio.Lock())) as turn,
+        turn,
+        connected(url, writable=False, **options) as connection,
+    ):
+        yield connection
+
+
 def is_verified(connection: asyncpg.Connection) -> bool:
     """Whether the connection uses TLS, with a certificate that was verified for the host's name."""
     context = connection._transport.get_extra_info("sslcontext")  # type: ignore[attr-defined] # noqa: SLF001 - asyncpg does not tell
@@ -260,11 +258,19 @@ def _system_tls_context(parameters: dict[str, str]) -> ssl.SSLContext | None:
         return None
     if lacking := {"sslcrl", "ssl_min_protocol_version", "ssl_max_protocol_version"} & parameters.keys():
         raise ValueError(f"Name an sslrootcert in the URL as well: {', '.join(sorted(lacking))} needs it")
-    context = ssl.create_default_context()
-    context.set_alpn_protocols(["postgresql"])
-    if certificate := parameters.get("sslcert") or os.environ.get("PGSSLCERT"):
+    certificate = parameters.get("sslcert") or os.environ.get("PGSSLCERT")
+    context = _load_system_authorities(ssl.get_default_verify_paths(), certificate)
+    if certificate:  # read each time, because it may have been renewed
         key = parameters.get("sslkey") or os.environ.get("PGSSLKEY")
         context.load_cert_chain(certificate, key, parameters.get("sslpassword", ""))
+    return context
+
+
+@cache
+def _load_system_authorities(_paths: ssl.DefaultVerifyPaths, _certificate: str | None) -> ssl.SSLContext:
+    """One TLS context for each client certificate. Loading the authorities blocks for up to 30 ms."""
+    context = ssl.create_default_context()
+    context.set_alpn_protocols(["postgresql"])
     return context
 
 

@@ -22,7 +22,12 @@ from tidings.gateway.parts import Connections
 from tidings.kit.diagnosis.check_runner import CheckRunner, known_finding
 from tidings.kit.diagnosis.configuration import settings_check
 from tidings.kit.diagnosis.findings import Area, Subject
-from tidings.kit.diagnosis.postgresql import broker_pooler_check, database_checks, dead_messages_check
+from tidings.kit.diagnosis.postgresql import (
+    broker_pooler_check,
+    connection_limit_check,
+    database_checks,
+    dead_messages_check,
+)
 from tidings.kit.diagnosis.queues import broker_connection_check, queues_check
 from tidings.kit.http.service import Check
 
@@ -41,6 +46,7 @@ def build_diagnosis_collector(connections: Connections, concerns: Mapping[str, C
     own = [
         settings_check(concerns),
         *database_checks(database, settings.database_url, schema="gateway", production=production),
+        connection_limit_check(database, settings.database_url),
         broadcasts_check(database),
         outbox_callbacks_check(database),
         endpoint_keys_check(database),

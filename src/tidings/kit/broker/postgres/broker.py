@@ -1,12 +1,8 @@
 """Puts the broker on PostgreSQL together."""
 
-import asyncio
 from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from functools import partial
-from typing import Any
-
-import asyncpg
 
 from tidings.kit.broker.message_spans import with_tracing
 from tidings.kit.broker.port import (
@@ -20,35 +16,35 @@ from tidings.kit.broker.port import (
     QueueCounts,
 )
 from tidings.kit.broker.postgres import store
-from tidings.kit.broker.postgres.consumer import PostgresConsumer
-from tidings.kit.broker.postgres.marks import PostgresMarks
-from tidings.kit.broker.postgres.schema import Connection
-from tidings.kit.broker.postgres.session import (
+from tidings.kit.broker.postgres.connections import (
     CONNECTION_ERRORS,
-    check_publishing,
+    RESPONSE_TIMEOUT,
+    ServicePool,
     describe_error,
     open_connection,
     prepare_connection,
 )
-from tidings.kit.broker.postgres.watch import QueueWatcher, Subscriber
+from tidings.kit.broker.postgres.consumer import PostgresConsumer
+from tidings.kit.broker.postgres.marks import PostgresMarks
+from tidings.kit.broker.postgres.schema import Connection
+from tidings.kit.broker.postgres.watch import QueueWatcher
+from tidings.kit.concurrency.fair_queuing import current_traffic_class
+from tidings.kit.concurrency.sharing import shared
 from tidings.kit.installation.guard import Marks
-from tidings.kit.postgres.session_limits import CANCEL_SECONDS
-from tidings.kit.postgres.urls import CONNECT_SHARE, close_pool, create_pool
+from tidings.kit.postgres.pool import Pool, open_pool
 
-_POOL_SIZE = 4
-_CLOSE_TIMEOUT = 3.0
+_POOL_SIZE = 8
 
 
 class PostgresBroker(Broker):
-    """Publishes through a small pool. Each busy consumer has its own connection; idle ones share one."""
+    """Publishes and consumes through a pool, and waits for messages on the connection of a watcher."""
 
-    def __init__(self, url: str, topology: BrokerTopology, pool: "asyncpg.Pool[Any]", timeout: float) -> None:
-        self._url = url
+    def __init__(self, topology: BrokerTopology, pool: Pool, watcher: QueueWatcher, timeout: float) -> None:
         self._failed_queue = topology.failed_queue
         self._queues = {*(spec.name for spec in topology.queues), topology.failed_queue}
-        self._pool = pool
+        self._pool = ServicePool(pool)
+        self._watcher = watcher
         self._timeout = timeout
-        self._watch = QueueWatcher(url)
         self._consumers: list[PostgresConsumer] = []
         self._has_publish_failed = False
 
@@ -68,14 +64,13 @@ class PostgresBroker(Broker):
         self, queue: str, handler: ListHandler, *, concurrency: int, longest: int = MAX_LIST_SIZE
     ) -> Consumer:
         self._require_known_queue(queue)
-        subscriber = Subscriber(queue, concurrency)
-        self._watch.add(subscriber)
         consumer = PostgresConsumer(
-            self._url,
-            self._watch,
-            subscriber,
+            self._pool,
+            self._watcher,
+            queue,
             failed_queue=self._failed_queue,
             handler=handler,
+            concurrency=concurrency,
             longest=min(longest, concurrency),
         )
         self._consumers.append(consumer)
@@ -101,19 +96,14 @@ class PostgresBroker(Broker):
 
     async def ping(self) -> None:
         """Raise unless messages can be published."""
-        async with self._errors_as_unavailable("asking for a response"):
-            # With the watcher, an idle process needs no second connection.
-            if self._has_publish_failed or not await self._watch.responds():
-                async with self._pooled_connection() as connection:
-                    await check_publishing(connection, always_writes=self._has_publish_failed)
-                self._has_publish_failed = False
+        async with self._connection_with_timeout("asking for a response") as connection:
+            await store.check_publishing(connection, always_writes=self._has_publish_failed)
+        self._has_publish_failed = False
 
     async def close(self) -> None:
-        """Stop the remaining consumers, and disconnect."""
+        """Stop the remaining consumers."""
         for consumer in self._consumers:
             await consumer.stop(timeout=0)
-        await self._watch.close()
-        await close_pool(self._pool, _CLOSE_TIMEOUT)
 
     def _require_known_queue(self, queue: str) -> None:
         if queue not in self._queues:
@@ -121,27 +111,9 @@ class PostgresBroker(Broker):
 
     @asynccontextmanager
     async def _connection_with_timeout(self, operation: str) -> AsyncIterator[Connection]:
-        async with self._errors_as_unavailable(operation), self._pooled_connection() as connection:
-            yield connection
-
-    @asynccontextmanager
-    async def _pooled_connection(self) -> AsyncIterator[Connection]:
-        connection = await self._pool.acquire()
         try:
-            yield connection
-        except BaseException:
-            # The state of this connection is unknown, and the server may never respond on it.
-            with suppress(*CONNECTION_ERRORS):
-                await connection.close(timeout=CANCEL_SECONDS)
-            raise
-        finally:
-            await self._pool.release(connection)
-
-    @asynccontextmanager
-    async def _errors_as_unavailable(self, operation: str) -> AsyncIterator[None]:
-        try:
-            async with asyncio.timeout(self._timeout):
-                yield
+            async with self._pool.connection(current_traffic_class.get(), self._timeout) as connection:
+                yield connection
         except TimeoutError as error:
             raise BrokerUnavailable(
                 f"{operation}: PostgreSQL did not answer within {self._timeout:g} s"
@@ -154,21 +126,31 @@ class PostgresBroker(Broker):
 async def open_postgres(url: str, topology: BrokerTopology, publish_timeout: float) -> AsyncIterator[Broker]:
     """A broker at a `postgresql://` URL. Its role must own the schema `broker` or be able to create it.
 
-    The first use connects.
+    The first use connects. The services of a process share the connections.
     """
-    pool = await create_pool(
+    open_new = partial(_open_connections, url, publish_timeout)
+    async with shared((PostgresBroker, url, publish_timeout), open_new) as (pool, watcher):
+        broker = PostgresBroker(topology, pool, watcher, publish_timeout)
+        try:
+            yield with_tracing(broker, "postgresql", {})
+        finally:
+            await broker.close()
+
+
+@asynccontextmanager
+async def _open_connections(url: str, publish_timeout: float) -> AsyncIterator[tuple[Pool, QueueWatcher]]:
+    async with open_pool(
         url,
-        min_size=0,
-        max_size=_POOL_SIZE,
-        timeout=publish_timeout * CONNECT_SHARE,
-        init=partial(prepare_connection, seconds=publish_timeout),
+        size=_POOL_SIZE,
+        seconds=publish_timeout,
+        prepare=partial(prepare_connection, seconds=max(publish_timeout, RESPONSE_TIMEOUT)),
         server_settings={"application_name": "tidings-broker"},
-    )
-    broker = PostgresBroker(url, topology, pool, publish_timeout)
-    try:
-        yield with_tracing(broker, "postgresql", {})
-    finally:
-        await broker.close()
+    ) as pool:
+        watcher = QueueWatcher(url)
+        try:
+            yield pool, watcher
+        finally:
+            await watcher.close()
 
 
 @asynccontextmanager

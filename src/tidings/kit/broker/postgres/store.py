@@ -1,6 +1,7 @@
 """SQL for the messages."""
 
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -18,6 +19,15 @@ Claimed = tuple[int, Message, int, int]
 """A row's seq, its message, the attempt, and the number of this delivery and earlier unsettled ones."""
 
 
+class QueueState(NamedTuple):
+    """A queue as one of its consumers sees it. `next_due_in` is the time until the next delay ends."""
+
+    has_due: bool
+    next_due_in: float | None
+    has_claimed: bool
+    has_other_owners: bool
+
+
 async def insert(connection: Connection, queue: str, messages: Sequence[Message]) -> None:
     """Store the messages and wake the queue's consumers, in one commit."""
     await connection.execute(
@@ -32,6 +42,21 @@ async def insert(connection: Connection, queue: str, messages: Sequence[Message]
         [message.body for message in messages],
         [_as_json(message.headers) for message in messages],
         CHANNEL,
+    )
+
+
+async def check_publishing(connection: Connection, *, always_writes: bool = False) -> None:
+    """Check that publishing works, by inserting and deleting a test message that no consumer sees.
+
+    To spare an idle server's disk, the statement normally inserts no row, which still tests write access. It
+    inserts one with `always_writes`, or if there is a synchronous standby that has to confirm writes.
+    """
+    await connection.execute(
+        f"""
+        INSERT INTO broker.message (queue, id, body, headers) SELECT '', '', '', 'null'
+        WHERE {always_writes} OR current_setting('synchronous_standby_names') <> '';
+        DELETE FROM broker.message WHERE queue = '' AND owner IS NULL
+        """
     )
 
 
@@ -53,13 +78,21 @@ async def count_delayed(connection: Connection, queue: str) -> int:
     return count
 
 
-async def register_consumer(connection: Connection, queue: str, key: int) -> None:
-    """Take an advisory lock that counts as a consumer of the queue while this connection exists."""
-    await connection.execute("SELECT pg_advisory_lock(hashtext($1), $2)", queue, key)
+async def register_consumer(connection: Connection, queue: str, owner: int) -> None:
+    """Take two advisory locks: one marks `owner` as alive, and one counts as a consumer of the queue."""
+    await connection.execute(
+        "SELECT pg_advisory_lock($2), pg_advisory_lock(hashtext($1), ($2::bigint >> 31)::integer)",
+        queue,
+        owner,
+    )
 
 
-async def unregister_consumer(connection: Connection, queue: str, key: int) -> None:
-    await connection.execute("SELECT pg_advisory_unlock(hashtext($1), $2)", queue, key)
+async def unregister_consumer(connection: Connection, queue: str, owner: int) -> None:
+    await connection.execute(
+        "SELECT pg_advisory_unlock($2), pg_advisory_unlock(hashtext($1), ($2::bigint >> 31)::integer)",
+        queue,
+        owner,
+    )
 
 
 async def count_consumers(connection: Connection, queue: str) -> int:
@@ -80,11 +113,6 @@ async def plan_once(connection: Connection) -> None:
     The message table may be empty when a statement is planned, and huge a second later.
     """
     await connection.execute(planner_sql(PLAN_ONCE | BY_INDEX | NO_JIT, local=False))
-
-
-async def take_ownership(connection: Connection, owner: int) -> None:
-    """Mark `owner` as alive for as long as this connection exists."""
-    await connection.execute("SELECT pg_advisory_lock($1)", owner)
 
 
 async def claim(connection: Connection, queue: str, owner: int, limit: int) -> list[Claimed]:
@@ -110,55 +138,27 @@ async def claim(connection: Connection, queue: str, owner: int, limit: int) -> l
     )
 
 
-async def next_due(connection: Connection, queue: str) -> float | None:
-    """Seconds until the next delayed message is due; None when there is none."""
-    seconds: float | None = await connection.fetchval(
+async def read_queue_states(connection: Connection, consumers: Sequence[tuple[str, int]]) -> list[QueueState]:
+    """The state of each consumer's queue. A consumer is given as its queue and its `owner`."""
+    rows = await connection.fetch(
         """
-        SELECT extract(epoch FROM available_at - clock_timestamp())::float8 FROM broker.message
-        WHERE queue = $1 AND owner IS NULL ORDER BY available_at, seq LIMIT 1
+        SELECT
+            (SELECT true FROM broker.message WHERE queue = name AND owner IS NULL AND available_at <= now()
+             ORDER BY available_at, seq LIMIT 1) IS NOT NULL,
+            (SELECT extract(epoch FROM available_at - clock_timestamp())::float8 FROM broker.message
+             WHERE queue = name AND owner IS NULL AND available_at > now()
+             ORDER BY available_at, seq LIMIT 1),
+            claimed.count > 0, claimed.by_others > 0
+        FROM unnest($1::text[], $2::bigint[]) WITH ORDINALITY AS consumers (name, own, place), LATERAL (
+            SELECT count(*), count(*) FILTER (WHERE owner <> own) AS by_others FROM broker.message
+            WHERE queue = name AND owner IS NOT NULL
+        ) AS claimed
+        ORDER BY place
         """,
-        queue,
+        [queue for queue, _ in consumers],
+        [owner for _, owner in consumers],
     )
-    return seconds
-
-
-# Each half has its own index.
-_SECONDS_UNTIL_WORK = """
-SELECT least(
-    $2::float8,
-    (SELECT 0 FROM broker.message WHERE queue = name AND owner IS NOT NULL LIMIT 1),
-    (SELECT extract(epoch FROM available_at - clock_timestamp())::float8 FROM broker.message
-     WHERE queue = name AND owner IS NULL ORDER BY available_at, seq LIMIT 1)
-) FROM unnest($1::text[]) WITH ORDINALITY AS queues (name, place) ORDER BY place
-"""
-
-
-async def seconds_until_work(connection: Connection, queues: Sequence[str], *, most: float) -> list[float]:
-    """For each queue, the seconds until its next message is due, up to `most`.
-
-    A message that a consumer holds counts as due now, so that other consumers keep polling and can take it
-    over if that consumer dies.
-    """
-    rows = await connection.fetch(_SECONDS_UNTIL_WORK, queues, most)
-    return [seconds for (seconds,) in rows]
-
-
-async def poll_as_writer(
-    connection: Connection, queues: Sequence[str], *, most: float
-) -> tuple[list[float], bool]:
-    """The result of `seconds_until_work`, and whether a standby has to confirm writes.
-
-    The statement inserts no row, but fails without write access.
-    """
-    [(waits, has_standby)] = await connection.fetch(
-        f"""
-        WITH probe AS (INSERT INTO broker.message (queue) SELECT '' WHERE false)
-        SELECT array({_SECONDS_UNTIL_WORK}), current_setting('synchronous_standby_names') <> ''
-        """,
-        queues,
-        most,
-    )
-    return waits, has_standby
+    return [QueueState(*row) for row in rows]
 
 
 async def acknowledge(connection: Connection, owner: int, seqs: Sequence[int]) -> None:
@@ -239,9 +239,9 @@ async def renew(connection: Connection, queue: str, owner: int) -> None:
     )
 
 
-async def reclaim(connection: Connection, queue: str) -> None:
-    """Return messages to the queue if their owner's connection is gone, or the owner stopped renewing."""
-    await connection.execute(
+async def reclaim(connection: Connection, queue: str) -> bool:
+    """Return messages to the queue if their owner is gone or has stopped renewing. True if there were any."""
+    status = await connection.execute(
         """
         UPDATE broker.message SET owner = NULL, leased_until = NULL
         WHERE seq = ANY(ARRAY(
@@ -255,6 +255,7 @@ async def reclaim(connection: Connection, queue: str) -> None:
         """,
         queue,
     )
+    return status != "UPDATE 0"
 
 
 def _as_json(headers: Mapping[str, str]) -> str:

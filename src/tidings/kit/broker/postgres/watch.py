@@ -1,147 +1,152 @@
-"""One connection that waits for messages on behalf of all idle consumers of a broker."""
+"""One connection that waits for messages on behalf of all consumers of a process, and keeps them alive."""
 
 import asyncio
 import secrets
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
 
-import structlog
+import asyncpg
 
 from tidings.kit.broker.postgres import store
+from tidings.kit.broker.postgres.connections import ReconnectBackoff, open_connection
 from tidings.kit.broker.postgres.schema import Connection
-from tidings.kit.broker.postgres.session import IDLE_POLL, ReconnectBackoff, check_publishing, open_connection
 from tidings.kit.concurrency.background import start_supervised, stop_supervised
 from tidings.kit.jobs import Wakeup
+from tidings.kit.postgres.connection_limit import LIMITS
+from tidings.kit.telemetry.outage_logger import OutageLogger
 
+POLL = 1.0
+"""How often to poll for events without a notification: delays of other consumers, messages of dead ones."""
+
+IDLE_POLL = 10.0
+"""How often to poll queues without work. New messages come with a notification, so this only finds
+changes by hand, and connections that a firewall has dropped."""
+
+_SHORTEST_WAIT = 0.01  # many delays may end one after the other
 _CLOSE_TIMEOUT = 1.0
 
-_log = structlog.get_logger(__name__)
 
+@dataclass(eq=False)
+class Subscription:
+    """A consumer's place on the watcher's connection. Its claimed messages are its own until that ends.
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Subscriber:
-    """A consumer that is woken when its queue has messages. `key` identifies it within the queue."""
+    The watcher sets the flags and `wake`, and the consumer clears them.
+    """
 
     queue: str
-    concurrency: int
-    key: int = field(default_factory=lambda: secrets.randbits(31))
-    has_work: asyncio.Event = field(default_factory=asyncio.Event)
+    owner: int = field(default_factory=lambda: secrets.randbits(62))
+    wake: asyncio.Event = field(default_factory=asyncio.Event)
+    is_registered: bool = False
+    is_lost: bool = False
+    may_have_messages: bool = True
+    has_other_owners: bool = False
 
 
 class QueueWatcher:
-    """Watches the queues in PostgreSQL over one connection, and wakes idle consumers when they have work.
+    """Watches the queues in PostgreSQL over one connection, and wakes the consumers that have work.
 
-    It also makes these consumers visible to other processes. It connects when the first consumer is added.
+    It also holds the locks that show other processes that these consumers are alive. Its statements lock no
+    message, so no queue can delay another here. It connects when the first consumer subscribes.
     """
 
     def __init__(self, url: str) -> None:
+        self.outage = OutageLogger("consumer_waits_for_broker")
+        """The consumers share it, so that one outage is one line."""
         self._url = url
-        self._subscribers: set[Subscriber] = set()
+        self._subscriptions: list[Subscription] = []
         self._poll = Wakeup()
         self._task: asyncio.Task[object] | None = None
         self._closing = False
-        self._pings: list[asyncio.Future[bool]] | None = None
-        """None while there is no connection."""
+        self._is_connected = False
 
-    def add(self, subscriber: Subscriber) -> None:
-        self._subscribers.add(subscriber)
+    @contextmanager
+    def subscription(self, queue: str) -> Iterator[Subscription]:
+        """Watch a queue for the block. Claim nothing until the subscription `is_registered`."""
+        subscription = Subscription(queue)
+        self._subscriptions.append(subscription)
         self._poll.wake()
         self._task = self._task or start_supervised(self._watch_with_reconnects())
+        try:
+            yield subscription
+        finally:
+            self._subscriptions.remove(subscription)
+            self._poll.wake()
 
-    def remove(self, subscriber: Subscriber) -> None:
-        self._subscribers.discard(subscriber)
-        self._poll.wake()
-
-    async def wait_for_work(self, subscriber: Subscriber) -> None:
-        """Return when the queue has a message that is due, or one that a dead consumer may hold."""
-        subscriber.has_work.clear()
-        self._poll.wake()
-        await subscriber.has_work.wait()
-
-    async def responds(self) -> bool:
-        """Whether a message can be committed on this connection; False if there is none."""
-        if self._pings is None:
-            return False
-        response: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        self._pings.append(response)
-        self._poll.wake()
-        return await response
+    def poll_within(self, seconds: float) -> None:
+        self._poll.wake_in(max(seconds, _SHORTEST_WAIT))
 
     async def close(self) -> None:
         if self._task is None:
             return
         self._closing = True
         self._poll.wake()
-        if self._pings is not None:  # Interrupting a statement would need another connection.
+        if self._is_connected:  # Interrupting a statement would need another connection.
             await asyncio.wait([self._task], timeout=_CLOSE_TIMEOUT)
         await stop_supervised(self._task)
 
     async def _watch_with_reconnects(self) -> None:
-        backoff = ReconnectBackoff()
+        backoff = ReconnectBackoff(self.outage)
         while not self._closing:
-            queues = ", ".join(sorted(one.queue for one in self._subscribers))
-            async with (
-                backoff.attempt(queues),
-                open_connection(self._url, "tidings-broker") as connection,
-            ):
+            queues = ", ".join(sorted(one.queue for one in self._subscriptions))
+            async with backoff.attempt(queues), self._connect() as connection:
                 connection.add_termination_listener(lambda _: self._poll.wake())
                 await connection.add_listener(store.CHANNEL, self._on_notification)
                 backoff.reset()
+                self.outage.end()
                 await self._poll_queues(connection)
 
+    @asynccontextmanager
+    async def _connect(self) -> AsyncIterator[Connection]:
+        try:
+            async with open_connection(self._url, "tidings-broker watcher") as connection:
+                yield connection
+        except asyncpg.TooManyConnectionsError:
+            LIMITS[self._url].note_failed_work()
+            raise
+
     async def _poll_queues(self, connection: Connection) -> None:
-        registered: set[Subscriber] = set()
-        pings: list[asyncio.Future[bool]] = []
-        self._pings = pings
+        registered: list[Subscription] = []
+        self._is_connected = True
         try:
             while not self._closing:
                 self._poll.clear()
-                asked = len(pings)
-                registered = await self._sync_consumer_registrations(connection, registered)
-                await self._wake_consumers(connection, checks_publishing=asked > 0)
-                _resolve_pings(pings[:asked], responds=True)
-                del pings[:asked]
+                await self._update_registrations(connection, registered)
+                await self._wake_consumers(connection, registered)
                 await self._poll.wait()
         finally:
-            self._pings = None
-            _resolve_pings(pings, responds=False)
+            self._is_connected = False
+            for one in registered:
+                one.is_lost = True
+                one.wake.set()
 
-    async def _sync_consumer_registrations(
-        self, connection: Connection, registered: set[Subscriber]
-    ) -> set[Subscriber]:
-        present = set(self._subscribers)
-        for one in present - registered:
-            await store.register_consumer(connection, one.queue, one.key)
-            _log.info("consumer_started", queue=one.queue, concurrency=one.concurrency)
-        for one in registered - present:
-            await store.unregister_consumer(connection, one.queue, one.key)
-        return present
+    async def _update_registrations(self, connection: Connection, registered: list[Subscription]) -> None:
+        for one in [one for one in registered if one not in self._subscriptions]:
+            await store.unregister_consumer(connection, one.queue, one.owner)
+            registered.remove(one)
+        for one in [one for one in self._subscriptions if not one.is_registered]:
+            await store.register_consumer(connection, one.queue, one.owner)
+            registered.append(one)
+            one.is_registered = True
+            one.wake.set()
 
-    async def _wake_consumers(self, connection: Connection, *, checks_publishing: bool) -> None:
-        """Wake the idle consumers that have work, and schedule the next poll.
-
-        Each service pings its broker as often as it polls, so one statement normally serves both.
-        """
-        idle = [one for one in self._subscribers if not one.has_work.is_set()]
-        queues = [one.queue for one in idle]
-        needs_commit = False
-        if checks_publishing:
-            waits, needs_commit = await store.poll_as_writer(connection, queues, most=IDLE_POLL)
-        else:
-            waits = await store.seconds_until_work(connection, queues, most=IDLE_POLL)
-        for one, seconds in zip(idle, waits, strict=True):
-            if seconds <= 0:
-                one.has_work.set()
-        self._poll.wake_in(min((seconds for seconds in waits if seconds > 0), default=IDLE_POLL))
-        if needs_commit:
-            await check_publishing(connection)
+    async def _wake_consumers(self, connection: Connection, subscriptions: list[Subscription]) -> None:
+        """Wake the consumers that have work, and schedule the next poll."""
+        states = await store.read_queue_states(connection, [(one.queue, one.owner) for one in subscriptions])
+        self.poll_within(IDLE_POLL)
+        for one, state in zip(subscriptions, states, strict=True):
+            has_backlog = state.has_due and one.may_have_messages
+            if state.next_due_in is not None and not has_backlog:
+                self.poll_within(state.next_due_in)
+            if state.has_due or state.has_claimed:
+                one.may_have_messages |= state.has_due
+                one.has_other_owners = state.has_other_owners
+                one.wake.set()
+                self.poll_within(POLL)
 
     def _on_notification(self, _connection: object, _pid: int, _channel: str, queue: object) -> None:
-        for one in self._subscribers:
+        for one in self._subscriptions:
             if one.queue == queue:
-                one.has_work.set()
-
-
-def _resolve_pings(pings: list[asyncio.Future[bool]], *, responds: bool) -> None:
-    for ping in pings:
-        if not ping.done():
-            ping.set_result(responds)
+                one.may_have_messages = True
+                one.wake.set()
+                self.poll_within(POLL)  # another consumer may take the message, and then delay it or die
