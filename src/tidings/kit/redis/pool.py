@@ -71,7 +71,7 @@ class Connections:
             await asyncio.sleep(SPARE_SECONDS)
             while len(self._idle) > 1 and monotonic() - self._idle[0][1] > SPARE_SECONDS:
                 await _disconnect(self._idle.popleft()[0])
-            self._size = max(1, self._turns + len(self._idle))
+            self._size = max(1, len(self._busy) + len(self._idle))
 
     async def close(self, *, also_busy: bool = True) -> None:
         closing = [*(connection for connection, _ in self._idle), *(self._busy if also_busy else ())]
