@@ -7,9 +7,8 @@ import pytest
 from support.servers import PATIENCE
 from support.traffic_classes import in_traffic_class
 from tidings.kit.concurrency.fair_queuing import AGING_INTERVAL, URGENT, TrafficClass
-from tidings.kit.postgres.connection_limit import ConnectionLimit
+from tidings.kit.concurrency.pool_slots import PoolSlots
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, open_database
-from tidings.kit.postgres.pool_slots import PoolSlots
 from tidings.kit.postgres.urls import connected
 
 BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "min_timeout": PATIENCE}
@@ -63,7 +62,7 @@ async def test_locked_statements_leave_connections_for_others(url):
 
 
 def one_slot():
-    return PoolSlots(1, lambda: 1, ConnectionLimit())
+    return PoolSlots(1, lambda: 1, lambda: False)
 
 
 @pytest.mark.parametrize("has_slot", [False, True])

@@ -6,9 +6,9 @@ from time import monotonic
 from typing import Final, Protocol
 from weakref import WeakSet
 
+from tidings.kit.concurrency.pool_slots import FULL_SECONDS
+
 NEED: Final = "One `tidings serve` needs 10 connections, and 20 during a deploy"
-REACHED_SECONDS: Final = 5.0
-"""For so long after a refused connection, pools only grow if their callers are stuck."""
 SHORTAGE_SECONDS: Final = 15.0
 """For so long, health reports work that got no connection. Consumers that wait fail more often."""
 
@@ -31,9 +31,8 @@ class ConnectionLimit:
         self._refused_at = -inf
         self._failed_at = -inf
 
-    @property
     def is_reached(self) -> bool:
-        return monotonic() - self._refused_at < REACHED_SECONDS
+        return monotonic() - self._refused_at < FULL_SECONDS
 
     @property
     def stops_work(self) -> bool:

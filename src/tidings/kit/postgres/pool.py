@@ -10,9 +10,9 @@ import asyncpg
 from asyncpg.pool import PoolConnectionProxy
 
 from tidings.kit.concurrency.deadline_timer import DeadlineTimer
+from tidings.kit.concurrency.pool_slots import PoolSlots, SlotHolder
 from tidings.kit.postgres.connection import Connection
 from tidings.kit.postgres.connection_limit import LIMITS
-from tidings.kit.postgres.pool_slots import PoolSlots, SlotHolder
 from tidings.kit.postgres.urls import connect
 
 CONNECT_SHARE: Final = 0.8
@@ -40,10 +40,10 @@ class Pool:
     def __init__(
         self, url: str, size: int, seconds: float, prepare: Prepare | None, options: dict[str, Any]
     ) -> None:
-        self.limit = LIMITS[url]
+        self._limit = LIMITS[url]
         self._seconds = seconds
         self._prepare = prepare
-        self._slots = PoolSlots(size, self.count_connections, self.limit)
+        self._slots = PoolSlots(size, self.count_connections, self._limit.is_reached)
         self._connecting = 0
         self._idle_since: dict[asyncpg.Connection, float] = {}
         self._closes_next = False
@@ -98,11 +98,11 @@ class Pool:
 
     async def open(self) -> None:
         await self._pool
-        self.limit.pools.add(self)
+        self._limit.pools.add(self)
 
     async def close(self) -> None:
         """Close all connections, even if the server hangs or they stay in use."""
-        self.limit.pools.discard(self)
+        self._limit.pools.discard(self)
         self._shrinking.close()
         try:
             async with asyncio.timeout(_CLOSE_SECONDS):
@@ -126,10 +126,10 @@ class Pool:
         try:
             await self._slots.take(holder, seconds)
         except TimeoutError:
-            if not self.limit.is_reached:
+            if not self._limit.is_reached():
                 raise
-            self.limit.note_failed_work()
-            raise asyncpg.TooManyConnectionsError(self.limit.refusal) from None
+            self._limit.note_failed_work()
+            raise asyncpg.TooManyConnectionsError(self._limit.refusal) from None
 
     async def _connect(self, url: str, **options: Any) -> Connection:  # noqa: ANN401 - as asyncpg has it
         self._connecting += 1

@@ -6,20 +6,21 @@ from itertools import cycle
 
 from tidings.kit.concurrency.fair_queuing import AGING_INTERVAL, TrafficClass
 from tidings.kit.concurrency.timeouts import SteadyTimer, steady_timeout
-from tidings.kit.postgres.connection_limit import ConnectionLimit
 
 RESERVED_SLOTS = 3
 MIN_SHARED = 4
 GROW_SECONDS = 0.025
 """A pool grows by one connection each time that callers have waited for so long. Connecting takes as long."""
 STUCK_SECONDS = 0.2
-"""If the server has no connection left, a pool only asks again after so long without a free slot."""
+"""While the server is full, a pool only asks again after so long without a free slot."""
+FULL_SECONDS = 5.0
+"""For so long after it has refused a connection, a server counts as full."""
 SlotHolder = tuple[TrafficClass, bool]
 """A traffic class, and whether its work may take long. So its long work does not block its short work."""
 
 
 class PoolSlots:
-    """A semaphore for a database pool, which serves kinds of work by priority, then round robin.
+    """A semaphore for a connection pool, which serves kinds of work by priority, then round robin.
 
     There is a slot for each connection that the pool has. If callers keep waiting, one of them gets a further
     slot, and opens its connection.
@@ -29,11 +30,13 @@ class PoolSlots:
     statements could occupy the whole pool while they wait for a lock, until the others time out.
     """
 
-    def __init__(self, size: int, count_connections: Callable[[], int], limit: ConnectionLimit) -> None:
+    def __init__(
+        self, size: int, count_connections: Callable[[], int], is_server_full: Callable[[], bool]
+    ) -> None:
         self._size = size
         self._shared = min(size, max(MIN_SHARED, size - RESERVED_SLOTS))
         self._count_connections = count_connections
-        self._limit = limit
+        self._is_server_full = is_server_full
         self._picks = cycle(range(1, AGING_INTERVAL + 1))
         self._holders: list[SlotHolder] = []
         self._waiting: dict[SlotHolder, list[asyncio.Future[None]]] = {}
@@ -58,13 +61,13 @@ class PoolSlots:
     def free(self, holder: SlotHolder) -> None:
         self._holders.remove(holder)
         if self._waiting:
-            if self._limit.is_reached:
+            if self._is_server_full():
                 self._stop_growth()  # the callers are not stuck
             self._assign_slots(self._count_slots())
 
     def _count_slots(self) -> int:
         """An empty pool connects without a wait, unless the server has just refused a connection."""
-        return self._count_connections() or int(not self._limit.is_reached)
+        return self._count_connections() or int(not self._is_server_full())
 
     def _assign_slots(self, slots: int) -> None:
         while (ready := list(filter(self._is_within_share, self._waiting))) and len(self._holders) < slots:
@@ -89,7 +92,7 @@ class PoolSlots:
 
     def _start_growth(self) -> None:
         if self._growth is None:
-            self._growth = SteadyTimer(STUCK_SECONDS if self._limit.is_reached else GROW_SECONDS, self._grow)
+            self._growth = SteadyTimer(STUCK_SECONDS if self._is_server_full() else GROW_SECONDS, self._grow)
 
     def _stop_growth(self) -> None:
         if self._growth is not None:
