@@ -1,10 +1,14 @@
-"""The installation that the manual recommends: `tidings serve` with one database role, behind nginx."""
+"""The installation that the manual recommends: `tidings serve` with one database role, behind nginx.
+
+Its servers have the limits of the cheapest plans.
+"""
 
 import asyncio
 import secrets
 import signal
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
 from importlib.resources import files
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -20,16 +24,40 @@ from support.polling import eventually
 from support.ports import free_port, free_port_base
 from support.postgres import PostgresNode
 from support.relay import Relay, relay_to
-from support.servers import ValkeyNode, create_owned_database
+from support.servers import PATIENCE, ValkeyNode, create_owned_database
 from support.serving import ServiceProcess
 from support.stack import QUICK_RETRIES, Stack
+from tidings.kit.postgres.urls import connected
 
+CONNECTIONS = 20
+REDIS_CLIENTS = 40
 SMS_PROVIDERS = files("tidings.cli.up").joinpath("sms-providers.toml").read_text()
 """The simulator's phones."""
 _SIMULATOR_HTTP = 25
 _SIMULATOR_SMTP = 26
 _INTAKE_SMTP = 27
 """The distance of these ports from the public one, as in `tidings up`."""
+_END_CONNECTIONS = """
+select pg_terminate_backend(pid) from pg_stat_activity where usename = $1 and application_name like $2
+"""
+
+
+@dataclass(frozen=True)
+class DatabasePlan:
+    """The role of Tidings, and its database. Connections to `admin_url` do not count towards its limit."""
+
+    role: str
+    admin_url: str
+
+    async def allow(self, connections: int) -> None:
+        """Set the role's limit. Open connections stay."""
+        async with connected(self.admin_url, timeout=PATIENCE) as admin:
+            await admin.execute(f"alter role {self.role} connection limit {connections}")
+
+    async def end_connections(self, name: str = "%") -> int:
+        """End the role's connections whose `application_name` is like `name`. Returns their number."""
+        async with connected(self.admin_url, timeout=PATIENCE) as admin:
+            return len(await admin.fetch(_END_CONNECTIONS, self.role, name))
 
 
 class HostedStack(Stack):
@@ -38,8 +66,17 @@ class HostedStack(Stack):
     Its services have no processes, ports or logs of their own.
     """
 
-    def __init__(self, process: asyncio.subprocess.Process, home: Path, port: int, smtp: Relay) -> None:
-        super().__init__(process, home, port, http_client())
+    def __init__(
+        self,
+        process: asyncio.subprocess.Process,
+        home: Path,
+        variables: Mapping[str, str],
+        smtp: Relay,
+        plan: DatabasePlan,
+    ) -> None:
+        super().__init__(process, home, int(variables["PORT"]), http_client())
+        self.variables = variables
+        self.plan = plan
         self._smtp = smtp
 
     @property
@@ -57,8 +94,9 @@ class HostedStack(Stack):
         self._smtp.cut()
         await eventually(lambda: not self._smtp.is_in_use)
 
-    async def prepare(self, variables: Mapping[str, str]) -> None:
+    async def prepare(self) -> None:
         """Wait until the public address responds. Then fill `ready`, and create its user and test key."""
+        variables = self.variables
         url = variables["TIDINGS_PUBLIC_URL"]
         key = variables["TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"]
         self.ready = {
@@ -68,7 +106,7 @@ class HostedStack(Stack):
             "intake": {"smtp": f"127.0.0.1:{variables['TIDINGS_INTAKE_SMTP_PORT']}"},
             "api_key": key,
             "template_id": "welcome",
-            "database": variables["DATABASE_URL"],
+            "database": self.plan.admin_url,
         }
         self.http.headers["Authorization"] = f"Bearer {key}"
         await eventually(lambda: _is_ready(url, self._process, self.home))
@@ -78,6 +116,26 @@ class HostedStack(Stack):
         self.ready["user_id"] = (await self._write("PUT", "/v1/users/external/demo", user))["id"]
         device = {"provider": "fcm", "token": f"demo-device:APA91b{secrets.token_urlsafe(100)}"}
         await self._write("POST", f"/v1/users/{self.ready['user_id']}/tokens", device)
+
+    @asynccontextmanager
+    async def next_copy(self) -> AsyncIterator[ServiceProcess]:
+        """Start another `tidings serve` on other ports, and use it without a proxy once it is ready.
+
+        The block gets the earlier process, and should end it. `output` is then the log of the new one.
+        """
+        earlier = ServiceProcess(self._process)
+        self.port_base = port = free_port_base()
+        self.home = self.home.with_name(f"serve-{port}")
+        ports = {"PORT": str(port), "TIDINGS_INTAKE_SMTP_PORT": str(port + _INTAKE_SMTP)}
+        url = f"http://127.0.0.1:{port}"
+        try:
+            self._process = await start_command(self.home, "serve", env={**self.variables, **ports})
+            await eventually(lambda: _is_ready(url, self._process, self.home))
+            self.ready["services"]["gateway"]["url"] = self.ready["console"]["url"] = url
+            self.ready["intake"]["smtp"] = f"127.0.0.1:{port + _INTAKE_SMTP}"
+            yield earlier
+        finally:
+            await earlier.end(signal.SIGKILL)
 
     async def _write(self, method: str, path: str, body: Mapping[str, object]) -> dict[str, str]:
         response = await self.http.request(method, f"{self.gateway}{path}", json=body)
@@ -90,32 +148,39 @@ async def hosted_stack(**variables: str) -> AsyncIterator[HostedStack]:
     """`tidings serve` behind the manual's block for nginx, with TLS. `variables` are added or replaced."""
     port, tls_port = free_port_base(), free_port()
     with folder_for_homes() as folder, running_nginx(folder, "nginx", {443: tls_port, 8000: port}):
-        async with _serving(port, f"https://localhost:{tls_port}", variables) as stack:
+        async with _serving(port, f"https://localhost:{tls_port}", variables, CONNECTIONS) as stack:
             yield stack
 
 
 @asynccontextmanager
-async def served_stack(**variables: str) -> AsyncIterator[HostedStack]:
+async def served_stack(connections: int = CONNECTIONS, /, **variables: str) -> AsyncIterator[HostedStack]:
     """The same without a proxy, for the tests that need nothing but `.venv`."""
     port = free_port_base()
-    async with _serving(port, f"http://127.0.0.1:{port}", variables) as stack:
+    async with _serving(port, f"http://127.0.0.1:{port}", variables, connections) as stack:
         yield stack
 
 
 @asynccontextmanager
-async def _serving(port: int, public_url: str, changes: Mapping[str, str]) -> AsyncIterator[HostedStack]:
+async def _serving(
+    port: int, public_url: str, changes: Mapping[str, str], connections: int
+) -> AsyncIterator[HostedStack]:
     async with AsyncExitStack() as running:
         folder = running.enter_context(folder_for_homes())
         postgres = PostgresNode()
         running.callback(postgres.remove)
         postgres.start()
-        valkey = ValkeyNode(hz="1")
+        database_url = await create_owned_database(postgres.admin_dsn)
+        owner = urlsplit(database_url)
+        admin_url = urlsplit(postgres.admin_dsn)._replace(path=owner.path).geturl()
+        plan = DatabasePlan(str(owner.username), admin_url)
+        await plan.allow(connections)
+        valkey = ValkeyNode(hz="1", maxclients=str(REDIS_CLIENTS))
         running.callback(valkey.stop)
         account = await running.enter_async_context(_simulating(folder / "simulator", port))
         smtp_url, smtp = await running.enter_async_context(relay_to(port + _SIMULATOR_SMTP))
         variables = {
             "PORT": str(port),
-            "DATABASE_URL": await create_owned_database(postgres.admin_dsn),
+            "DATABASE_URL": database_url,
             "REDIS_URL": valkey.url,
             "TIDINGS_SERVICE_SECRET": secrets.token_hex(32),
             "TIDINGS_GATEWAY_BOOTSTRAP_API_KEY": f"tdg_live_{secrets.token_hex(24)}",
@@ -130,9 +195,9 @@ async def _serving(port: int, public_url: str, changes: Mapping[str, str]) -> As
             **changes,
         }
         home = folder / "serve"
-        stack = HostedStack(await start_command(home, "serve", env=variables), home, port, smtp)
+        stack = HostedStack(await start_command(home, "serve", env=variables), home, variables, smtp, plan)
         try:
-            await stack.prepare(variables)
+            await stack.prepare()
             yield stack
         finally:
             code = await stack.stop(signal.SIGTERM)
