@@ -65,6 +65,7 @@ LONGEST_FILES = (
     "tests/journeys/test_plugin_kills.py",
     "tests/stories/test_stories.py",
     "tests/serve/test_wear.py",
+    "tests/serve/test_small_plan_under_load.py",
 )
 """Their tests come next, for the same reason. The first ones compute while those of `@real` wait."""
 FILES_PER_PROCESS = 2

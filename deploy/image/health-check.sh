@@ -1,7 +1,8 @@
 #!/bin/sh
 # The image's health check. `tidings health` starts Python, so its success counts for a minute.
 #
-# A long interval would delay the first check in Docker 26 and Podman, and Debian 12's buildah rejects --start-interval.
+# The Dockerfile keeps its short interval, because a long one would delay the first check in Docker 26 and Podman.
+# Debian 12's buildah rejects --start-interval, which would solve that.
 passed=${TMPDIR:-/tmp}/tidings-healthy
 
 # A restart may keep /tmp, but it always renews process 1.

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 import asyncpg
 import pytest
 from msgspec.structs import replace
+from structlog.testing import capture_logs
 
 from broker.scripted import Script, messages
 from support.pgbouncer import pgbouncer, through
@@ -15,11 +16,16 @@ from support.polling import eventually
 from support.servers import PATIENCE, create_database, provision
 from tidings.kit.broker import open_broker, open_broker_marks
 from tidings.kit.broker.port import Acknowledge, BrokerUnavailable, QueueCounts, QueueSpec
+from tidings.kit.broker.postgres import store
 from tidings.kit.concurrency.sharing import sharing
 from tidings.kit.installation.guard import InstallationGuard, current_guard
 from tidings.kit.postgres.urls import connected
 
 WAITING = "from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'"
+END_CONNECTIONS = """
+select pg_terminate_backend(pid, 60000) from pg_stat_activity
+where datname = current_database() and application_name = $1
+"""
 
 
 @pytest.fixture
@@ -151,16 +157,39 @@ async def test_loss_of_one_connection_repeats_no_work(url, topology, queue, admi
         await holder.execute("begin; select from broker.message for update")
         may_finish.set()
         await eventually(lambda: admin.fetchval(f"select count(*) = 1 {WAITING}"))
-        await admin.execute(
-            "select pg_terminate_backend(pid, 60000) from pg_stat_activity "
-            "where datname = current_database() and application_name = $1",
-            lost,
-        )
+        await admin.execute(END_CONNECTIONS, lost)
         await holder.execute("rollback")
         await eventually(lambda: admin.fetchval("select count(*) = 0 from broker.message"))
         await broker.publish(queue, messages(1))
         await eventually(lambda: admin.fetchval("select count(*) = 0 from broker.message"))
     assert len(handled) == 2
+
+
+async def test_consumer_without_a_connection_keeps_its_messages(url, topology, queue, admin):
+    """While the pool cannot connect, no other consumer gets the message. Its acknowledgement comes later."""
+    may_finish, role = asyncio.Event(), urlsplit(url).username
+
+    async def wait(_delivery):
+        await may_finish.wait()
+        return Acknowledge()
+
+    def count_failures(lines):
+        return sum(line["event"] == "consumer_waits_for_broker" for line in lines)
+
+    async with open_broker(url, topology, publish_timeout=PATIENCE) as broker:
+        await broker.consume(queue, wait, concurrency=1)
+        await broker.publish(queue, messages(1))
+        await eventually(lambda: admin.fetchval("select count(owner) = 1 from broker.message"))
+        await admin.execute(f"revoke connect on database {urlsplit(url).path[1:]} from public, {role}")
+        await admin.execute(END_CONNECTIONS, "tidings-broker")
+        with capture_logs() as lines:
+            may_finish.set()
+            await eventually(lambda: count_failures(lines) >= 2)
+        await store.reclaim(admin, queue)
+        assert await admin.fetchval("select count(owner) from broker.message") == 1
+
+        await admin.execute(f"grant connect on database {urlsplit(url).path[1:]} to {role}")
+        await eventually(lambda: admin.fetchval("select count(*) = 0 from broker.message"))
 
 
 async def test_ping_of_idle_consumer_needs_write_access(url, topology, queue):

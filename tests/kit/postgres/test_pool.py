@@ -12,7 +12,7 @@ from support.servers import PATIENCE, create_owned_database
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.connection_limit import find_shortage
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.pool import open_pool
+from tidings.kit.postgres.pool import IDLE_SECONDS, open_pool
 from tidings.kit.postgres.urls import connected
 
 PID = "select pg_backend_pid()"
@@ -102,6 +102,26 @@ async def test_idle_pool_makes_room_for_another(plan):
     first, second = await plan.open(), await plan.open()
     await grow(first, 3)
     assert await second.fetchval("select 1") == 1
+
+
+async def test_idle_connection_goes_before_those_of_the_largest_pool(plan):
+    """If the largest pool is in long work, a smaller pool with a spare connection makes room."""
+    await plan.allow(5)
+    largest, smaller, empty = await plan.open(), await plan.open(), await plan.open(seconds=IDLE_SECONDS - 1)
+    async with largest.connection(), largest.connection(), largest.connection():
+        await grow(smaller, 2)
+        spare_and_busy = await plan.pids()
+        assert await empty.fetchval("select 1") == 1
+        assert len(spare_and_busy - await plan.pids()) == 1
+
+
+async def test_refused_pool_keeps_its_connections(plan):
+    """A pool whose callers keep waiting does not replace its connections again and again."""
+    await plan.allow(2)
+    database = await plan.open()
+    async with database.connection():
+        used = await asyncio.gather(*(database.fetchval(f"{PID} from pg_sleep(0.3)") for _ in range(6)))
+    assert len(set(used)) <= 2
 
 
 async def test_busy_pool_makes_room_for_another(plan):

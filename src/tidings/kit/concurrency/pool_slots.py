@@ -10,11 +10,11 @@ from tidings.kit.concurrency.timeouts import SteadyTimer, steady_timeout
 RESERVED_SLOTS = 3
 MIN_SHARED = 4
 GROW_SECONDS = 0.025
-"""A pool grows by one connection each time that callers have waited for so long. Connecting takes as long."""
+"""A pool grows by one connection each time that callers have waited for this long."""
 STUCK_SECONDS = 0.2
-"""While the server is full, a pool only asks again after so long without a free slot."""
+"""While the server is full, a pool only asks again after this long without a free slot."""
 FULL_SECONDS = 5.0
-"""For so long after it has refused a connection, a server counts as full."""
+"""For this long after it has refused a connection, a server counts as full."""
 SlotHolder = tuple[TrafficClass, bool]
 """A traffic class, and whether its work may take long. So its long work does not block its short work."""
 

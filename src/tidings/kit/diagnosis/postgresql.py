@@ -11,7 +11,7 @@ from tidings.kit.diagnosis.configuration import fault_and_remedy
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
-from tidings.kit.postgres.connection_limit import LIMITS, NEED, find_shortage
+from tidings.kit.postgres.connection_limit import LIMITS, MORE_CONNECTIONS, find_shortage
 from tidings.kit.postgres.database import NO_WRITES, Database
 from tidings.kit.postgres.migrations import Migrator
 from tidings.kit.postgres.urls import connected_in_turn
@@ -27,7 +27,6 @@ _STANDBY = (
     f"It {NO_WRITES}",
     "During a failover, wait. Otherwise put the address of the primary into the database URLs",
 )
-_MORE_CONNECTIONS = f"{NEED}. Raise the limit, or let other programs use fewer"
 
 
 def database_checks(
@@ -38,6 +37,8 @@ def database_checks(
     server = Subject(Area.DATABASE, "postgresql")
 
     async def check_migrations() -> Iterable[Finding]:
+        if find_shortage():
+            return [tables.unknown("The check needs a further connection to PostgreSQL")]
         try:
             lacking, indexes = await Migrator(url, schema, f"tidings.{schema}").missing()
         except CannotStart as error:
@@ -82,7 +83,7 @@ def connection_limit_check(database: Database, url: str) -> DiagnosticCheck:
         if shortage is LIMITS[url]:
             with suppress(Unavailable):  # the check of the server reports this
                 message = f"{message}. This role's limit is {await database.fetchval(_LIMIT)}"
-        return [subject.error(message, _MORE_CONNECTIONS)]
+        return [subject.error(message, MORE_CONNECTIONS)]
 
     return DiagnosticCheck(subject, examine, quick=True)
 
@@ -133,7 +134,7 @@ def _explain_outage(server: Subject, cause: BaseException | None) -> Finding:
         case asyncpg.DiskFullError():
             return server.error("It has no disk space left", "Free space on its disk, or enlarge it")
         case asyncpg.TooManyConnectionsError():
-            return server.error(f"It has no connection left: {cause}", _MORE_CONNECTIONS)
+            return server.error(f"It has no connection left: {cause}", MORE_CONNECTIONS)
         case _:
             return server.error("It is not responding", "Check its log, its disk and its locks")
 

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from tidings.kit.broker.port import Broker, BrokerTopology, BrokerUnavailable, QueueCounts
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.postgres.connection_limit import MORE_CONNECTIONS, find_shortage
 
 _LONG = 0.5
 _FULL = 0.9
@@ -17,6 +18,8 @@ def broker_connection_check(broker: Broker) -> DiagnosticCheck:
         try:
             await broker.ping()
         except BrokerUnavailable as error:
+            if find_shortage():
+                return [subject.error(f"The broker is not usable: {error}", MORE_CONNECTIONS)]
             remedy = (
                 "Check whether the broker runs, and the address, login and virtual host in "
                 "TIDINGS_BROKER_URL. Accepted notifications wait until then"

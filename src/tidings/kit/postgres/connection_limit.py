@@ -8,17 +8,20 @@ from weakref import WeakSet
 
 from tidings.kit.concurrency.pool_slots import FULL_SECONDS
 
-NEED: Final = "One `tidings serve` needs 10 connections, and 20 during a deploy"
+CONNECTIONS_NEEDED: Final = "One `tidings serve` needs 10 connections, and 20 during a deploy"
+MORE_CONNECTIONS: Final = f"{CONNECTIONS_NEEDED}. Raise the limit, or let other programs use fewer"
 SHORTAGE_SECONDS: Final = 15.0
-"""For so long, health reports work that got no connection. Consumers that wait fail more often."""
+"""How long health reports work that got no connection. A consumer tries again sooner, so this has no gaps."""
 
 
 class ShrinkingPool(Protocol):
-    """A pool that can make room for the other connections of its process."""
+    """A pool that can make room for other connections. It always keeps its last one."""
 
     def count_connections(self) -> int: ...
 
-    def close_one_connection(self) -> None: ...
+    def close_idle_connection(self) -> bool: ...
+
+    def close_next_returned(self) -> None: ...
 
 
 class ConnectionLimit:
@@ -38,13 +41,21 @@ class ConnectionLimit:
     def stops_work(self) -> bool:
         return monotonic() - self._failed_at < SHORTAGE_SECONDS
 
-    def note_refusal(self, refusal: str) -> None:
-        """Let the largest pool make room. Otherwise a busy pool could keep others from their first one."""
+    def note_refusal(self, refusal: str, asker: ShrinkingPool | None) -> None:
+        """Make room for the pool that has asked, or for a single connection.
+
+        An idle spare connection goes first. Otherwise the largest pool gives one up, if the asker has clearly
+        fewer. It also does so after a first refusal, because another process may need room too.
+        """
+        is_first = not self.is_reached()
         self.refusal = refusal
         self._refused_at = monotonic()
+        if any(pool.close_idle_connection() for pool in self.pools if pool is not asker):
+            return
         largest = max(self.pools, key=lambda pool: pool.count_connections(), default=None)
-        if largest is not None and largest.count_connections() > 1:
-            largest.close_one_connection()
+        has = asker.count_connections() if asker else 0
+        if largest and (is_first or largest.count_connections() > has + 1):
+            largest.close_next_returned()
 
     def note_failed_work(self) -> None:
         """Record that work has failed because of the limit, and not only waited."""

@@ -13,7 +13,7 @@ import asyncpg
 import structlog
 
 from tidings.kit.formats.logins import address_without_login
-from tidings.kit.postgres.connection_limit import NEED
+from tidings.kit.postgres.connection_limit import CONNECTIONS_NEEDED
 from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_indexes
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
 from tidings.kit.postgres.session_limits import (
@@ -144,7 +144,7 @@ async def retry_until_available(
         try:
             return await work()
         except asyncpg.TooManyConnectionsError as error:
-            outage.log_failure(at=address, error=str(error), hint=NEED)
+            outage.log_failure(at=address, error=str(error), hint=CONNECTIONS_NEEDED)
         except (*_TRANSIENT_ERRORS, *OTHER_SESSION) as error:
             if is_from_pooler(error):
                 direct = f"TIDINGS_{schema.upper()}_{DIRECT_URL_SETTING}"

@@ -46,7 +46,7 @@ class Pool:
         self._slots = PoolSlots(size, self.count_connections, self._limit.is_reached)
         self._connecting = 0
         self._idle_since: dict[asyncpg.Connection, float] = {}
-        self._closes_next = False
+        self._closes_next_returned = False
         self._shrinking = DeadlineTimer(self._close_unused_connections)
         defaults: dict[str, Any] = {"connection_class": Connection, "timeout": seconds * CONNECT_SHARE}
         self._pool: asyncpg.Pool = asyncpg.create_pool(
@@ -74,9 +74,9 @@ class Pool:
             yield connection
         finally:
             try:
-                if self._closes_next and self._pool.get_size() > 1:
+                if self._closes_next_returned and self._pool.get_size() > 1:
                     connection.terminate()
-                self._closes_next = False
+                self._closes_next_returned = False
                 await self._pool.release(borrowed, timeout=self._seconds)
             finally:
                 self._slots.free(holder)
@@ -85,12 +85,16 @@ class Pool:
         """The open connections, and those that are being opened."""
         return self._pool.get_size() + self._connecting
 
-    def close_one_connection(self) -> None:
-        """Close the connection that has been idle longest, or otherwise the next one that is returned."""
-        if idle := [one for one in self._idle_since if not one.is_closed()]:
-            idle[0].terminate()
-        else:
-            self._closes_next = True
+    def close_idle_connection(self) -> bool:
+        """Close the spare connection that has been idle longest. Returns False if there is none."""
+        idle = [one for one in self._idle_since if not one.is_closed()]
+        if not idle or self._pool.get_size() == 1:
+            return False
+        idle[0].terminate()
+        return True
+
+    def close_next_returned(self) -> None:
+        self._closes_next_returned = True
 
     async def expire_connections(self) -> None:
         """Replace each connection before its next use."""
@@ -134,7 +138,7 @@ class Pool:
     async def _connect(self, url: str, **options: Any) -> Connection:  # noqa: ANN401 - as asyncpg has it
         self._connecting += 1
         try:
-            connection = await connect(url, **options)
+            connection = await connect(url, pool=self, **options)
             with ExitStack() as on_error:
                 on_error.callback(connection.terminate)
                 if self._prepare is not None:

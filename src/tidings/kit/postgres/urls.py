@@ -22,7 +22,7 @@ import asyncpg
 from tidings.kit.concurrency.sharing import shared
 from tidings.kit.formats.logins import find_login_fault
 from tidings.kit.postgres.connection import Connection
-from tidings.kit.postgres.connection_limit import LIMITS
+from tidings.kit.postgres.connection_limit import LIMITS, ShrinkingPool
 from tidings.kit.postgres.hosts import connect_to_any, split_hosts
 
 CONNECT_SECONDS: Final = 30.0
@@ -111,12 +111,14 @@ async def connect(
     *,
     timeout: float = CONNECT_SECONDS,
     writable: bool = True,
+    pool: ShrinkingPool | None = None,
     **options: Any,  # noqa: ANN401 - the same
 ) -> Connection:
     """Connect to a PostgreSQL host of `url` that accepts writes, beginning with the last one that did.
 
     With `writable=False`, a read-only host will do too. If the URL or the environment sets libpq's
-    `target_session_attrs`, that decides instead of `writable`. `options` go to `asyncpg.connect`.
+    `target_session_attrs`, that decides instead of `writable`. `pool` is the pool that the connection is for.
+    `options` go to `asyncpg.connect`.
 
     Raises:
         ValueError: the login breaks the URL, a parameter is not supported, or PostgreSQL rejects it.
@@ -135,7 +137,7 @@ async def connect(
     try:
         host, connection = await connect_to_any(hosts, connect_to_host, timeout)
     except asyncpg.TooManyConnectionsError as error:
-        LIMITS[url].note_refusal(str(error))
+        LIMITS[url].note_refusal(str(error), pool)
         raise
     if connection.primary_id:
         primary.register_connection(host.name, connection)

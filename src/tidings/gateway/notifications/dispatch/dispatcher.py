@@ -28,6 +28,7 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Database
+from tidings.kit.telemetry.outages import log_outage
 
 BURST = 500
 LEASE_BATCH_SIZE = 125
@@ -81,7 +82,7 @@ class NotificationDispatcher:
         try:
             count = await self._publish_batches(queue, burst.values())
         except (BrokerUnavailable, Unavailable) as error:
-            log.warning("dispatch_failed", queue=queue, count=sum(map(len, burst.values())), error=str(error))
+            log_outage("dispatch_failed", queue=queue, error=str(error))
             if isinstance(error, BrokerUnavailable):
                 self._fallbacks.refused_since.setdefault(queue, now())
             for source, rest in burst.items():

@@ -128,7 +128,7 @@ class PartitionStore(SqlStore):
     async def add_replica_identities(self) -> None:
         """Give a replica identity to the partitions of `events` that releases up to 1.3 have created.
 
-        Each is locked on its own, for a moment.
+        Each is locked on its own, for a moment. The oldest go first, because they are least likely in use.
 
         Raises:
             Busy: a partition is in use.
@@ -295,7 +295,7 @@ where inhparent = 'notifications'::regclass
 """
 _WITHOUT_REPLICA_IDENTITY = """
 select relname from pg_inherits join pg_class on pg_class.oid = inhrelid
-where inhparent = 'events'::regclass and relreplident = 'd' order by relname desc
+where inhparent = 'events'::regclass and relreplident = 'd' order by relname
 """
 _COUNT_OUTSIDE = "select count(*) from (select from notifications_default limit $1) as outside"
 _HOLDERS = """

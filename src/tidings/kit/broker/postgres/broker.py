@@ -19,7 +19,7 @@ from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.connections import (
     CONNECTION_ERRORS,
     RESPONSE_TIMEOUT,
-    ServicePool,
+    GuardedPool,
     describe_error,
     open_connection,
     prepare_connection,
@@ -42,7 +42,7 @@ class PostgresBroker(Broker):
     def __init__(self, topology: BrokerTopology, pool: Pool, watcher: QueueWatcher, timeout: float) -> None:
         self._failed_queue = topology.failed_queue
         self._queues = {*(spec.name for spec in topology.queues), topology.failed_queue}
-        self._pool = ServicePool(pool)
+        self._pool = GuardedPool(pool)
         self._watcher = watcher
         self._timeout = timeout
         self._consumers: list[PostgresConsumer] = []

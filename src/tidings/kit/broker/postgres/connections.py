@@ -19,7 +19,7 @@ from tidings.kit.postgres.pool import Pool
 from tidings.kit.postgres.pooler import is_from_pooler
 from tidings.kit.postgres.session_limits import CANCEL_SECONDS, broker_limits_sql
 from tidings.kit.postgres.urls import connect
-from tidings.kit.telemetry.outage_logger import OutageLogger
+from tidings.kit.telemetry.outages import log_outage
 
 CONNECTION_ERRORS = (
     OSError,
@@ -42,7 +42,7 @@ _LONGEST_PAUSE = 2.0
 _log = structlog.get_logger(__name__)
 
 
-class ServicePool:
+class GuardedPool:
     """One service's use of the pool that the services of its process share.
 
     The service checks each connection itself, because it only knows its own installation id.
@@ -74,6 +74,11 @@ class ServicePool:
                 with suppress(*CONNECTION_ERRORS):
                     await connection.close(timeout=CANCEL_SECONDS)
                 raise
+
+    async def check_installation(self) -> None:
+        """Raise `NotAdmitted` if the broker belongs to another installation."""
+        async with self.connection(TrafficClass(), RESPONSE_TIMEOUT):
+            pass
 
     async def _admit(self, connection: Connection) -> None:
         if self._guard and monotonic() - self._admitted_at.get(connection, -inf) > _ADMISSION_SECONDS:
@@ -108,27 +113,28 @@ async def prepare_connection(connection: Connection, *, seconds: float) -> None:
 def describe_error(error: BaseException) -> str:
     if is_from_pooler(error):
         return "TIDINGS_BROKER_URL leads to a pooler such as PgBouncer. Set it to PostgreSQL itself"
-    return str(error) if isinstance(error, NotAdmitted) else repr(error)
+    return str(error) if isinstance(error, NotAdmitted | asyncpg.TooManyConnectionsError) else repr(error)
 
 
 class ReconnectBackoff:
     """Logs why a connection has failed, and pauses before the next one, longer each time."""
 
-    def __init__(self, outage: OutageLogger) -> None:
+    def __init__(self) -> None:
         self._pause = _FIRST_PAUSE
-        self._outage = outage
 
     @asynccontextmanager
-    async def attempt(self, queue: str) -> AsyncIterator[None]:
+    async def attempt(self) -> AsyncIterator[None]:
         """Run one connection attempt. If the block fails, log its error and back off."""
         try:
             yield
-        except CONNECTION_ERRORS as error:
-            self._outage.log_failure(queue=queue, error=describe_error(error))
-        except Exception:  # noqa: BLE001 - a consumer that ends in silence is worse than one that goes on
-            _log.exception("consumer_session_failed", queue=queue, retry_in=self._pause)
+        except Exception as error:  # noqa: BLE001 - a consumer that ends in silence is worse than one that goes on
+            await self.pause_after(error)
+
+    async def pause_after(self, error: Exception) -> None:
+        if isinstance(error, CONNECTION_ERRORS):
+            log_outage("consumer_waits_for_broker", error=describe_error(error))
         else:
-            return
+            _log.error("consumer_session_failed", retry_in=self._pause, exc_info=error)
         await asyncio.sleep(self._pause)
         self._pause = min(self._pause * 2, _LONGEST_PAUSE)
 

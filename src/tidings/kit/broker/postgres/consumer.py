@@ -10,7 +10,7 @@ import structlog
 
 from tidings.kit.broker.handler_runner import HandlerRunner
 from tidings.kit.broker.port import UNTOUCHED, ListHandler, Requeue
-from tidings.kit.broker.postgres.connections import ReconnectBackoff, ServicePool
+from tidings.kit.broker.postgres.connections import GuardedPool, ReconnectBackoff
 from tidings.kit.broker.postgres.session import ConsumerSession, open_session
 from tidings.kit.broker.postgres.watch import QueueWatcher
 from tidings.kit.concurrency.background import start_supervised, stop_supervised
@@ -24,7 +24,7 @@ _log = structlog.get_logger(__name__)
 class PostgresConsumer:
     """The consumer of one queue, until `stop`."""
 
-    pool: ServicePool
+    pool: GuardedPool
     watcher: QueueWatcher
     queue: str
     failed_queue: str
@@ -59,14 +59,15 @@ class PostgresConsumer:
         await stop_supervised(self._loop)
 
     async def _keep_consuming(self) -> None:
-        backoff = ReconnectBackoff(self.watcher.outage)
+        backoff = ReconnectBackoff()
         while not self._stopping:
             async with (
-                backoff.attempt(self.queue),
+                backoff.attempt(),
                 open_session(self.pool, self.watcher, self.queue, self.failed_queue) as session,
             ):
                 self._session = session
                 try:
+                    await session.reclaim_and_renew_leases()
                     await self._claim_messages(session)
                     backoff.reset()
                     _log.info("consumer_started", queue=self.queue, concurrency=self.concurrency)

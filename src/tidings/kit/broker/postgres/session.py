@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
 from time import monotonic
 
@@ -10,7 +10,12 @@ from tidings.kit.broker.deadletters import DELIVERY_LIMIT, dead_letter_headers, 
 from tidings.kit.broker.handler_runner import SendSettlement
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Requeue, Settlement
 from tidings.kit.broker.postgres import store
-from tidings.kit.broker.postgres.connections import RESPONSE_TIMEOUT, ServicePool
+from tidings.kit.broker.postgres.connections import (
+    CONNECTION_ERRORS,
+    RESPONSE_TIMEOUT,
+    GuardedPool,
+    ReconnectBackoff,
+)
 from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.broker.postgres.watch import QueueWatcher, Subscription
 from tidings.kit.concurrency.fair_queuing import TrafficClass
@@ -24,12 +29,12 @@ _PendingSettlement = tuple[int, Delivery, Settlement]
 class ConsumerSession:
     """Claims and settles messages of one queue, many in one statement.
 
-    Only one task may claim and flush; any task may settle. After an error, it is unknown which messages the
-    session owns, so it has to end.
+    Only one task may claim and flush; any task may settle. If a statement fails, it is unknown which
+    messages the session owns, so it has to end.
     """
 
     def __init__(
-        self, pool: ServicePool, watcher: QueueWatcher, subscription: Subscription, failed_queue: str
+        self, pool: GuardedPool, watcher: QueueWatcher, subscription: Subscription, failed_queue: str
     ) -> None:
         self.wake = subscription.wake
         self._pool = pool
@@ -63,6 +68,8 @@ class ConsumerSession:
         if not self._held:
             self._renew_at = monotonic() + _RENEW_INTERVAL
         async with self._borrow_connection() as connection:
+            if self.is_lost:  # other consumers would take these messages immediately
+                return []
             self._subscription.may_have_messages = False
             claimed = await store.claim(connection, self._queue, self._owner, limit)
         self._subscription.may_have_messages |= len(claimed) == limit
@@ -112,8 +119,21 @@ class ConsumerSession:
             self._written.set_result(False)
         self._due.clear()
 
-    def _borrow_connection(self) -> AbstractAsyncContextManager[Connection]:
-        return self._pool.connection(TrafficClass(source=self._queue), RESPONSE_TIMEOUT)
+    @asynccontextmanager
+    async def _borrow_connection(self) -> AsyncIterator[Connection]:
+        """Wait for a connection until the session is lost. Meanwhile, its messages stay its own."""
+        backoff = ReconnectBackoff()
+        async with AsyncExitStack() as stack:
+            while True:
+                try:
+                    borrowing = self._pool.connection(TrafficClass(source=self._queue), RESPONSE_TIMEOUT)
+                    connection = await stack.enter_async_context(borrowing)
+                    break
+                except CONNECTION_ERRORS as error:
+                    if self.is_lost:
+                        raise
+                    await backoff.pause_after(error)
+            yield connection
 
     def _queue_settlement(self, seq: int, delivery: Delivery, settlement: Settlement) -> asyncio.Future[bool]:
         """Queue a settlement for the next batched write. The result is False if the session ends first."""
@@ -151,15 +171,14 @@ class ConsumerSession:
 
 @asynccontextmanager
 async def open_session(
-    pool: ServicePool, watcher: QueueWatcher, queue: str, failed_queue: str
+    pool: GuardedPool, watcher: QueueWatcher, queue: str, failed_queue: str
 ) -> AsyncIterator[ConsumerSession]:
     """Wait until the watcher listens to the queue, and shows other consumers that this one is alive.
 
     Raises:
         NotAdmitted: the broker belongs to another installation.
     """
-    async with pool.connection(TrafficClass(source=queue), RESPONSE_TIMEOUT):
-        pass  # so that a consumer never shows up in the broker of another installation
+    await pool.check_installation()
     with watcher.subscription(queue) as subscription:
         while not subscription.is_registered:
             subscription.wake.clear()

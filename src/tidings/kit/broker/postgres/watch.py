@@ -1,4 +1,4 @@
-"""One connection that waits for messages on behalf of all consumers of a process, and keeps them alive."""
+"""One connection that waits for messages on behalf of all consumers of a process."""
 
 import asyncio
 import secrets
@@ -14,7 +14,6 @@ from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.concurrency.background import start_supervised, stop_supervised
 from tidings.kit.jobs import Wakeup
 from tidings.kit.postgres.connection_limit import LIMITS
-from tidings.kit.telemetry.outage_logger import OutageLogger
 
 POLL = 1.0
 """How often to poll for events without a notification: delays of other consumers, messages of dead ones."""
@@ -40,7 +39,7 @@ class Subscription:
     is_registered: bool = False
     is_lost: bool = False
     may_have_messages: bool = True
-    has_other_owners: bool = False
+    has_other_owners: bool = True
 
 
 class QueueWatcher:
@@ -51,8 +50,6 @@ class QueueWatcher:
     """
 
     def __init__(self, url: str) -> None:
-        self.outage = OutageLogger("consumer_waits_for_broker")
-        """The consumers share it, so that one outage is one line."""
         self._url = url
         self._subscriptions: list[Subscription] = []
         self._poll = Wakeup()
@@ -86,14 +83,12 @@ class QueueWatcher:
         await stop_supervised(self._task)
 
     async def _watch_with_reconnects(self) -> None:
-        backoff = ReconnectBackoff(self.outage)
+        backoff = ReconnectBackoff()
         while not self._closing:
-            queues = ", ".join(sorted(one.queue for one in self._subscriptions))
-            async with backoff.attempt(queues), self._connect() as connection:
+            async with backoff.attempt(), self._connect() as connection:
                 connection.add_termination_listener(lambda _: self._poll.wake())
                 await connection.add_listener(store.CHANNEL, self._on_notification)
                 backoff.reset()
-                self.outage.end()
                 await self._poll_queues(connection)
 
     @asynccontextmanager
@@ -140,7 +135,7 @@ class QueueWatcher:
                 self.poll_within(state.next_due_in)
             if state.has_due or state.has_claimed:
                 one.may_have_messages |= state.has_due
-                one.has_other_owners = state.has_other_owners
+                one.has_other_owners |= state.has_other_owners
                 one.wake.set()
                 self.poll_within(POLL)
 
