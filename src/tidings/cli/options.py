@@ -11,7 +11,9 @@ from typing import Any
 import click
 
 from tidings.cli.home import DEFAULT_HOME
+from tidings.cli.serve.defaults import default_settings, is_meant_for_serve
 from tidings.kit.secrets_folder import UnreadableFile, read_value
+from tidings.kit.settings import read_setting
 
 Option = Callable[[Any], Any]
 """A decorator from `click.option`."""
@@ -67,6 +69,18 @@ class SecretOption(click.Option):
             raise click.MissingParameter(other_ways, ctx, self) from error
 
 
+class DatabaseOption(SecretOption):
+    """An administrator's URL. The only role of `tidings serve` owns all schemas, so it is the default."""
+
+    def resolve_envvar_value(self, ctx: click.Context) -> str | None:
+        """The value of the variable, or else the URL that bypasses any pooler."""
+        value = super().resolve_envvar_value(ctx)
+        if value or not is_meant_for_serve(os.environ):
+            return value
+        environ = {**os.environ, **default_settings(os.environ)}
+        return read_setting("database_direct_url", environ) or read_setting("database_url", environ)
+
+
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the API's response as JSON.")
 
 
@@ -84,7 +98,7 @@ def gateway_options(command: Callable[..., None]) -> Callable[..., None]:
         "--url",
         envvar="TIDINGS_URL",
         metavar="URL",
-        help="Address of the gateway. [default: the running `tidings up`]",
+        help="Address of the gateway. [default: the running `tidings up`, or that of this installation]",
     )
     return home_option(url(key(command)))
 

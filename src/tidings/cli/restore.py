@@ -10,9 +10,10 @@ from tidings.cli.backup.changes import print_changes
 from tidings.cli.backup.held_work import show_held_work
 from tidings.cli.errors import CannotContinue
 from tidings.cli.migrate import MigrationSettings
-from tidings.cli.options import SecretOption, run_async
+from tidings.cli.options import DatabaseOption, SecretOption, run_async
 from tidings.cli.output import out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
+from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.gateway.upkeep.restore.store import hold_work
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import open_database
@@ -38,11 +39,11 @@ from tidings.kit.telemetry.logs import configure_logging
 )
 @click.option(
     "--database",
-    cls=SecretOption,
+    cls=DatabaseOption,
     envvar="TIDINGS_ADMIN_DATABASE_URL",
     metavar="URL",
     help="With --old-database: administrator's address of the restored database. You can also set "
-    "TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE.",
+    "TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE. [default: that of `tidings serve`]",
 )
 @click.option(
     "--list-changes",
@@ -56,7 +57,8 @@ async def after_restore(*, old_database: str | None, database: str | None, list_
 
     Run this after a snapshot or a point-in-time recovery, before you start the services. It pauses and lists
     all broadcasts that have not ended, and all overdue schedules, because they may have been sent or stopped
-    after the backup. You can run it again. Reads TIDINGS_GATEWAY_DATABASE_URL.
+    after the backup. You can run it again. Reads the variables of `tidings serve`, or
+    TIDINGS_GATEWAY_DATABASE_URL.
 
     With --old-database, it uses --database instead. It also copies later opt-outs, suppressions, erasures,
     changes of API keys and outcomes, and requeues the notifications that still wait. If the old server comes
@@ -76,7 +78,7 @@ async def after_restore(*, old_database: str | None, database: str | None, list_
 
 
 async def _hold_until_requeue() -> None:
-    settings = load_settings(MigrationSettings, "gateway", os.environ)
+    settings = load_settings(MigrationSettings, "gateway", with_serve_defaults(os.environ))
     configure_logging("after-restore", settings.log_level, settings.log_format)
     url = settings.database_direct_url or settings.database_url
     setting = DIRECT_URL_SETTING if settings.database_direct_url else URL_SETTING
@@ -84,8 +86,8 @@ async def _hold_until_requeue() -> None:
     if not await retry_until_available(partial(_has_tables, url), url, "gateway", setting):
         raise CannotContinue(
             "The schema gateway has no tables of Tidings, so the backup has not been restored. Nothing was "
-            "changed. Do not start the services. Check the errors of pg_restore and "
-            f"TIDINGS_GATEWAY_{setting}, then restore again. The steps are in docs/backup.md."
+            "changed. Do not start the services. Check the errors of pg_restore and the database's URL, then "
+            "restore again. The steps are in docs/backup.md."
         )
     try:
         async with open_database(

@@ -9,6 +9,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.init.folder import folder_option
 from tidings.cli.options import run_async
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
+from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.contracts.queues import topology
 from tidings.kit.broker import open_broker, open_broker_marks
 from tidings.kit.broker.port import BrokerUnavailable
@@ -36,8 +37,8 @@ async def take_over(root: Path) -> None:
 
     Redis and the broker serve only the installation that used them first, and a restored database is another
     installation. Stop the services of both, run this command, and start those of the new one. Messages that
-    are still in the queues are then sent. Reads TIDINGS_CACHE_URL and TIDINGS_BROKER_URL, or else their
-    files in the secrets folder.
+    are still in the queues are then sent. Reads the variables of `tidings serve`, or TIDINGS_CACHE_URL and
+    TIDINGS_BROKER_URL, or their files in the secrets folder.
     """
     servers = _read_servers(root)
     broker_url = servers.broker_url
@@ -45,8 +46,7 @@ async def take_over(root: Path) -> None:
     if not broker_url and not cache_url:
         raise CannotContinue(
             f"{root} has no cache_url and no broker_url. Name your secrets with --folder, or set "
-            "TIDINGS_CACHE_URL and TIDINGS_BROKER_URL. For `tidings serve`, set them to your REDIS_URL and "
-            "DATABASE_URL, or behind a pooler, its direct URL."
+            "TIDINGS_CACHE_URL and TIDINGS_BROKER_URL, or all variables of `tidings serve`."
         )
     try:
         if cache_url:
@@ -61,9 +61,9 @@ async def take_over(root: Path) -> None:
                 await RedisMarks(redis).remove()
             click.echo("Redis no longer belongs to the old installation.")
     except BrokerUnavailable as error:
-        raise CannotContinue(f"The broker in TIDINGS_BROKER_URL cannot be used: {error}") from error
+        raise CannotContinue(f"The broker cannot be used: {error}") from error
     except UNREACHABLE as error:
-        raise CannotContinue(f"Redis in TIDINGS_CACHE_URL cannot be used: {redis_reason(error)}") from error
+        raise CannotContinue(f"Redis cannot be used: {redis_reason(error)}") from error
     if not broker_url or not cache_url:
         missing = SharedService.CACHE if broker_url else SharedService.BROKER
         click.echo(f"{missing} is not set. If you keep that server too, set it and run this again.")
@@ -72,7 +72,7 @@ async def take_over(root: Path) -> None:
 
 def _read_servers(root: Path) -> _Servers:
     folder = {"TIDINGS_SECRETS_FOLDER": str(root)} if root.is_dir() else {}
-    return load_settings(_Servers, "gateway", {**os.environ, **folder})
+    return load_settings(_Servers, "gateway", with_serve_defaults({**os.environ, **folder}))
 
 
 def _require_unused(users: list[str]) -> None:

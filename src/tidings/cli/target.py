@@ -13,10 +13,12 @@ from typing import TypeVar
 import structlog
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.home import Home
+from tidings.cli.home import DEFAULT_HOME, Home
 from tidings.cli.installation.addresses import own_url
 from tidings.cli.options import gateway_options
 from tidings.cli.ready_file import read_ready
+from tidings.cli.serve.defaults import is_meant_for_serve
+from tidings.cli.serve.listeners import read_public_port
 from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
 from tidings.kit.secrets_folder import FOLDER_VARIABLE
 from tidings.kit.settings import SettingsError, read_setting
@@ -55,7 +57,7 @@ class Target:
 
 
 def target_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command its `target`: the gateway in the options, or the one of a running `tidings up`."""
+    """Give a command its `target`: the gateway in the options, or the one that `find_target` finds."""
 
     @gateway_options
     @functools.wraps(command)
@@ -80,7 +82,7 @@ def with_client(connect: Connect[Client]) -> Callable[[Callable[..., Awaitable[N
 
 
 def find_target(home: Home, url: str | None, api_key: str | None) -> Target:
-    """The given URL and API key; missing ones come from the secrets folder, or `tidings up` on `home`."""
+    """The given URL and API key; missing ones come from the secrets folder, `tidings up` or `serve`."""
     if os.environ.get(FOLDER_VARIABLE) and not (url and api_key):
         return _installed_target(url, api_key)
     if url and api_key:
@@ -88,6 +90,8 @@ def find_target(home: Home, url: str | None, api_key: str | None) -> Target:
     try:
         ready = read_ready(home)
     except CannotContinue as error:
+        if home.root == Home(Path(DEFAULT_HOME)).root and is_meant_for_serve(os.environ):
+            return _installed_target(url, api_key)
         raise CannotContinue(
             f"{error} Or set the address of a gateway and an API key with --url and --api-key (TIDINGS_URL, "
             "TIDINGS_API_KEY)."
@@ -98,10 +102,13 @@ def find_target(home: Home, url: str | None, api_key: str | None) -> Target:
 def _installed_target(url: str | None, api_key: str | None) -> Target:
     """The gateway of the installation that the settings describe. No other address gets its first key."""
     try:
-        own = own_url("gateway", os.environ)
+        environ = dict(os.environ)
+        if is_meant_for_serve(environ):
+            environ.setdefault("TIDINGS_GATEWAY_PORT", str(read_public_port(environ)))
+        own = own_url("gateway", environ)
         if url and url.rstrip("/") != own.rstrip("/"):
             raise CannotContinue(
-                f"The API key in the secrets folder is only sent to {own}. For {url}, set one with --api-key "
+                f"The first API key is only sent to {own}. For {url}, set one with --api-key "
                 "(TIDINGS_API_KEY)."
             )
         api_key = api_key or read_setting("gateway_bootstrap_api_key", os.environ)
@@ -109,8 +116,8 @@ def _installed_target(url: str | None, api_key: str | None) -> Target:
         raise CannotContinue(str(error)) from error
     if not api_key:
         raise CannotContinue(
-            "The secrets folder has no file gateway_bootstrap_api_key. Set an API key with --api-key "
-            "(TIDINGS_API_KEY)."
+            "There is no first key in TIDINGS_GATEWAY_BOOTSTRAP_API_KEY or a file gateway_bootstrap_api_key. "
+            "Set an API key with --api-key (TIDINGS_API_KEY)."
         )
     return Target(own, api_key)
 
@@ -134,6 +141,6 @@ def explained(url: str) -> Iterator[None]:
     except RemoteUnavailable as error:
         if isinstance(error.__cause__, OSError):
             raise CannotContinue(
-                f"Nothing responds at {url}. Start Tidings with `tidings up`, or set another --url."
+                f"Nothing responds at {url}. Start Tidings, or set another --url."
             ) from error
         raise CannotContinue(str(error)) from error

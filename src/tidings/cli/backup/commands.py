@@ -17,19 +17,20 @@ from tidings.cli.backup.target import check_name
 from tidings.cli.backup.trial import try_backup
 from tidings.cli.errors import CannotContinue
 from tidings.cli.init.folder import folder_option
-from tidings.cli.options import SecretOption, run_async
+from tidings.cli.options import DatabaseOption, SecretOption, run_async
 from tidings.cli.setup.roles import check_database_url
 from tidings.kit.telemetry.logs import configure_logging
 
 _FILE = click.Path(path_type=Path, dir_okay=False, readable=False)
 _database_option = click.option(
     "--database",
-    cls=SecretOption,
+    cls=DatabaseOption,
     envvar="TIDINGS_ADMIN_DATABASE_URL",
     metavar="URL",
     required=True,
     help="Address of the database, postgresql://…, with an administrator's login. Set "
-    "TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE instead to keep it out of process lists.",
+    "TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE instead to keep it out of process lists. "
+    "With the variables of `tidings serve`, you can leave it out.",
 )
 
 

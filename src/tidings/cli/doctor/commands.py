@@ -11,6 +11,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
 from tidings.cli.options import gateway_options, json_option, run_async
 from tidings.cli.output import Style, out, print_result
+from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.cli.target import Target, find_target
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings
@@ -80,8 +81,8 @@ async def _what_to_try(url: str, error: RemoteUnavailable) -> str:
         return f"The gateway at {url} is not responding. Its last start failed:\n  {reason}"
     return (
         f"The gateway at {url} is not responding, so nothing could be checked.\n"
-        "  Is it running? Start it with `tidings run gateway` (on a laptop: `tidings up`). Read its log.\n"
-        "  Can this machine reach it? Check TIDINGS_HOST and TIDINGS_GATEWAY_PORT.\n"
+        "  Is it running? Read the end of its log, and start its container or process.\n"
+        "  Can this machine reach it? Check its port, TIDINGS_HOST and any firewall.\n"
         "  Is this its address? Set another one with --url or TIDINGS_URL."
     )
 
@@ -89,7 +90,7 @@ async def _what_to_try(url: str, error: RemoteUnavailable) -> str:
 async def _why_it_could_not_start() -> str | None:
     """The reason that the gateway has left in Redis, if this command has the settings of a service."""
     try:
-        settings = load_settings(_Cache, "gateway", os.environ)
+        settings = load_settings(_Cache, "gateway", with_serve_defaults(os.environ))
         if settings.cache_url is None:
             return None
         async with open_redis(settings.cache_url) as redis:

@@ -13,6 +13,7 @@ from tidings.cli.options import SecretOption, gateway_options, run_async
 from tidings.cli.output import table
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.cli.repeating import CALL_SECONDS, open_repeating_session
+from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.cli.setup.templates import store_ready_made
 from tidings.cli.target import explained, find_target
 from tidings.client.api.authoring import AuthoringClient
@@ -46,7 +47,7 @@ async def templates(
     With TIDINGS_SECRETS_FOLDER, it finds both by itself.
     """
     if os.environ.get(FOLDER_VARIABLE) and not (url or api_key):
-        templates_url = templates_url or own_url("templates", os.environ)
+        templates_url = templates_url or own_url("templates", with_serve_defaults(os.environ))
         service_secret = service_secret or read_setting("service_secret", os.environ, is_secret=True)
     if templates_url and service_secret and not (url or api_key):
         await _store_templates(

@@ -12,6 +12,7 @@ from tidings.cli.installation.copies import copy_secrets
 from tidings.cli.installation.services import enabled_services
 from tidings.cli.installation.signals import hold_stop_signals, is_asked_to_stop
 from tidings.cli.ports import ALL, TOGETHER
+from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.kit.settings import SettingsError
 
 WATCH_SECONDS = 1.0
@@ -30,7 +31,7 @@ def services(service: str | None) -> None:
     that service is turned off.
     """
     try:
-        enabled = enabled_services(os.environ)
+        enabled = enabled_services(with_serve_defaults(os.environ))
     except SettingsError as error:
         raise click.UsageError(str(error)) from error  # code 2, because 1 means that it is turned off
     if service is None:

@@ -17,7 +17,7 @@ _SMTP_SETTINGS = {"email": ["bounce_port"], "intake": ["certificate_file", "logi
 """With one of these settings, other machines must reach the service, so TIDINGS_HOST applies to it."""
 
 
-def _read_public_port(environ: Mapping[str, str]) -> int:
+def read_public_port(environ: Mapping[str, str]) -> int:
     """The number in PORT, or the default.
 
     Raises:
@@ -36,7 +36,7 @@ def default_listeners(environ: Mapping[str, str]) -> dict[str, str]:
     Raises:
         SettingsError: PORT is malformed, or a service is to use it too.
     """
-    port = _read_public_port(environ)
+    port = read_public_port(environ)
     if re.fullmatch(rf"http://(127\.0\.0\.1|localhost):{port}/?", read_setting("gateway_url", environ) or ""):
         raise SettingsError("TIDINGS_GATEWAY_URL is the public port, which services cannot use. Remove it")
     variables = {f"TIDINGS_{PUBLIC.upper()}_PORT": str(port)}
@@ -71,4 +71,4 @@ def is_serving(environ: Mapping[str, str]) -> bool:
 
 def _name_sign(environ: Mapping[str, str]) -> str:
     """An abstract socket needs no disk, and ends with its process."""
-    return f"\0tidings-serve-{_read_public_port(environ)}"
+    return f"\0tidings-serve-{read_public_port(environ)}"
