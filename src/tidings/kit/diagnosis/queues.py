@@ -56,11 +56,11 @@ def _check_queue_counts(name: str, service: str, counts: QueueCounts) -> Finding
     if waiting and counts.consumers == 0:
         return subject.error(
             f"The queue has no consumers. Waiting messages: {waiting:,}",
-            f"Start the {service} service, or see its log",
+            f"Read the log of the process that should run the {service} service, and restart it",
         )
     share = waiting / counts.most if counts.most else 0.0
     if share < _LONG:
         return None
     message = f"{waiting:,} messages are waiting, and the queue accepts {counts.most:,} at most"
-    remedy = "Start more workers, and check whether a provider is slow or down"
+    remedy = "Check whether a provider is slow or down. If none is, run more processes or containers"
     return (subject.error if share >= _FULL else subject.warning)(message, remedy)

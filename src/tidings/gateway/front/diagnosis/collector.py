@@ -180,10 +180,10 @@ def _unresponsive_finding(subject: Subject, variable: str, reports: Iterable[Pro
     if failed := failed_start(subject.name, reports):
         fault, remedy = fault_and_remedy(failed.failed_start or "")
         return subject.error(f"It could not start at {failed.process}: {fault}", remedy)
-    remedy = "Start it, or read the end of its log. "
+    remedy = "Read the end of its log, and restart its process or container. "
     if setting := ENABLED_BY.get(subject.name):
         remedy += (
-            f"`tidings run all` only starts it if {setting} is set, or TIDINGS_OPTIONAL_SERVICES lists it. "
+            f"A shared process only starts it if {setting} is set, or TIDINGS_OPTIONAL_SERVICES lists it. "
         )
     remedy += f"If it runs, check whether {variable} is its address"
     if setting or subject.name in _FRONT_ENDS:

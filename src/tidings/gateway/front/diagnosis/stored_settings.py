@@ -153,7 +153,7 @@ def sender_domains_check(users: ServiceHttp, email: ServiceHttp) -> DiagnosticCh
 
 
 def _unknown_domain_finding(sender_id: str, domain: str) -> Finding:
-    remedy = f'Add a table [domains."{domain}"] to the providers file of the email service, and restart it'
+    remedy = f'Add a table [domains."{domain}"] to your email providers, and restart Tidings'
     return Subject(Area.SETTINGS, f"sender {sender_id}").error(
         f"Emails from this sender wait, because the email service cannot send from {domain}", remedy
     )
