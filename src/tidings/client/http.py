@@ -184,19 +184,32 @@ class ServiceHttp:
         request = partial(self._send_request, method, path, content, params, headers, longer=longer)
         slots = self._slots.get(longer > 1)
         breaker = self._breakers[longer > 1]
-        is_worth_repeating = partial(self._is_worth_repeating, breaker)
         until = asyncio.get_running_loop().time() + self._seconds * LONGEST_WAIT if slots else None
+
+        async def call_and_free_slot() -> Answer:
+            try:
+                return await self._through_breaker(breaker, request)
+            finally:
+                if slots:
+                    slots.release()
+
+        if slots:
+            await self._wait_for_slot(slots, until)
+        try:
+            return await call_and_free_slot()
+        except RemoteUnavailable as error:
+            first_error = error
+        # Preparing the retries takes 2 % of an email's CPU time, so that only happens after a failure.
+        is_worth_repeating = partial(self._is_worth_repeating, breaker)
         async for attempt in stamina.retry_context(
             on=is_worth_repeating, attempts=attempts, wait_initial=0.05, wait_max=0.5, timeout=None
         ):
-            if slots:  # outside the attempt, so that a wait in vain is not repeated
+            if slots and attempt.num > 1:  # outside the attempt, so that a wait in vain is not repeated
                 await self._wait_for_slot(slots, until)
             with attempt:
-                try:
-                    return await self._through_breaker(breaker, request)
-                finally:
-                    if slots:
-                        slots.release()
+                if attempt.num == 1:
+                    raise first_error
+                return await call_and_free_slot()
         raise AssertionError("stamina returns or raises")  # pragma: no cover
 
     async def once(

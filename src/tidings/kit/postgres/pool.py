@@ -45,6 +45,7 @@ class Pool:
         self._prepare = prepare
         self._slots = PoolSlots(size, self.count_connections, self._limit.is_reached)
         self._connecting = 0
+        self._open: set[asyncpg.Connection] = set()
         self._idle_since: dict[asyncpg.Connection, float] = {}
         self._closes_next_returned = False
         self._shrinking = DeadlineTimer(self._close_unused_connections)
@@ -74,8 +75,8 @@ class Pool:
             yield connection
         finally:
             try:
-                if self._closes_next_returned and self._pool.get_size() > 1:
-                    connection.terminate()
+                if self._closes_next_returned:
+                    self._close_unless_last(connection)
                 self._closes_next_returned = False
                 await self._pool.release(borrowed, timeout=self._seconds)
             finally:
@@ -83,15 +84,11 @@ class Pool:
 
     def count_connections(self) -> int:
         """The open connections, and those that are being opened."""
-        return self._pool.get_size() + self._connecting
+        return len(self._open) + self._connecting
 
     def close_idle_connection(self) -> bool:
         """Close the spare connection that has been idle longest. Returns False if there is none."""
-        idle = [one for one in self._idle_since if not one.is_closed()]
-        if not idle or self._pool.get_size() == 1:
-            return False
-        idle[0].terminate()
-        return True
+        return bool(self._idle_since) and self._close_unless_last(next(iter(self._idle_since)))
 
     def close_next_returned(self) -> None:
         self._closes_next_returned = True
@@ -147,20 +144,31 @@ class Pool:
                 on_error.pop_all()
         finally:
             self._connecting -= 1
+        self._open.add(connection)
+        connection.add_termination_listener(lambda _proxy: self._forget_connection(connection))
         self._shrinking.set(0)
         return connection
 
     async def _note_idle_connection(self, connection: asyncpg.Connection) -> None:
         self._idle_since[connection] = monotonic()
 
+    def _forget_connection(self, connection: asyncpg.Connection) -> None:
+        self._open.discard(connection)
+        self._idle_since.pop(connection, None)
+
+    def _close_unless_last(self, connection: asyncpg.Connection) -> bool:
+        if len(self._open) <= 1:
+            return False
+        connection.terminate()
+        self._forget_connection(connection)
+        return True
+
     def _close_unused_connections(self) -> None:
         """Close spare connections, and look again while the pool has more than one."""
         for connection, since in list(self._idle_since.items()):
-            if monotonic() - since >= IDLE_SECONDS and self._pool.get_size() > 1:
-                connection.terminate()
-            if connection.is_closed():
-                del self._idle_since[connection]
-        if self._pool.get_size() > 1:
+            if monotonic() - since >= IDLE_SECONDS:
+                self._close_unless_last(connection)
+        if len(self._open) > 1:
             self._shrinking.set(IDLE_SECONDS / 3)
 
 
