@@ -49,7 +49,7 @@ async def test_results_of_the_demo(plays: list[dict[str, Any]]) -> None:
         mistakes = figures(one, "mistake")
         assert mistakes["replayed"] == mistakes["arrived"]
         assert mistakes["replayed"] == mistakes["render_failed"] + mistakes["recipient_refused"]
-        assert "category_switched_off" in figures(one, "question")["answer"]
+        assert figures(one, "question")["answer"].endswith("The user has turned off marketing by email.")
 
 
 async def test_links_of_the_demo(stack: Stack, plays: list[dict[str, Any]]) -> None:

@@ -1,6 +1,7 @@
 """A customer asks why an email did not arrive."""
 
 from tidings.cli.errors import CannotContinue
+from tidings.console.notifications.timeline import without_codes
 from tidings.lab.demo.scenes.newsletter import letter
 from tidings.lab.demo.stage import TIMEOUT, StoryStage
 from tidings.lab.demo.templates import NEWSLETTER
@@ -20,7 +21,7 @@ async def question(stage: StoryStage) -> None:
     (missing,) = await stage.hand_in([{"user_id": str(mia.id), "variables": {"name": "Mia"}}], letter(1))
     await stage.tidings.notifications.wait(missing, seconds=TIMEOUT)
     explained = await stage.tidings.notifications.explain(missing)
-    narrator.saw("The console says: {answer}", answer=explained.summary)
+    narrator.saw("The console says: {answer}", answer=without_codes(explained.summary, explained.reason))
     if explained.advice:
         narrator.saw("Its advice: {advice}", advice=explained.advice)
     narrator.show("search", "search for her address", stage.console(f"/search?q={mia.email}"))
