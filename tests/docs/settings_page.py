@@ -12,6 +12,7 @@ from msgspec import NODEFAULT, Meta
 
 from tidings.chat.settings import ChatSettings
 from tidings.cli.app import LazyCommand, app
+from tidings.cli.serve.settings import _REQUIRED
 from tidings.console.settings import ConsoleSettings
 from tidings.delivery.settings import ChannelSettings
 from tidings.email.settings import EmailSettings
@@ -58,10 +59,16 @@ OWN = ("port", "database_url", "database_direct_url")
 BORROWED = ("chat_hosts",)
 """Settings that a service reads from the variable of another service."""
 
+_SERVE_VARIABLES = "".join(f"- `{variable.name}`\n" for variable in _REQUIRED)
 _OPENING = f"""\
 # Settings
 
-This page lists the environment variables that you can set, with their defaults. Times are in seconds.
+`tidings serve`, which the container runs, listens on `PORT`, and needs only
+[these variables](../operating.md#hosting-platforms):
+
+{_SERVE_VARIABLES}
+`TIDINGS_EMAIL_SMTP_HOST` can replace the providers.
+Below, **required** applies only to `tidings run`. Times are in seconds.
 
 - **One service or all.** A service first reads `TIDINGS_<SERVICE>_<NAME>`, then `TIDINGS_<NAME>`. For
   example, set `TIDINGS_CACHE_URL` for all services, and `TIDINGS_USERS_CACHE_URL` for one with another Redis.
@@ -82,7 +89,8 @@ This page lists the environment variables that you can set, with their defaults.
 | Variable | Meaning | Value | Default |
 |---|---|---|---|
 | `TIDINGS_SECRETS_FOLDER` | the [secrets folder](secrets.md#the-secrets-folder) | text | none |
-| `TIDINGS_OPTIONAL_SERVICES` | [which ones run](optional-services.md) | names, separated by commas | none |
+| `TIDINGS_OPTIONAL_SERVICES` | [which ones run](optional-services.md) | names, separated by commas | \
+`inbox` with `tidings serve`, otherwise none |
 | `TIDINGS_SERVICES_HOST` | the services' [host](optional-services.md#addresses) | text | `127.0.0.1` |
 """
 _UP = """\
