@@ -11,30 +11,17 @@ def test_parameters_are_numbered_as_they_appear():
     assert statement.bind(ids=[2], id=1) == ("select $1::uuid, $2, $1", 1, [2])
 
 
-def test_first_names_get_the_first_numbers():
-    """The other names follow them."""
-    assert NamedStatement("select $a, $b, $c", first=["c"]).bind(a=1, b=2, c=3) == (
-        "select $2, $3, $1",
-        3,
-        1,
-        2,
-    )
-
-
 def test_quoted_text_and_comments_have_no_parameters():
     """JSON paths, quoted names and comments stay as they are."""
     start = """select 'it''s $a', '$.x ? (@ > $min)' as "$b" -- the user's $c\n"""
     assert NamedStatement(f"{start}where $a = ''").bind(a=1) == (f"{start}where $1 = ''", 1)
 
 
-@pytest.mark.parametrize(
-    ("text", "first"),
-    [("select $a, $2", []), ("select $$ $a $$", []), ("select $x$ $a $x$", []), ("select $a", ["b"])],
-)
-def test_statement_with_other_parameters_is_rejected(text, first):
-    """A numbered parameter, dollar quoting or an unused name is an error at import."""
+@pytest.mark.parametrize("text", ["select $a, $2", "select $$ $a $$", "select $x$ $a $x$"])
+def test_statement_with_other_parameters_is_rejected(text):
+    """A numbered parameter or dollar quoting is an error at import."""
     with pytest.raises(ValueError, match="is not a named parameter"):
-        NamedStatement(text, first=first)
+        NamedStatement(text)
 
 
 @pytest.mark.parametrize("values", [{"a": 1}, {"a": 1, "b": 2, "c": 3}])

@@ -537,24 +537,10 @@ from unnest(
     replace_key, replace_fingerprint, written_at
 )
 """
-_INSERT_NOTIFICATIONS = NamedStatement(
-    _INSERT_ROWS,
-    first=(
-        "id",
-        "owner",
-        "request_id",
-        "channel",
-        "user_id",
-        "template_id",
-        "message",
-        "headers",
-        "accepted_at",
-    ),
-)
+_INSERT_NOTIFICATIONS = NamedStatement(_INSERT_ROWS)
 # Both in one statement, which spares the accept path three round trips. Only the first row of each request
 # has a `$key`, and its other rows share that claim. The result lists the first rows whose keys were taken.
-_CLAIM_AND_INSERT = NamedStatement(
-    f"""
+_CLAIM_AND_INSERT = NamedStatement(f"""
 with claimed as (
     insert into idempotency_keys
         (owner, key, fingerprint, notification_id, accepted_at, request_id, expires_at)
@@ -573,6 +559,4 @@ select array(
     select id from unnest(($id::uuid[])[:cardinality($key::text[])]) as id
     where id not in (select notification_id from claimed)
 )
-""",
-    first=(*_INSERT_NOTIFICATIONS.names, "key", "fingerprint"),
-)
+""")

@@ -210,8 +210,7 @@ id, name, rrule, start_at_local, time_zone, notification, status, paused_because
 began_at, made, skipped, last_problem, sandbox, created_at, updated_at, senders_of(owner) as senders,
 key_order
 """
-_INSERT = NamedStatement(
-    f"""
+_INSERT = NamedStatement(f"""
 insert into schedules
     (id, owner, sandbox, name, rrule, start_at_local, time_zone, notification, zone,
      next_local, next_at, due_at, status, created_at, updated_at, began_at, key_order)
@@ -219,23 +218,7 @@ select $id, $owner, $sandbox, $name, $rrule, $start_at_local, $time_zone, $notif
      $next_local, $next_at, $next_at, 'active', $created_at, $created_at, $began_at, $key_order
 where (select count(*) from schedules where owner = $owner and status <> 'ended') < $max_schedules
 returning {_SHOWN}
-""",
-    first=(
-        "id",
-        "owner",
-        "sandbox",
-        "name",
-        "rrule",
-        "start_at_local",
-        "time_zone",
-        "notification",
-        "zone",
-        "next_local",
-        "next_at",
-        "created_at",
-        "max_schedules",
-    ),
-)
+""")
 _PAGE = f"""
 select {_SHOWN} from schedules
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
