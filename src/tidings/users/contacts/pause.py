@@ -1,4 +1,7 @@
-"""Pauses the contact cache in all processes, through PostgreSQL, while Redis may have outdated contacts."""
+"""Pauses the contact cache in all processes, through PostgreSQL, while Redis may have outdated contacts.
+
+docs/design/users-and-templates.md#contact-cache explains the pause, the generation and the lease.
+"""
 
 import asyncio
 from contextvars import ContextVar

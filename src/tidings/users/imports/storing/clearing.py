@@ -10,6 +10,7 @@ from tidings.contracts.users import ImportFault, NewUser
 from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault, suggest
 from tidings.kit.postgres.database import Connection
+from tidings.users.addresses import TEXT_FIELDS
 from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.batches import note
 from tidings.users.imports.reading.empty_cells import Clearing
@@ -24,6 +25,11 @@ def _joined_name(attributes: str) -> str:
     return f"nullif(concat_ws(' ', {attributes} ->> '{FIRST_NAME}', {attributes} ->> '{LAST_NAME}'), '')"
 
 
+_CLEAR_FIELDS = ", ".join(
+    f"{name} = case when not given.details ? '{name}' then {name} end"
+    for name in TEXT_FIELDS
+    if name not in {"external_id", "name", *SINGLE_FIELDS}
+)
 # A name that consists of the first and the last name loses the part that is cleared.
 _CLEAR = f"""
     update users set
@@ -33,8 +39,7 @@ _CLEAR = f"""
                 then {_joined_name("(users.attributes - cleared.attributes)")}
             else name
         end,
-        locale = case when not given.details ? 'locale' then locale end,
-        time_zone = case when not given.details ? 'time_zone' then time_zone end,
+        {_CLEAR_FIELDS},
         attributes = users.attributes - cleared.attributes
     from unnest($1::uuid[], $2::jsonb[], $3::bool[]) as given (id, details, has_whole_name), lateral (
         select array(

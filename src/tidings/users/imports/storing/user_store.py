@@ -11,6 +11,7 @@ from tidings.users.addresses import (
     FIELD_COLUMNS,
     FIELDS,
     NAMING_TYPES,
+    TEXT_FIELDS,
     USER_TYPES,
     field_values,
     given_rows,
@@ -36,9 +37,9 @@ from tidings.users.people.row_changes import RowChange, write_changes
 
 _GIVEN = given_rows(USER_TYPES | {"readings": "jsonb"})
 
-_FIRST_SET = ", ".join(
-    f"{name} = coalesce(excluded.{name}, kept.{name})" for name in (*SINGLE_FIELDS, "locale", "time_zone")
-)
+# The id finds the user, and the name has its own rule because of its parts.
+_REPLACED = tuple(name for name in TEXT_FIELDS if name not in {"external_id", "name"})
+_FIRST_SET = ", ".join(f"{name} = coalesce(excluded.{name}, kept.{name})" for name in _REPLACED)
 
 # Fields that a line leaves out do not change, because imports often have only a few columns.
 IMPORT_USERS = f"""
@@ -201,8 +202,7 @@ def _plan_filling(stored: StoredUser, filled: StoredUser) -> RowChange:
 def _plan_replacing(stored: StoredUser, imported: ImportedUser) -> RowChange:
     """The change by a line that has found its user by an address. Fields that it leaves out do not change."""
     person = imported.person
-    names = (*SINGLE_FIELDS, "locale", "time_zone")
-    values = {name: value for name in names if (value := getattr(person, name)) is not None}
+    values = {name: value for name in _REPLACED if (value := getattr(person, name)) is not None}
     values |= {
         "name": person.name,
         "email": stored["email"] or person.email,  # A stored address keeps its upper and lower case.
