@@ -62,10 +62,10 @@ async def test_filters_and_pages_of_audit_log(fresh: httpx.AsyncClient) -> None:
     start = now()
     for number in range(3):
         await fresh.post("/v1/api-keys", json={"name": f"key {number}", "role": "viewer"})
-    first = (await fresh.get(LOG, params={"limit": 2})).json()
-    second = (await fresh.get(LOG, params={"limit": 2, "cursor": first["next_cursor"]})).json()
+    first = (await fresh.get(LOG, params={"limit": 3})).json()
+    second = (await fresh.get(LOG, params={"limit": 3, "cursor": first["next_cursor"]})).json()
     names = [entry["detail"]["name"] for entry in first["entries"] + second["entries"]]
-    assert (names, second["next_cursor"]) == (["key 2", "key 1", "key 0"], None)
+    assert (names, second["next_cursor"]) == (["key 2", "key 1", "key 0", "bootstrap", "bootstrap"], None)
     assert len(await entries(fresh, since=start.isoformat())) == 3
     assert await entries(fresh, since=(start + timedelta(hours=1)).isoformat()) == []
     assert await entries(fresh, action="api_key.revoked") == []

@@ -195,6 +195,18 @@ async def test_first_key_is_stored_once(open_gateway: OpenGateway, admin: asyncp
     assert await admin.fetchval("select count(*) from api_keys") == before
 
 
+async def test_first_key_is_audited_once(gateway: httpx.AsyncClient, open_gateway: OpenGateway) -> None:
+    """A new first key gets an entry in the audit log, and a restart adds no second one."""
+    key = f"tdg_live_{token_hex(24)}"
+    async with open_gateway(bootstrap_api_key=key), open_gateway(bootstrap_api_key=key):
+        keys = (await gateway.get(KEYS)).json()["api_keys"]
+        (added,) = [one["id"] for one in keys if key.startswith(one["prefix"])]
+        (entry,) = (await gateway.get("/v1/audit-log", params={"subject": added})).json()["entries"]
+        await gateway.delete(f"{KEYS}/{added}")
+    assert (entry["actor"], entry["action"]) == ("tidings", "api_key.created")
+    assert entry["detail"] == {"name": "bootstrap", "scopes": ["*"], "role": None, "mode": "live"}
+
+
 async def test_revoked_key_is_rejected(
     gateway: httpx.AsyncClient, open_gateway: OpenGateway, admin: asyncpg.Connection
 ) -> None:

@@ -73,8 +73,8 @@ async def test_restored_work_is_paused(
     async with open_gateway(background=True, database_url=url, cache_url=world.cache_url) as http:
         after = Caster(http, caster.broker)
         entries = (await http.get("/v1/audit-log", params={"actor": "tidings"})).json()["entries"]
-        # The gateway also audits the erasures of other tests, which share the user service.
-        own = [one for one in entries if one["action"] != "user_history.erased"]
+        # The gateway also audits its first keys, and the erasures of tests that share the user service.
+        own = [one for one in entries if one["action"] not in {"user_history.erased", "api_key.created"}]
         assert sorted((one["action"], one["subject"]) for one in own) == [
             ("broadcast.paused", running),
             ("broadcast.paused", scheduled),

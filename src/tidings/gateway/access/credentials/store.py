@@ -12,7 +12,7 @@ import msgspec
 from tidings.contracts.keys import ApiKey, ApiKeyPatch
 from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import HashedSecret
-from tidings.kit.audit.store import record
+from tidings.kit.audit.store import ACTOR, record
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection
@@ -105,9 +105,13 @@ class KeyStore(SqlStore):
 
     async def add_bootstrap_key(self, key_id: UUID, secret: HashedSecret) -> None:
         """Store a key with all scopes, unless its secret belongs or belonged to a key."""
-        await self._database.execute(
-            _INSERT_BOOTSTRAP, key_id, secret.prefix, secret.digest, [Scope.EVERYTHING], secret.sandbox, now()
-        )
+        scopes = [Scope.EVERYTHING]
+        async with self._database.transaction() as connection:
+            row = await connection.fetchrow(
+                _INSERT_BOOTSTRAP, key_id, secret.prefix, secret.digest, scopes, secret.sandbox, now()
+            )
+            if row is not None:
+                await record(connection, ACTOR, "api_key.created", str(key_id), dict(row))
 
     async def count_bootstrap_keys(self) -> int:
         """The number of live keys from the settings that have not been revoked."""
@@ -257,6 +261,7 @@ insert into api_keys (id, name, prefix, digest, scopes, sandbox, created_at)
 select $1, 'bootstrap', $2, $3, $4, $5, $6
 where not exists (select from replaced_secrets where digest = $3)
 on conflict (digest) do nothing
+returning name, scopes, role, case when sandbox then 'test' else 'live' end as mode
 """
 _COUNT_BOOTSTRAP = """
 select count(*) from api_keys
