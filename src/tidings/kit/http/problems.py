@@ -23,8 +23,8 @@ PROBLEM_JSON = "application/problem+json"
 
 _FRAMEWORK_CODES = {
     400: ("malformed_request", "The request cannot be read"),
-    404: ("no_such_path", "This path does not exist. /schema lists all paths"),
-    405: ("method_not_allowed", "This path does not support this method. /schema lists the methods"),
+    404: ("no_such_path", "This path does not exist. The API reference lists all paths"),
+    405: ("method_not_allowed", "This path does not support this method. The API reference lists them"),
     413: ("body_too_large", "The body is too large"),
     415: ("unsupported_media_type", "Send JSON with Content-Type: application/json"),
 }

@@ -238,6 +238,13 @@ async def test_forwarding_while_service_is_down(open_gateway: OpenGateway, path:
     assert int(answer.headers["Retry-After"]) >= 1
 
 
+async def test_missing_inbox_names_the_list_of_services(gateway: httpx.AsyncClient) -> None:
+    """Without an inbox, the error for the bell's script names the variable that turns the inbox on."""
+    answer = await gateway.get("/inbox/tidings-inbox.js")
+    assert (answer.status_code, answer.json()["code"]) == (503, "channel_unavailable")
+    assert "Add inbox to TIDINGS_OPTIONAL_SERVICES" in answer.json()["detail"]
+
+
 async def test_service_url_with_trailing_slash(open_gateway: OpenGateway, world: World) -> None:
     """The address of a service can end with a slash."""
     async with open_gateway(templates_url=f"{world.templates.url}/") as gateway:
