@@ -1,7 +1,5 @@
 """Signing in to the console with an OpenID provider."""
 
-from html import unescape
-
 import httpx
 import pytest
 
@@ -33,7 +31,7 @@ async def test_signing_in_with_a_provider(context, stack, provider):
     await page.get_by_text("developer").wait_for()
     assert await page.get_by_role("link", name="Audit log").count() == 0
     (cookie,) = [one for one in await context.cookies() if one["name"] == "__Host-tidings_session"]
-    assert (cookie["httpOnly"], cookie["sameSite"]) == (True, "Strict")
+    assert (cookie["httpOnly"], cookie["sameSite"]) == (True, "Lax")
     async with Tidings(stack.gateway, cookie["value"]) as hers:
         session = await hers.sessions.current()
     assert (session.person, session.role, session.api_key_id) == ("grace@example.com", "developer", None)
@@ -52,7 +50,7 @@ async def test_return_link_stays_on_the_console(stack, provider):
             to_provider = await client.get(f"/sign-in/openid?next={where}")
             back = await client.post(to_provider.headers["location"], data={"sub": "joan"})
             answer = await client.get(back.headers["location"])
-        assert f'content="0; url={there}"' in unescape(answer.text)
+        assert (answer.status_code, answer.headers["location"]) == (303, there)
 
 
 @pytest.mark.long
@@ -60,7 +58,7 @@ async def test_signing_in_without_a_role(context, provider):
     """People without a role are told so, and so are those whom the provider sends back without a code."""
     await provider.add("guest", email="guest@example.com")
     page = await context.new_page()
-    await page.goto("/sign-in")
+    await page.goto("/senders")
     await page.get_by_role("link", name="Sign in with your work account").click()
     await page.get_by_placeholder("sub").fill("guest")
     await page.get_by_role("button", name="Authorize").click()
@@ -69,6 +67,7 @@ async def test_signing_in_without_a_role(context, provider):
         .filter(has_text="guest@example.com has no role in this installation")
         .wait_for()
     )
+    assert await page.locator("[name=next]").input_value() == "/senders"
     await page.get_by_role("link", name="Sign in with your work account").click()
     await page.get_by_role("button", name="Deny").click()
     await page.get_by_role("alert").filter(has_text="You were not signed in").wait_for()

@@ -1,5 +1,7 @@
 """Signing in and out of the console, and text that was typed before a session ended."""
 
+from html import unescape
+
 import httpx
 import pytest
 
@@ -20,7 +22,7 @@ async def test_signing_in_opens_the_requested_page(stack, browser):
     await page.get_by_role("button", name="Sign in").click()
     await page.wait_for_url("**/?period=day")
     (cookie,) = [one for one in await context.cookies() if "session" in one["name"]]
-    assert (cookie["httpOnly"], cookie["sameSite"]) == (True, "Strict")
+    assert (cookie["httpOnly"], cookie["sameSite"]) == (True, "Lax")
     assert cookie["value"] != stack.ready["api_key"]
     await context.close()
 
@@ -43,9 +45,21 @@ async def test_signing_in_behind_a_proxy_that_hides_referrers(stack, browser):
 
 
 async def test_sign_in_page_shows_how_to_get_a_key(stack):
-    """The command that prints a key is marked as code."""
+    """The page names the first key's variable, marked as code."""
     async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
-        assert "<code>make up</code> prints one" in (await client.get("/sign-in")).text
+        assert "<code>TIDINGS_GATEWAY_BOOTSTRAP_API_KEY</code>" in (await client.get("/sign-in")).text
+
+
+async def test_signing_in_without_tls_names_the_public_address(stack):
+    """Browsers drop the cookie at an http address, unless it is a tunnel on their own machine."""
+    url, form = stack.ready["console"]["url"], {"key": stack.ready["api_key"]}
+    async with httpx.AsyncClient(base_url=f"http://127.0.0.1:{stack.port_base}", timeout=TIMEOUT) as client:
+        plain, tunnel = [
+            await client.post("/sign-in", data=form, headers={"Host": host, "Origin": f"http://{host}"})
+            for host in ("app.platform.example", "127.0.0.1:9000")
+        ]
+    assert (plain.status_code, "set-cookie" in plain.headers, tunnel.status_code) == (422, False, 303)
+    assert f"Open {url}" in unescape(plain.text)
 
 
 async def test_signing_out_ends_the_session(stack, browser):

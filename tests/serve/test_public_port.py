@@ -226,7 +226,7 @@ async def test_session_is_only_for_the_console(platform, container):
     )
     cookie = response.headers["set-cookie"]
     assert cookie.startswith("__Host-")
-    assert {"httponly", "secure", "samesite=strict"} <= set(cookie.lower().split("; "))
+    assert {"httponly", "secure", "samesite=lax"} <= set(cookie.lower().split("; "))
     assert (await container.http.get("/templates/welcome", headers=cookies_of(response))).status_code == 200
     assert (
         await container.http.get("/v1/templates/welcome", headers=cookies_of(response))

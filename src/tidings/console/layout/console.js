@@ -3,7 +3,7 @@
 "use strict";
 
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-document.cookie = `time_zone=${zone}; path=/; max-age=31536000; samesite=strict`;
+document.cookie = `time_zone=${zone}; path=/; max-age=31536000; samesite=lax`;
 
 // The tab keeps unsent text and the last search. They outlast a session, but nobody else may see them.
 const signedIn = document.body.dataset.person;

@@ -3,6 +3,7 @@
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Any
+from urllib.parse import quote
 
 from litestar import Request, Response
 from litestar.exceptions import HTTPException, NotFoundException
@@ -126,7 +127,7 @@ def _describe_missing_scopes(detail: str) -> str:
 def _sign_in(request: AnyRequest, pages: Pages) -> Response[Any]:
     if request.method in {"GET", "HEAD"}:
         query = request.scope["query_string"].decode("latin-1")
-        after = request.scope["path"] + (f"?{query}" if query else "")
+        after = quote(request.scope["path"]) + (f"?{query}" if query else "")
         return Redirect("/sign-in", query_params={"next": after}, status_code=303)
     return pages.render(
         "sessions/sign_in.html",

@@ -80,8 +80,8 @@ async def _decode_text(encoded: bytes) -> str:
 async def same_origin(request: AnyRequest) -> None:
     """Reject requests that another site makes a browser send.
 
-    Browsers name the page that a form came from, and send the session's cookie only with requests from our
-    own pages. Each of these would be enough alone.
+    Browsers name the page that a form came from, and do not send the session's cookie with the forms of
+    other sites. Each of these would be enough alone.
 
     Raises:
         Forbidden: the request changes something, and comes from another site.

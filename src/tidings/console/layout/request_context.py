@@ -6,7 +6,7 @@ Cookies hold the session, and the person's time zone, which the script writes.
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Final, Literal
+from typing import Any, Final
 from urllib.parse import quote
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
@@ -200,20 +200,19 @@ def _zone_of(request: AnyRequest) -> ZoneInfo:
 
 def session_cookie(token: str | None, *, secure: bool, seconds: int = 0) -> Cookie:
     """The cookie that keeps a person signed in for this many seconds. Without a token, it signs them out."""
-    return _build_cookie(SESSION, token or "", "strict", secure=secure, seconds=seconds)
+    return _build_cookie(SESSION, token or "", secure=secure, seconds=seconds)
 
 
 def begun_cookie(value: str | None, *, secure: bool) -> Cookie:
-    """The cookie for the return from the OpenID provider. A strict one would not be sent then."""
-    return _build_cookie(BEGUN, quote(value or ""), "lax", secure=secure, seconds=BEGUN_SECONDS)
+    """The cookie for the return from the OpenID provider."""
+    return _build_cookie(BEGUN, quote(value or ""), secure=secure, seconds=BEGUN_SECONDS)
 
 
-def _build_cookie(
-    name: str, value: str, site: Literal["strict", "lax"], *, secure: bool, seconds: int
-) -> Cookie:
+def _build_cookie(name: str, value: str, *, secure: bool, seconds: int) -> Cookie:
+    """Browsers also send this cookie with a link from another site, so no GET may change anything."""
     key = SECURE + name if secure else name
     age = seconds if value else 0
-    return Cookie(key=key, value=value, path="/", httponly=True, secure=secure, samesite=site, max_age=age)
+    return Cookie(key=key, value=value, path="/", httponly=True, secure=secure, samesite="lax", max_age=age)
 
 
 def begun_in(cookies: dict[str, str], *, secure: bool) -> str | None:

@@ -1,7 +1,7 @@
 """Signing in and out."""
 
 from typing import Any, Final
-from urllib.parse import unquote
+from urllib.parse import unquote, urlsplit
 
 from litestar import Response
 from litestar.di import NamedDependency
@@ -24,6 +24,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
 MAX_DECODINGS: Final = 5
+LOOPBACK: Final = frozenset({"localhost", "127.0.0.1", "::1"})
 
 Contexts = NamedDependency[RequestContexts]
 Console = NamedDependency[ConsoleSettings]
@@ -44,6 +45,11 @@ async def sign_in(
     """Exchange an API key for a session. After an expired session, offer the form that was lost again."""
     form = form_of(request)
     after = own_path(form.text("next") or "/")
+    origin = urlsplit(request.headers.get("origin", ""))
+    if is_secure(console) and origin.scheme == "http" and origin.hostname not in LOOPBACK:
+        # The browser would drop the session's cookie, which is only for TLS.
+        fault = f"You cannot sign in at an address without https. Open {console.url} instead."
+        return pages.render("sessions/sign_in.html", status=422, next=after, fault=fault)
     issued = await submit(contexts.api(form.text("key").strip()).sessions.start())
     if isinstance(issued, Rejection):
         fault = "This key is unknown, was revoked, or has expired."

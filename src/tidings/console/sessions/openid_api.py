@@ -45,7 +45,7 @@ async def begin(
     try:
         address = await provider.address(begun, _back_to(request, console))
     except Unavailable as away:
-        return _render_sign_in_error(pages, f"{away.detail}. Try again in a moment.", status=503)
+        return _render_sign_in_error(pages, begun, f"{away.detail}. Try again in a moment.", status=503)
     cookie = begun_cookie(msgspec.json.encode(begun).decode(), secure=is_secure(console))
     return Redirect(address, status_code=303, cookies=[cookie])
 
@@ -69,11 +69,11 @@ async def finish(
     if not code:
         # Show the reason only if this browser started the sign-in. Otherwise a link could show any text here.
         why = query.get("error_description") or query.get("error") if begun else None
-        return _render_sign_in_error(pages, f"You were not signed in{f': {why}' if why else ''}.")
+        return _render_sign_in_error(pages, begun, f"You were not signed in{f': {why}' if why else ''}.")
     # `iss` shows whether the response is from another provider (RFC 9207).
     if begun is None or query.get("iss", provider.issuer) != provider.issuer:
         return _render_sign_in_error(
-            pages, "This sign-in was started in another browser or too long ago. Start again."
+            pages, begun, "This sign-in was started in another browser or too long ago. Start again."
         )
     try:
         tokens = await provider.tokens(code, begun, _back_to(request, console))
@@ -82,14 +82,15 @@ async def finish(
         )
         issued = await submit(call)
     except (Unavailable, RemoteUnavailable) as away:
-        return _render_sign_in_error(pages, f"{_describe_outage(away)}. Try again in a moment.", status=503)
+        return _render_sign_in_error(
+            pages, begun, f"{_describe_outage(away)}. Try again in a moment.", status=503
+        )
     if isinstance(issued, Rejection):
-        return _render_sign_in_error(pages, f"{issued.detail}.")
-    # After a redirect from another site, browsers send no strict cookie. So our own page opens the next one.
-    answer = pages.render("sessions/signed_in.html", after=own_path(begun.after))
-    answer.set_cookie(session_cookie(issued.token, secure=secure, seconds=seconds_of(issued)))
-    answer.set_cookie(begun_cookie(None, secure=secure))
-    return answer
+        return _render_sign_in_error(pages, begun, f"{issued.detail}.")
+    cookie = session_cookie(issued.token, secure=secure, seconds=seconds_of(issued))
+    return Redirect(
+        own_path(begun.after), status_code=303, cookies=[cookie, begun_cookie(None, secure=secure)]
+    )
 
 
 def _back_to(request: AnyRequest, console: ConsoleSettings) -> str:
@@ -103,5 +104,8 @@ def _describe_outage(away: Unavailable | RemoteUnavailable) -> str:
     return away.problem.detail if away.problem else "The gateway is not responding"
 
 
-def _render_sign_in_error(pages: Pages, fault: str, *, status: int = 422) -> Response[str]:
-    return pages.render("sessions/sign_in.html", status=status, next="/", fault=fault)
+def _render_sign_in_error(
+    pages: Pages, begun: PendingSignIn | None, fault: str, *, status: int = 422
+) -> Response[str]:
+    after = own_path(begun.after) if begun else "/"
+    return pages.render("sessions/sign_in.html", status=status, next=after, fault=fault)
