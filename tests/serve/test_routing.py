@@ -270,3 +270,10 @@ async def test_public_port_in_use():
     with socket.create_server(("127.0.0.1", process.port)), pytest.raises(CannotListen, match=r"\bPORT$"):
         async with process.running():
             pass
+
+
+async def test_public_url_with_a_path_explains_the_missing_console():
+    """The 404 names the variable, because the console cannot run below a path."""
+    response = await fetch("/sign-in", public_url=f"{URL}/v1", console_url="")
+    assert service_of(response) is None
+    assert "TIDINGS_PUBLIC_URL has a path" in response.json()["detail"]

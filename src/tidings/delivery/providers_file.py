@@ -14,10 +14,11 @@ import msgspec
 from msgspec import Meta, structs
 
 from tidings.contracts.codes import Priority
+from tidings.kit.formats.pasted_values import find_paste_mistake, unwrap_value
 from tidings.kit.formats.text_files import decode_text
 from tidings.kit.http.choices import add_validation_hint
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain
-from tidings.kit.memory_files import create_memory_file, is_file_text, name_file
+from tidings.kit.memory_files import create_memory_file, find_source, is_file_text
 from tidings.kit.plugins import UnusablePlugin
 from tidings.kit.secrets_folder import SecretFiles, UnreadableFile, open_folder, read_value
 from tidings.kit.settings import SettingsError
@@ -34,6 +35,7 @@ CATCHER_PORT = 1025
 
 _NAME = re.compile(r"[a-z][a-z0-9_-]{0,39}")
 _VARIABLE = re.compile(r"\$\{([^${}]*)\}")
+_ON_ONE_LINE = 'It must be TOML, which on one line is: providers.NAME = {kind = "KIND", api_key = "KEY"}'
 
 
 class ProviderConfig(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind", forbid_unknown_fields=True):
@@ -194,18 +196,21 @@ def read_file_setting(path: Path, name: str) -> object:
         return _expand_variables(value, os.environ, open_folder(os.environ))
 
 
+def name_providers(path: str | Path) -> str:
+    """The beginning of a sentence about providers: their variable, or their file."""
+    return find_source(path) or f"The providers file {path}"
+
+
 @contextmanager
 def _explain_file_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except (OSError, UnreadableFile) as error:
-        raise SettingsError(f"The providers file {name_file(path)} cannot be read: {error}") from error
+        raise SettingsError(f"{name_providers(path)} cannot be read: {error}") from error
     except UnusablePlugin as error:
-        raise SettingsError(
-            f"The providers file {name_file(path)} names a plug-in that is not usable. {error}"
-        ) from error
+        raise SettingsError(f"{name_providers(path)} names a plug-in that is not usable. {error}") from error
     except ValueError as error:
-        raise SettingsError(f"The providers file {name_file(path)} is malformed: {error}") from error
+        raise SettingsError(f"{name_providers(path)} is malformed: {error}") from error
 
 
 def _read_toml(path: Path) -> dict[str, Any]:
@@ -216,7 +221,11 @@ def _read_toml(path: Path) -> dict[str, Any]:
         raise UnreadableFile(f"save it as UTF-8 ({error})") from error
     except tomllib.TOMLDecodeError as error:
         curly = ". TOML knows straight quotation marks only, not “ and ”" if re.search("[“”„]", text) else ""
-        raise UnreadableFile(f"{error}{curly}") from error
+        if find_source(path) is None:
+            raise UnreadableFile(f"{error}{curly}") from error
+        mistake = find_paste_mistake(_VARIABLE.sub("", text) if "=" in text else text)
+        cause = curly or (f". It seems that {mistake}" if mistake else "")
+        raise UnreadableFile(f"{error}{cause}. {_ON_ONE_LINE}") from error
 
 
 def _inner_tables(raw: Mapping[str, Any]) -> list[dict[str, Any]]:
@@ -353,7 +362,7 @@ def _move_texts_to_files(name: str, table: Mapping[str, Any], fields: Collection
         if is_file_text(str(table.get(field, ""))):
             raise ValueError(f"`{field}` in `[{name}]` must be a path. Set the file's text as `{text_field}`")
         if text_field not in fields and isinstance(table.get(text_field), str):
-            path = create_memory_file(f"`{text_field}` in `[{name}]`", moved.pop(text_field).strip())
+            path = create_memory_file(f"`{text_field}` in `[{name}]`", unwrap_value(moved.pop(text_field)))
             moved.setdefault(field, path)
     return moved
 
@@ -398,7 +407,7 @@ def _read_variable(name: str, environ: Mapping[str, str], folder: SecretFiles | 
     if folder is not None and not environ.get(name) and (file := folder.find(name)):
         return read_value(file)
     if name in environ:
-        return environ[name]
+        return environ[name].rstrip("\r\n")  # as in a file
     alike = [known for known in environ if known.lower() == name.strip().lower()]
     hint = f". It has {alike[0]}: write ${{{alike[0]}}}" if alike else ""
     if folder is not None:

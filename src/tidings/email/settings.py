@@ -1,5 +1,6 @@
 """Settings of the email service."""
 
+import re
 from email.utils import parseaddr
 from functools import partial
 from pathlib import Path
@@ -23,9 +24,14 @@ from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.server import IMPLICIT_TLS_PORT
 from tidings.email.senders.domains import EmailDomainConfig, open_domain
 from tidings.email.senders.sender import EmailSenders
+from tidings.kit.formats.pasted_values import find_paste_mistake
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain, sender_address
+from tidings.kit.memory_files import find_source
 from tidings.kit.production import is_reserved
 from tidings.kit.settings import SECRET, CannotStart, Port, about
+
+_HOST = re.compile(r"[\w-]+(\.[\w-]+)*\.?|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[\w:.%]*")
+"""A name or an IP address, without a scheme or a port."""
 
 
 class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
@@ -123,7 +129,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         except UnusableAddress as error:
             raise CannotStart(
                 "email",
-                f"TIDINGS_EMAIL_SENDER is malformed ({error}): "
+                f"TIDINGS_EMAIL_SENDER is malformed ({find_paste_mistake(self.sender) or error}): "
                 "the sender (From) of emails, for example Example <hello@mail.example.com>",
             ) from error
         force_setattr(self, "sender", sender)
@@ -171,8 +177,13 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
             raise CannotStart(
                 "email",
                 "TIDINGS_EMAIL_SMTP_HOST is not set: the SMTP server, "
-                "for example smtp.example.com. Or list providers in email_providers.toml in the secrets "
-                "folder (TIDINGS_EMAIL_PROVIDERS_FILE)",
+                "for example smtp.example.com. Or list providers in TIDINGS_EMAIL_PROVIDERS, or in "
+                "email_providers.toml in the secrets folder (TIDINGS_EMAIL_PROVIDERS_FILE)",
+            )
+        if not _HOST.fullmatch(host := self.smtp_host or ""):
+            why = find_paste_mistake(host) or "it must be a host name without a scheme or a port"
+            raise CannotStart(
+                "email", f"TIDINGS_EMAIL_SMTP_HOST is malformed ({why}): for example smtp.example.com"
             )
         return providers_in_order(one_server)
 
@@ -199,9 +210,8 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         sender = sender_address(self.sender)
         tables: dict[str, EmailDomainConfig] = {**self.providers().domains}
         own = ascii_domain(sender.address.rpartition("@")[2])
-        key_settings = {
-            name: f'`dkim_key_file` in `[domains."{name}"]` of the providers file' for name in tables
-        }
+        place = find_source(self.providers_file) or "the providers file"
+        key_settings = {name: f'`dkim_key_file` in `[domains."{name}"]` of {place}' for name in tables}
         if own not in tables or tables[own].dkim_key_file is None:
             key_settings[own] = "TIDINGS_EMAIL_DKIM_KEY_FILE"
             tables[own] = replace(

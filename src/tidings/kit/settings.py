@@ -1,5 +1,6 @@
 """The settings of a service, read once from `TIDINGS_...` variables and the secrets folder when it starts."""
 
+import os
 import typing
 from collections.abc import Iterable, Mapping
 from difflib import get_close_matches
@@ -8,16 +9,36 @@ from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
 import msgspec
 from msgspec import Meta
 
+from tidings.kit.formats.logins import find_address_fault
+from tidings.kit.formats.pasted_values import find_paste_mistake, unwrap_value
 from tidings.kit.memory_files import create_memory_file, is_file_text
 from tidings.kit.production import is_weak_secret
-from tidings.kit.secrets_folder import SecretFiles, UnreadableFile, open_folder, plain_name, read_value
+from tidings.kit.secrets_folder import (
+    FOLDER_VARIABLE,
+    SecretFiles,
+    UnreadableFile,
+    open_folder,
+    plain_name,
+    read_value,
+)
 
 SHARED = {"shared": True}
 """`Meta.extra` of a setting that usually has the same value for every service."""
 OWN = {"own": True}
 """`Meta.extra` of a setting whose name without the service means something else."""
 SECRET = {"secret": True}
-"""`Meta.extra` of a setting whose value is used exactly, including quotes."""
+"""`Meta.extra` of a setting whose value is used with its quotes and spaces. Only a line end is removed."""
+_EXACT = {"secret": True, "exact": True}
+"""`Meta.extra` of a secret that also keeps its line end, because stored keys depend on it."""
+URL = {"url": True}
+"""`Meta.extra` of a setting whose host and port are checked."""
+_ORIGINS = {
+    "TIDINGS_DATABASE_URL": ("DATABASE_URL",),
+    "TIDINGS_BROKER_URL": ("TIDINGS_DATABASE_DIRECT_URL", "TIDINGS_DATABASE_URL", "DATABASE_URL"),
+    "TIDINGS_CACHE_URL": ("REDIS_URL",),
+    "TIDINGS_USERS_SENDER": ("TIDINGS_EMAIL_SENDER",),
+}
+"""The variables from which `tidings serve` copies a setting."""
 _SECRET_URLS = ("database_url", "broker_url", "cache_url")
 
 
@@ -113,7 +134,7 @@ class HttpSettings(LogSettings, frozen=True, kw_only=True):
             "secret shared by the services; it signs the tokens that they send each other",
             "the output of: openssl rand -hex 32",
             min_length=32,
-            extra={**SHARED, **SECRET},
+            extra={**SHARED, **_EXACT},
         ),
     ]
     old_service_secrets: Annotated[
@@ -168,6 +189,7 @@ DatabaseUrl = Annotated[
         "PostgreSQL, with the role that owns the service's schema",
         "postgresql://tidings_users:secret@db/tidings",
         pattern=r"^postgres(ql)?://",
+        extra=URL,
     ),
 ]
 DirectUrl = Annotated[
@@ -177,6 +199,7 @@ DirectUrl = Annotated[
         "if `database_url` is a pooler such as PgBouncer in transaction mode",
         "postgresql://tidings_users:secret@db:5432/tidings",
         pattern=r"^postgres(ql)?://",
+        extra=URL,
     ),
 ]
 
@@ -271,11 +294,27 @@ def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
                 faults.append(_describe_missing(names, hint, folder))
         except (SettingsError, UnreadableFile) as error:
             faults.append(str(error))
-        except msgspec.ValidationError as error:
-            faults.append(f"{source} is malformed ({error}): {_describe_setting(hint)}")
+        except ValueError as error:
+            why = _explain_rejection(text, error)
+            faults.append(f"{name_variable(source, environ)} is malformed ({why}): {_describe_setting(hint)}")
     if faults:
         raise CannotStart(service, "\n  ".join(faults))
     return kind(**values)
+
+
+def _explain_rejection(text: str, error: ValueError) -> str:
+    why = "it does not have the right form" if "matching regex" in str(error) else str(error)
+    return find_paste_mistake(unwrap_value(text)) or why
+
+
+def name_variable(variable: str, environ: Mapping[str, str] = os.environ) -> str:
+    """The name of a variable for messages: the one that the operator has set, if this one is its copy."""
+    value = unwrap_value(environ.get(variable, ""))
+    may_be_in_file = environ.get(f"{variable}_FILE") or environ.get(FOLDER_VARIABLE)
+    for origin in filter(environ.get, _ORIGINS.get(variable, ())):
+        if value == unwrap_value(environ[origin]) or not (value or may_be_in_file):
+            return name_variable(origin, environ)
+    return variable
 
 
 def read_setting(name: str, environ: Mapping[str, str], *, is_secret: bool = False) -> str | None:
@@ -285,7 +324,7 @@ def read_setting(name: str, environ: Mapping[str, str], *, is_secret: bool = Fal
         SettingsError: its file cannot be read.
     """
     given = _find_readable([name], environ)
-    return given and _parse_setting(given[1], Annotated[str, Meta(extra=SECRET if is_secret else {})])
+    return given and _parse_setting(given[1], Annotated[str, Meta(extra=_EXACT if is_secret else {})])
 
 
 def is_given(service: str, fields: Iterable[str], environ: Mapping[str, str]) -> bool:
@@ -343,7 +382,7 @@ def _find_setting(
             except UnreadableFile as error:
                 raise UnreadableFile(f"{variable}_FILE is not usable: {error}") from error
     if names[0].endswith("_file") and (content := environ.get(text_variable, "").strip()):
-        return text_variable, create_memory_file(text_variable, _parse_setting(content, str))
+        return text_variable, create_memory_file(text_variable, unwrap_value(content))
     for name in _file_names(names):
         if folder is not None and (file := folder.find(name)):
             return str(file), str(file) if names[0].endswith("_file") else read_value(file)
@@ -371,14 +410,16 @@ def _describe_missing(names: list[str], hint: Any, folder: SecretFiles | None) -
 
 def _parse_setting(text: str, hint: Any) -> Any:  # noqa: ANN401 - the same
     plain = get_args(hint)[0] if get_origin(hint) is Annotated else hint
-    if "secret" not in _setting_flags(hint):
-        text = text.strip() or text  # a shell keeps the \r of a file that was saved on Windows
-        if text[0] == text[-1] and text[0] in "\"'" and len(text) > 2:  # noqa: PLR2004 - the quotes alone
-            text = text[1:-1]
+    flags = _setting_flags(hint)
+    if "exact" not in flags:
+        text = text.rstrip("\r\n") if "secret" in flags else unwrap_value(text)
     raw: Any = [part.strip() for part in text.split(",")] if get_origin(plain) is tuple else text
     if get_origin(plain) is Literal:
         raw = text.lower()  # upper case is fine, too
-    return msgspec.convert(raw, hint, strict=False)
+    value = msgspec.convert(raw, hint, strict=False)
+    if "url" in flags and (fault := find_address_fault(text)):
+        raise ValueError(fault)
+    return value
 
 
 def _describe_setting(hint: Any) -> str:  # noqa: ANN401 - the same

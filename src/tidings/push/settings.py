@@ -13,6 +13,7 @@ from tidings.delivery.providers_file import (
     simulator_concerns,
 )
 from tidings.delivery.settings import ChannelSettings
+from tidings.kit.memory_files import find_source
 from tidings.kit.production import is_reserved
 from tidings.kit.settings import CannotStart, Port, about
 from tidings.push.providers.fcm.provider import FcmConfig
@@ -93,11 +94,12 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
     def remedy(self, kind: str) -> str:
         """The settings that an operator needs for a provider of this kind, for people."""
         if self.providers_file is not None:
-            return f'add a table with kind = "{kind}" to push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE)'
+            place = find_source(self.providers_file) or "push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE)"
+            return f'add a table with kind = "{kind}" to {place}'
         if kind in _VARIABLES:
             return f"set {_VARIABLES[kind]}"
         return (
-            f'name one with kind = "{kind}" in push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE), beside '
+            f'name one with kind = "{kind}" in TIDINGS_PUSH_PROVIDERS or push_providers.toml, beside '
             "those that are set up now"
         )
 

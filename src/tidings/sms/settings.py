@@ -9,7 +9,13 @@ from msgspec import Meta, ValidationError, convert
 
 from tidings.contracts.codes import Channel
 from tidings.delivery.providers.plugins.config import load_config
-from tidings.delivery.providers_file import Providers, read_file_setting, read_providers, simulator_concerns
+from tidings.delivery.providers_file import (
+    Providers,
+    name_providers,
+    read_file_setting,
+    read_providers,
+    simulator_concerns,
+)
 from tidings.delivery.settings import ChannelSettings
 from tidings.kit.formats.phone_numbers import unknown_country
 from tidings.kit.memory_files import name_file
@@ -78,9 +84,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         except ValidationError:
             fault = 'write a list, for example ["GB", "IE"]'
         if fault:
-            raise SettingsError(
-                f"The providers file {name_file(self.providers_file)} is malformed: `countries`: {fault}"
-            )
+            raise SettingsError(f"{name_providers(self.providers_file)} is malformed: `countries`: {fault}")
         return countries
 
     def limits(self) -> SmsLimits:
@@ -116,7 +120,6 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
                 if unknown := unknown_country(country for country in origins if country != DEFAULT):
                     setting = f"`{field}` in the table `[providers.{name}]`"
                     raise SettingsError(
-                        f"The providers file {name_file(self.providers_file)} is malformed: "
-                        f"{setting}: {unknown}"
+                        f"{name_providers(self.providers_file)} is malformed: {setting}: {unknown}"
                     )
         return providers

@@ -12,7 +12,10 @@ from msgspec import structs
 
 from tidings.cli.installation.file_rules import owner_of
 from tidings.cli.installation.services import LIST_VARIABLE, listed
+from tidings.cli.ports import SERVICES
 from tidings.contracts.channels import ENABLED_BY
+from tidings.kit.formats.pasted_values import find_paste_mistake, unwrap_value
+from tidings.kit.memory_files import is_file_text
 from tidings.kit.secrets_folder import (
     FOLDER_VARIABLE,
     SecretFiles,
@@ -21,7 +24,14 @@ from tidings.kit.secrets_folder import (
     plain_name,
     read_value,
 )
-from tidings.kit.settings import LogSettings, Settings, SettingsError, file_names, load_settings
+from tidings.kit.settings import (
+    LogSettings,
+    Settings,
+    SettingsError,
+    file_names,
+    load_settings,
+    name_variable,
+)
 from tidings.kit.telemetry.logs import configure_logging
 
 if TYPE_CHECKING:
@@ -29,21 +39,31 @@ if TYPE_CHECKING:
 
 _ALIKE = 0.86
 """How similar two names are if one has a typing error. The names of two settings differ more."""
+_KEEP_VALUE = "Stored keys depend on this exact value. To change it, see docs/reference/secrets.md"
+_PREFIX = "TIDINGS_"
+_REFERENCE = re.compile(r"\$\{(\w+)\}")
 
 log = structlog.get_logger(__name__)
 
 
 def warn_of_settings(process: str, services: "Sequence[Service[Any]]", unserved: Sequence[str] = ()) -> None:
-    """Name the files that none of the `services` reads, and the `unserved` channels, which none sends."""
+    """Name what none of the `services` reads, doubtful values, and the `unserved` channels."""
+    misspelt = dict(_find_misspelt_variables(services, os.environ))
+    doubtful = dict(_find_doubtful_values(os.environ))
     unused: dict[str, str | None] = {}
     for service in services if os.environ.get(FOLDER_VARIABLE) else ():
         with suppress(SettingsError):  # the start reports it, with those of the other services
             unused |= _find_unused_files(service.name, service.load_settings(os.environ), os.environ)
-    if unused or unserved:
+    if unused or unserved or misspelt or doubtful:
         _set_up_log(process, services[0].name)
     for file, meant in unused.items():
         remedy = f"Rename it to {meant}" if meant else "Give it the name of a setting, or remove it"
         log.warning("file_not_used", file=file, remedy=remedy)
+    for variable, meant in misspelt.items():
+        log.warning("variable_not_used", variable=variable, remedy=f"Rename it to {meant}")
+    for variable, mistake in doubtful.items():
+        remedy = _KEEP_VALUE if variable.endswith("SERVICE_SECRET") else "If the value is right, ignore this"
+        log.warning("variable_used_as_pasted", variable=variable, detail=mistake, remedy=remedy)
     for channel in unserved:
         log.warning("channel_without_service", channel=channel, remedy=_remedy_for_channel(channel))
 
@@ -67,6 +87,49 @@ def log_turned_off(service: str) -> None:
 def _set_up_log(process: str, service: str) -> None:
     settings = load_settings(LogSettings, service, os.environ)
     configure_logging(process, settings.log_level, settings.log_format)
+
+
+def _find_misspelt_variables(
+    services: "Sequence[Service[Any]]", environ: Mapping[str, str]
+) -> Iterator[tuple[str, str]]:
+    """Find variables whose name is almost that of a setting, each with its probable name."""
+    known = {name for one in services for name in file_names(one.settings, one.name)}
+    known |= {field for one in services for field in one.settings.__struct_fields__}
+    known |= {"optional_services", "secrets_folder"}
+    # These are read by other processes, commands and clients.
+    others = tuple(f"{name}_" for name in {*SERVICES, "admin", "old"} - {one.name for one in services})
+    referenced = _find_referenced_variables(environ)
+    for variable in environ.keys() - referenced:
+        name = variable.removeprefix(_PREFIX).lower()
+        is_known = {name, name.removesuffix("_file")} & known and variable.isupper()
+        if variable.startswith(_PREFIX) and not is_known and not name.startswith(others):
+            for meant in get_close_matches(name, known, n=1, cutoff=_ALIKE):
+                yield variable, f"{_PREFIX}{meant.upper()}"
+
+
+def _find_doubtful_values(environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """Find values that seem to be pasted wrongly. They are not refused, because they may be right."""
+    referenced = _find_referenced_variables(environ)
+    for variable, text in environ.items():
+        if variable.endswith("_PROVIDERS"):
+            values = re.findall(r'"([^"]*)"', _REFERENCE.sub("", unwrap_value(text)))
+        elif variable.endswith("SERVICE_SECRET"):
+            values = [text]
+        elif variable in referenced or variable.endswith(("_SECRET", "_PASSWORD", "_TOKEN")):
+            values = [text.rstrip("\r\n")]
+        else:
+            values = [unwrap_value(text)]
+        if variable.startswith(_PREFIX) or variable in referenced:
+            mistakes = (find_paste_mistake(value) for value in values if not is_file_text(value))
+            yield from ((name_variable(variable, environ), one) for one in mistakes if one)
+
+
+def _find_referenced_variables(environ: Mapping[str, str]) -> set[str]:
+    """The variables that providers read with `${NAME}`."""
+    texts = [text for name, text in environ.items() if name.endswith("_PROVIDERS")]
+    with suppress(UnreadableFile):  # the services explain this
+        texts += _read_providers_files(open_folder(environ), environ)
+    return set(_REFERENCE.findall(" ".join(texts)))
 
 
 def _find_unused_files(service: str, settings: Settings, environ: Mapping[str, str]) -> dict[str, str | None]:
@@ -97,8 +160,13 @@ def _texts_that_name_files(
 ) -> Iterator[str]:
     yield from environ.values()
     yield from map(str, structs.astuple(settings))
-    providers_files = [str(path) for path in folder.paths if plain_name(path.name).endswith("_providers")]
+    yield from _read_providers_files(folder, environ)
+
+
+def _read_providers_files(folder: SecretFiles | None, environ: Mapping[str, str]) -> Iterator[str]:
+    paths = folder.paths if folder else ()
+    providers_files = [str(path) for path in paths if plain_name(path.name).endswith("_providers")]
     providers_files += [path for name, path in environ.items() if name.endswith("_PROVIDERS_FILE")]
     for path in providers_files:
         with suppress(UnreadableFile):  # its service explains this
-            yield read_value(folder.locate(path))
+            yield read_value(folder.locate(path) if folder else path)

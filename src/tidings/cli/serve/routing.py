@@ -33,6 +33,10 @@ _NOT_FOUND = Problem(
     code="no_such_path",
     detail="This path is not public here (docs/reference/tls.md). The API is described in docs/reference/api",
 )
+_NO_CONSOLE = (
+    "This path is not public here. TIDINGS_PUBLIC_URL has a path, below which the console cannot run. "
+    "Remove that path, or set TIDINGS_CONSOLE_URL"
+)
 
 
 class PublicRouter:
@@ -43,12 +47,17 @@ class PublicRouter:
         self._has_console = "console" in apps and bool(console_url)
         self._console_host = _normalise_host(urlsplit(console_url).netloc)
         self._is_host_shared = self._console_host == _normalise_host(urlsplit(public_url).netloc)
+        self._not_found = _NOT_FOUND
+        if "console" in apps and not console_url and urlsplit(public_url).path.strip("/"):
+            self._not_found = msgspec.structs.replace(_NOT_FOUND, detail=_NO_CONSOLE)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         path = normalize_path(scope["path"])  # as the services do before they look for a route
         service = self._choose_service(path, scope)
         if service is None:
-            response = await self._report_health(path) if path in _HEALTH_PATHS else _reject_path()
+            response = (
+                await self._report_health(path) if path in _HEALTH_PATHS else _reject_path(self._not_found)
+            )
             await response(scope, receive, send)
             return
         current_service.set(service)
@@ -81,9 +90,9 @@ def _normalise_host(host: str) -> str:
     return host.lower().removesuffix(":443").removesuffix(":80")
 
 
-def _reject_path() -> ASGIResponse:
-    body = msgspec.json.encode(_NOT_FOUND)
-    return ASGIResponse(body=body, status_code=_NOT_FOUND.status, media_type="application/problem+json")
+def _reject_path(problem: Problem) -> ASGIResponse:
+    body = msgspec.json.encode(problem)
+    return ASGIResponse(body=body, status_code=problem.status, media_type="application/problem+json")
 
 
 def _forbid_scripts(send: Send) -> Send:

@@ -4,7 +4,11 @@ from collections.abc import Mapping
 from typing import Annotated, NamedTuple
 
 from tidings.gateway.settings import FirstApiKey
-from tidings.kit.settings import CacheUrl, SettingsError, StorageSettings, about, is_given
+from tidings.kit.settings import URL, CacheUrl, SettingsError, StorageSettings, about, is_given
+
+_HOST = r"(?!https?[:/])[^\x00-,/:-@\[-^`{-~]+|\[[0-9A-Fa-f:.]+\]"
+"""A name without ASCII punctuation other than . - and _, or an IPv6 address."""
+_PUBLIC_URL = rf"^https?://(?!.*://)([^\s/@]+@)?({_HOST})(:\d+)?(/[^\s?#]*)?$"
 
 
 class ServeSettings(StorageSettings, frozen=True, kw_only=True):
@@ -12,7 +16,8 @@ class ServeSettings(StorageSettings, frozen=True, kw_only=True):
 
     cache_url: CacheUrl
     public_url: Annotated[
-        str, about("the public address of Tidings", "https://notify.example.com", pattern=r"^https?://[^/]")
+        str,
+        about("the public address of Tidings", "https://notify.example.com", pattern=_PUBLIC_URL, extra=URL),
     ]
     bootstrap_api_key: FirstApiKey | None = None
 

@@ -15,7 +15,7 @@ from tidings.kit.postgres.connection_limit import LIMITS, MORE_CONNECTIONS, find
 from tidings.kit.postgres.database import NO_WRITES, Database
 from tidings.kit.postgres.migrations import Migrator
 from tidings.kit.postgres.urls import connected_in_turn
-from tidings.kit.settings import CannotStart
+from tidings.kit.settings import CannotStart, name_variable
 
 _DURABILITY_SETTINGS = ("fsync", "synchronous_commit", "full_page_writes")
 _LOCAL = frozenset({"off", "local"})
@@ -121,7 +121,8 @@ def broker_pooler_check(broker_url: str) -> DiagnosticCheck:
                 )
         except (OSError, ValueError, asyncpg.PostgresError):
             return []  # the check of the connection reports this
-        message = "TIDINGS_BROKER_URL leads to a pooler. In transaction mode, notifications get stuck"
+        variable = name_variable("TIDINGS_BROKER_URL")
+        message = f"{variable} leads to a pooler. In transaction mode, notifications get stuck"
         return [] if status == "SELECT 1" else [subject.warning(message, "Set it to PostgreSQL itself")]
 
     return DiagnosticCheck(subject, examine)

@@ -21,7 +21,7 @@ from tidings.kit.redis.servers import (
     redis_reason,
     require_standalone_server,
 )
-from tidings.kit.settings import SettingsError
+from tidings.kit.settings import SettingsError, name_variable
 
 PERMISSIONS = "ACL SETUSER tidings +info +config|get"
 _FULL = 0.9
@@ -33,6 +33,7 @@ _MORE_CLIENTS = "Raise `maxclients`, choose a larger plan, or stop other program
 def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
     """Build the diagnostic check of Redis: writes, its clock, clients, memory and persistence."""
     server = Subject(Area.CACHE, "redis")
+    variable = name_variable("TIDINGS_CACHE_URL")
 
     async def examine() -> Iterable[Finding]:
         found: list[Finding] = []
@@ -55,11 +56,8 @@ def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
                     await _check_persistence(node, info, at, production=production),
                 )
         except SettingsError as error:
-            return [
-                server.error(
-                    _describe_redis_failure(error), "Correct TIDINGS_CACHE_URL, and restart all services"
-                )
-            ]
+            remedy = f"Correct {variable}, and restart all services"
+            return [server.error(_describe_redis_failure(error), remedy)]
         except NoPermissionError as error:
             remedy = f"Add the permissions: `{PERMISSIONS}`"
             return [*found, server.unknown(f"The doctor may not read the settings: {error}", remedy)]
@@ -68,7 +66,7 @@ def redis_check(redis: Redis, *, production: bool) -> DiagnosticCheck:
         except UNREACHABLE as error:
             remedy = (
                 "Check whether it runs, whether its certificate is valid, and the address, user and password "
-                "in TIDINGS_CACHE_URL. If it does not start after a power cut, repair the file that its log "
+                f"in {variable}. If it does not start after a power cut, repair the file that its log "
                 "names with `valkey-check-aof --fix` or `redis-check-aof --fix`"
             )
             return [*found, server.error(_describe_redis_failure(error), remedy)]

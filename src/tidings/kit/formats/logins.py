@@ -3,18 +3,33 @@
 import re
 from urllib.parse import urlsplit
 
+from tidings.kit.formats.pasted_values import find_paste_mistake
+
+BROKEN_LOGIN = (
+    "the password or user name in the URL contains one of the characters / @ # ? [ ]. Write them as "
+    "%2F %40 %23 %3F %5B %5D"
+)
+_BROKEN_HOST = "its host or port is not valid, or the URL was cut off"
 _PARAMETERS = re.compile(r"[?#]")
 _HOST = re.compile(r"(\[[^\]]*\]|[^:\[\]]*)(:\d*)?")
 
 
 def find_login_fault(url: str) -> str | None:
     """Why the login of a URL cannot be told from its host, and what to do. It quotes nothing of the URL."""
-    if not may_have_broken_login(url) or _is_usable(url):
-        return None
-    return (
-        "the password or user name in the URL contains one of the characters / @ # ? [ ]. Write them as "
-        "%2F %40 %23 %3F %5B %5D"
-    )
+    return BROKEN_LOGIN if may_have_broken_login(url) and not _is_usable(url) else None
+
+
+def find_address_fault(url: str) -> str | None:
+    """Why a URL cannot lead to a server, whatever its login is. It quotes nothing of the URL."""
+    if mistake := find_paste_mistake(url.rpartition("@")[2].partition("password=")[0]):
+        return mistake
+    try:
+        for host in address_without_login(url).partition("/")[0].split(","):
+            if urlsplit(f"//{host}").port == 0 or re.search(r"\s|^\.|\.\.", host):
+                return _BROKEN_HOST
+    except ValueError:  # its text would quote a password that was cut off before the @
+        return _BROKEN_HOST
+    return None
 
 
 def may_have_broken_login(url: str) -> bool:

@@ -6,6 +6,8 @@ from typing import Final, Protocol
 
 import structlog
 
+from tidings.kit.settings import name_variable
+
 OWNERS: Final = ("gateway", "users", "templates")
 """The services that have an id in their schema. Workers use that of their user service."""
 ID_HEADER: Final = "Tidings-Installation"
@@ -61,8 +63,8 @@ class InstallationGuard:
         if self.installation_id is None:
             if self.expects_id and await marks.exists(self.owner):
                 raise NotAdmitted(
-                    f"The server in {server} is not used until the user service responds, and confirms that "
-                    "both belong to one installation"
+                    f"The server in {name_variable(server)} is not used until the user service responds, "
+                    "and confirms that both belong to one installation"
                 )
             return
         # A server that was only emptied still belongs to the other installation, which marks it again.
@@ -73,7 +75,10 @@ class InstallationGuard:
             return
         self.admitted.discard(server)
         if server not in self.conflicts:
-            self.conflicts[server] = f"{server} leads to a server of another installation, so it is not used"
+            variable = name_variable(server)
+            self.conflicts[server] = (
+                f"{variable} leads to a server of another installation, so it is not used"
+            )
             log.error("installation_conflict", detail=self.conflicts[server], hint=REMEDY)
         raise NotAdmitted(f"{self.conflicts[server]}. {REMEDY}")
 

@@ -1,6 +1,7 @@
 """Migrations: SQL files that update a service's schema. Each runs once, in the order of its number."""
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -13,6 +14,7 @@ import asyncpg
 import structlog
 
 from tidings.kit.formats.logins import address_without_login
+from tidings.kit.formats.pasted_values import find_paste_mistake, unwrap_value
 from tidings.kit.postgres.connection_limit import CONNECTIONS_NEEDED
 from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_indexes
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
@@ -23,7 +25,7 @@ from tidings.kit.postgres.session_limits import (
     migration_limits_sql,
 )
 from tidings.kit.postgres.urls import connected, connected_in_turn
-from tidings.kit.settings import CannotStart, SettingsError
+from tidings.kit.settings import CannotStart, SettingsError, name_variable
 from tidings.kit.telemetry.outage_logger import OutageLogger
 
 CONNECT_TIMEOUT = 5.0
@@ -147,19 +149,19 @@ async def retry_until_available(
             outage.log_failure(at=address, error=str(error), hint=CONNECTIONS_NEEDED)
         except (*_TRANSIENT_ERRORS, *OTHER_SESSION) as error:
             if is_from_pooler(error):
-                direct = f"TIDINGS_{schema.upper()}_{DIRECT_URL_SETTING}"
+                own = f"TIDINGS_{schema.upper()}_"
+                prefix = own if _name_url(url, schema, setting).startswith(own) else "TIDINGS_"
+                direct = prefix + DIRECT_URL_SETTING
                 why = f"it leads to a pooler such as PgBouncer. Set {direct} to PostgreSQL itself"
-                raise _unusable_url_error(schema, setting, address, f"{why}, with the same role") from error
+                raise _unusable_url_error(schema, setting, url, f"{why}, with the same role") from error
             outage.log_failure(at=address, error=str(error) or type(error).__name__)
         except SettingsError:  # also a `ValueError`, but not about the URL
             raise
         except _REFUSED as error:
-            raise _unusable_url_error(
-                schema,
-                setting,
-                address,
-                f"{error}. Correct this setting (address, login and name), and start the service again",
-            ) from error
+            mistake = find_paste_mistake(url)
+            why = f"{error}. It seems that {mistake}" if mistake else str(error)
+            remedy = "Correct this setting (address, login and name), and start the service again"
+            raise _unusable_url_error(schema, setting, url, f"{why}. {remedy}") from error
         except asyncpg.InterfaceError as error:  # the connection ended within a transaction
             outage.log_failure(at=address, error=str(error))
         except _FORBIDDEN as error:
@@ -168,12 +170,22 @@ async def retry_until_available(
                 f"Its role has to own the schema {schema}. Where there is none yet, an administrator makes "
                 f'it: CREATE SCHEMA {schema} AUTHORIZATION "{owner}";'
             )
-            raise _unusable_url_error(schema, setting, address, f"{error}. {remedy}") from error
+            raise _unusable_url_error(schema, setting, url, f"{error}. {remedy}") from error
         await asyncio.sleep(PAUSE)
 
 
-def _unusable_url_error(schema: str, setting: str, address: str, why: str) -> CannotStart:
-    return CannotStart(schema, f"TIDINGS_{schema.upper()}_{setting} is not usable at {address}: {why}")
+def _unusable_url_error(schema: str, setting: str, url: str, why: str) -> CannotStart:
+    variable = _name_url(url, schema, setting)
+    return CannotStart(schema, f"{variable} is not usable at {address_without_login(url)}: {why}")
+
+
+def _name_url(url: str, schema: str, setting: str) -> str:
+    """The variable that contains `url`, from the highest precedence. A file counts as the service's own."""
+    own = f"TIDINGS_{schema.upper()}_{setting}"
+    variables = (own, f"TIDINGS_{setting}", setting)
+    return name_variable(
+        next((one for one in variables if unwrap_value(os.environ.get(one, "")) == url), own)
+    )
 
 
 async def migrate(url: str, schema: str, package: str, min_timeout: float = CONNECT_TIMEOUT) -> list[Index]:

@@ -33,7 +33,8 @@ from tidings.kit.redis.servers import (
     on_new_server,
     require_standalone_server,
 )
-from tidings.kit.settings import SettingsError
+from tidings.kit.redis.urls import find_url_fault
+from tidings.kit.settings import SettingsError, name_variable
 
 CACHE_ERRORS = Counter(
     "tidings_cache_errors_total",
@@ -197,6 +198,9 @@ def _parse_cache_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]
     The mode is `sentinel` or `cluster`, as in `redis+cluster://`. For a plain URL, only the options are set.
     """
     scheme, _, kind = url.partition("://")[0].partition("+")
+    variable = name_variable("TIDINGS_CACHE_URL")
+    if fault := find_url_fault(url):
+        raise SettingsError(f"{variable} is malformed ({fault}): for example redis://:password@cache:6379/0")
     if not kind:
         return "", [], "", dict(parse_url(url))
     with suppress(ValueError):  # its text may quote a part of the password
@@ -210,7 +214,7 @@ def _parse_cache_url(url: str) -> tuple[str, list[Address], str, dict[str, Any]]
         if servers and (name if kind == "sentinel" else not options.get("db")):
             return kind, servers, unquote(name), options
     path = "/name, with the name of the primary" if kind == "sentinel" else ", without a database"
-    raise SettingsError(f"TIDINGS_CACHE_URL must have the form {scheme}+{kind}://host:port,host:port{path}")
+    raise SettingsError(f"{variable} must have the form {scheme}+{kind}://host:port,host:port{path}")
 
 
 async def _close_client(redis: Redis) -> None:

@@ -18,7 +18,7 @@ from redis.exceptions import (
     TryAgainError,
 )
 
-from tidings.kit.settings import SettingsError
+from tidings.kit.settings import SettingsError, name_variable
 from tidings.kit.telemetry.failures import CallKind
 
 T = TypeVar("T")
@@ -31,7 +31,7 @@ REDIS_CALLS = CallKind(
     "redis calls",
     "Redis rejects calls, so notifications may be sent twice, and limits may not count",
     "Give Redis free memory, disk space, and the replicas that min-replicas-to-write requires. "
-    "TIDINGS_CACHE_URL must lead to a primary, or begin with "
+    "Its URL must lead to a primary, or begin with "
     "redis+sentinel:// for Sentinel or redis+cluster:// for shards. With TLS, write rediss instead of redis. "
     "Its user must be able to run scripts",
 )
@@ -136,7 +136,7 @@ async def require_standalone_server(redis: Redis, *, seconds: float) -> None:
     fields = hello if isinstance(hello, dict) else dict(zip(hello[::2], hello[1::2], strict=False))
     if other := _OTHER_MODES.get(fields.get(b"mode", b"")):
         scheme = "rediss" if issubclass(redis.connection_pool.connection_class, SSLConnection) else "redis"
-        raise SettingsError(f"TIDINGS_CACHE_URL leads to {other.format(scheme=scheme)}")
+        raise SettingsError(f"{name_variable('TIDINGS_CACHE_URL')} leads to {other.format(scheme=scheme)}")
 
 
 def _is_replica_error(error: ResponseError) -> bool:

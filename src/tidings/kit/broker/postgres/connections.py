@@ -19,6 +19,7 @@ from tidings.kit.postgres.pool import Pool
 from tidings.kit.postgres.pooler import is_from_pooler
 from tidings.kit.postgres.session_limits import CANCEL_SECONDS, broker_limits_sql
 from tidings.kit.postgres.urls import connect
+from tidings.kit.settings import name_variable
 from tidings.kit.telemetry.outages import log_outage
 
 CONNECTION_ERRORS = (
@@ -112,7 +113,8 @@ async def prepare_connection(connection: Connection, *, seconds: float) -> None:
 
 def describe_error(error: BaseException) -> str:
     if is_from_pooler(error):
-        return "TIDINGS_BROKER_URL leads to a pooler such as PgBouncer. Set it to PostgreSQL itself"
+        variable = name_variable(SharedService.BROKER)
+        return f"{variable} leads to a pooler such as PgBouncer. Set it to PostgreSQL itself"
     return str(error) if isinstance(error, NotAdmitted | asyncpg.TooManyConnectionsError) else repr(error)
 
 
