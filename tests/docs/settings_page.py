@@ -12,7 +12,7 @@ from msgspec import NODEFAULT, Meta
 
 from tidings.chat.settings import ChatSettings
 from tidings.cli.app import LazyCommand, app
-from tidings.cli.serve.settings import _REQUIRED
+from tidings.cli.installation.serve_variables import _REQUIRED
 from tidings.console.settings import ConsoleSettings
 from tidings.delivery.settings import ChannelSettings
 from tidings.email.settings import EmailSettings
@@ -79,8 +79,10 @@ Below, **required** applies only to `tidings run`. Times are in seconds.
   [a variable](secrets.md#files-as-variables).
 - **Errors.** If a variable is missing or malformed, the service names it, with an example, and exits with
   code 2 before it starts anything.
-- **Quotes** around a value are removed, because `docker --env-file` keeps them. In secrets and passwords they
-  are part of the value.
+- **Spaces and quotes** around a value are removed, because `docker --env-file` keeps them. Secrets and
+  passwords only lose a line end, and the service secret stays exact. At the start, the log names misspelt
+  variables (`variable_not_used`), and each value with quotes, a comment or a placeholder
+  (`variable_used_as_pasted`).
 
 <!-- `{COMMAND}` generates this page from the settings classes. -->
 

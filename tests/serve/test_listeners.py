@@ -4,7 +4,7 @@ import pytest
 
 from support.ports import free_port_base
 from tidings.cli.installation.addresses import local_address
-from tidings.cli.serve.listeners import announce_serving, default_listeners, is_serving
+from tidings.cli.installation.serve_listeners import announce_serving, default_listeners, is_serving
 from tidings.kit.settings import SettingsError
 
 IN_ORDER = "public users templates email push console intake inbox sms outbox chat gateway"

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from deploy.installation import PORTS, SMS_PROVIDERS
 from serve.hosting import PUBLIC_URL, open_platform
 from support.connections import http_client
-from tidings.cli.serve.listeners import default_listeners
+from tidings.cli.installation.serve_listeners import default_listeners
 from tidings.kit.security.signed_links import as_text
 from tidings.lab.simulator.app import API as SIMULATOR
 from tidings.outbox.app import API as OUTBOX

@@ -10,7 +10,7 @@ from serve.hosting import open_platform
 from support.connections import http_client
 from support.polling import eventually
 from support.timeouts import TIMEOUT
-from tidings.cli.serve.listeners import default_listeners
+from tidings.cli.installation.serve_listeners import default_listeners
 from tidings.kit.security.auth import ServiceTokens
 from tidings_client import AsyncTidings
 

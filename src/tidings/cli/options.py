@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from tidings.cli.home import DEFAULT_HOME
-from tidings.cli.serve.defaults import default_settings, is_meant_for_serve
+from tidings.cli.installation.serve_defaults import default_settings, is_meant_for_serve
 from tidings.kit.secrets_folder import UnreadableFile, read_value
 from tidings.kit.settings import read_setting
 

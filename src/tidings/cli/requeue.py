@@ -4,11 +4,11 @@ import os
 
 import click
 
+from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.migrate import MigrationSettings
 from tidings.cli.options import run_async
 from tidings.cli.output import counted
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.gateway.upkeep.restore.store import leave_out_restored_steps, requeue_all
 from tidings.kit.postgres.database import open_database
 from tidings.kit.settings import load_settings

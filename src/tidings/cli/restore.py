@@ -9,11 +9,11 @@ from tidings.cli.backup.catch_up import STEP_TIMEOUT, catch_up_later
 from tidings.cli.backup.changes import print_changes
 from tidings.cli.backup.held_work import show_held_work
 from tidings.cli.errors import CannotContinue
+from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.migrate import MigrationSettings
 from tidings.cli.options import DatabaseOption, SecretOption, run_async
 from tidings.cli.output import out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.gateway.upkeep.restore.store import hold_work
 from tidings.kit.errors import Unavailable
 from tidings.kit.postgres.database import open_database

@@ -7,9 +7,9 @@ import click
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.init.folder import folder_option
+from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.options import run_async
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.contracts.queues import topology
 from tidings.kit.broker import open_broker, open_broker_marks
 from tidings.kit.broker.port import BrokerUnavailable

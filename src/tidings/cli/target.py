@@ -15,10 +15,10 @@ import structlog
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import DEFAULT_HOME, Home
 from tidings.cli.installation.addresses import own_url
+from tidings.cli.installation.serve_defaults import is_meant_for_serve
+from tidings.cli.installation.serve_listeners import read_public_port
 from tidings.cli.options import gateway_options
 from tidings.cli.ready_file import read_ready
-from tidings.cli.serve.defaults import is_meant_for_serve
-from tidings.cli.serve.listeners import read_public_port
 from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
 from tidings.kit.secrets_folder import FOLDER_VARIABLE
 from tidings.kit.settings import SettingsError, read_setting

@@ -9,10 +9,9 @@ import msgspec
 from tidings.chat.providers.plugins import ChatPlugin, ChatPluginFields, configure_chat_plugin
 from tidings.contracts.codes import Channel
 from tidings.delivery.providers.plugins.config import load_config
-from tidings.delivery.providers_file import ProviderConfig, providers_in_order, read_providers
+from tidings.delivery.providers_file import ProviderConfig, name_providers, providers_in_order, read_providers
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck, known_finding
 from tidings.kit.diagnosis.findings import Area, Subject
-from tidings.kit.memory_files import name_file
 from tidings.kit.plugins import UnusablePlugin, installed_plugins
 from tidings.kit.settings import SettingsError
 
@@ -62,7 +61,7 @@ def load_plugins(providers_file: str | None) -> InstalledPlugins:
 def _read_configs(path: Path) -> dict[str, ProviderConfig]:
     """The tables by their kind, because a destination names the kind."""
     file = read_providers(path, _TableWithKind, plugins=_load_config_type)
-    malformed = f"The providers file {name_file(path)} is malformed"
+    malformed = f"{name_providers(path)} is malformed"
     if file != providers_in_order(file.configs):
         raise SettingsError(f"{malformed}: remove `[lanes]`, because each destination names its provider")
     configs: dict[str, ProviderConfig] = {}
@@ -88,7 +87,7 @@ def _build_default_config(kind: str) -> ProviderConfig:
     if required := [f"`{field.name}`" for field in msgspec.structs.fields(config_type) if field.required]:
         raise SettingsError(
             f"The provider `{kind}` of the package {config_type.plugin_package} needs {', '.join(required)}. "
-            f'Add a table with kind = "{kind}" to chat_providers.toml (TIDINGS_CHAT_PROVIDERS_FILE)'
+            f'Add a table with kind = "{kind}" to TIDINGS_CHAT_PROVIDERS or chat_providers.toml'
         )
     try:
         return config_type()

@@ -9,9 +9,9 @@ import click
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
+from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.options import gateway_options, json_option, run_async
 from tidings.cli.output import Style, out, print_result
-from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.cli.target import Target, find_target
 from tidings.client.http import RemoteUnavailable
 from tidings.client.sdk import Tidings

@@ -9,11 +9,11 @@ import click
 
 from tidings.cli.home import Home
 from tidings.cli.installation.addresses import own_url
+from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.options import SecretOption, gateway_options, run_async
 from tidings.cli.output import table
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.cli.repeating import CALL_SECONDS, open_repeating_session
-from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.cli.setup.templates import store_ready_made
 from tidings.cli.target import explained, find_target
 from tidings.client.api.authoring import AuthoringClient

@@ -9,10 +9,10 @@ import click
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.installation.copies import copy_secrets
+from tidings.cli.installation.serve_defaults import with_serve_defaults
 from tidings.cli.installation.services import enabled_services
 from tidings.cli.installation.signals import hold_stop_signals, is_asked_to_stop
 from tidings.cli.ports import ALL, TOGETHER
-from tidings.cli.serve.defaults import with_serve_defaults
 from tidings.kit.settings import SettingsError
 
 WATCH_SECONDS = 1.0

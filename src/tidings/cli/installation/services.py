@@ -23,8 +23,9 @@ def listed(environ: Mapping[str, str]) -> frozenset[str] | None:
         return None
     entries = frozenset(re.findall(r"""[^\s,;"'\[\]]+""", environ[LIST_VARIABLE].lower()))
     if unknown := entries - {*TOGETHER, *_REMOVALS, "none"}:
+        names = ", ".join(sorted(unknown)).encode("unicode_escape").decode()  # shows invisible characters
         raise SettingsError(
-            f"{LIST_VARIABLE} is malformed: there is no service {', '.join(sorted(unknown))}. "
+            f"{LIST_VARIABLE} is malformed: there is no service {names}. "
             f"List any of {', '.join([*ENABLED_BY, *_REMOVALS])}, for example inbox,sms"
         )
     return entries

@@ -5,7 +5,7 @@ from functools import partial
 
 import structlog
 
-from tidings.cli.serve.listeners import PUBLIC
+from tidings.cli.installation.serve_listeners import PUBLIC
 from tidings.cli.serve.routing import PublicRouter
 from tidings.cli.setup.templates import store_ready_made
 from tidings.client.api.authoring import AuthoringClient

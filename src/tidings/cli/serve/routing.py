@@ -11,7 +11,7 @@ from litestar.response.base import ASGIResponse
 from litestar.types import Message, Receive, Scope, Send
 from litestar.utils import normalize_path
 
-from tidings.cli.serve.listeners import PUBLIC
+from tidings.cli.installation.serve_listeners import PUBLIC
 from tidings.kit.errors import Problem
 from tidings.kit.http.monitoring import Health, check_readiness
 from tidings.kit.telemetry.logs import current_service

@@ -6,6 +6,7 @@ from tidings.kit.broker.port import Broker, BrokerTopology, BrokerUnavailable, Q
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.postgres.connection_limit import MORE_CONNECTIONS, find_shortage
+from tidings.kit.settings import name_variable
 
 _LONG = 0.5
 _FULL = 0.9
@@ -22,7 +23,7 @@ def broker_connection_check(broker: Broker) -> DiagnosticCheck:
                 return [subject.error(f"The broker is not usable: {error}", MORE_CONNECTIONS)]
             remedy = (
                 "Check whether the broker runs, and the address, login and virtual host in "
-                "TIDINGS_BROKER_URL. Accepted notifications wait until then"
+                f"{name_variable('TIDINGS_BROKER_URL')}. Accepted notifications wait until then"
             )
             return [subject.error(f"The broker is not usable: {error}", remedy)]
         return [subject.ok("The broker responds")]

@@ -146,7 +146,7 @@ def _cancel_error(
         return Conflict(message, code="already_sending")
     message = (
         f"Cannot find out whether the notification {state.id} was sent. Redis is not responding, is full "
-        "or has just lost its data, or the workers use another one (compare TIDINGS_CACHE_URL). The "
+        "or has just lost its data, or the workers use another one (compare their URLs). The "
         "notification may still be sent. Try again"
     )
     return Unavailable(message, code="cache_unavailable")

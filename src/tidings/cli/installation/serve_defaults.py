@@ -3,8 +3,9 @@
 from collections.abc import Mapping
 from contextlib import suppress
 
+from tidings.cli.installation.serve_listeners import default_listeners, is_serving
+from tidings.cli.installation.serve_variables import require_variables
 from tidings.cli.installation.services import LIST_VARIABLE
-from tidings.cli.serve.listeners import default_listeners, is_serving
 from tidings.kit.mail.addresses import UnusableAddress, sender_address
 from tidings.kit.settings import SettingsError, is_given, read_setting
 
@@ -18,8 +19,6 @@ def is_meant_for_serve(environ: Mapping[str, str]) -> bool:
     """
     with suppress(SettingsError):
         if is_serving(environ) or not all(is_given("gateway", [one], environ) for one in _SERVERS):
-            from tidings.cli.serve.settings import require_variables  # noqa: PLC0415 - too slow for `tidings health`
-
             require_variables(environ)
             return True
     return False
