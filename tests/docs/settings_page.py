@@ -81,8 +81,8 @@ Below, **required** applies only to `tidings run`. Times are in seconds.
   code 2 before it starts anything.
 - **Spaces and quotes** around a value are removed, because `docker --env-file` keeps them. Secrets and
   passwords only lose a line end, and the service secret stays exact. At the start, the log names misspelt
-  variables (`variable_not_used`), and each value with quotes, a comment or a placeholder
-  (`variable_used_as_pasted`).
+  variables (`variable_not_used`), and each value that still has quotes, a comment or a
+  placeholder (`variable_used_as_pasted`).
 
 <!-- `{COMMAND}` generates this page from the settings classes. -->
 

@@ -88,6 +88,7 @@ def test_public_url_that_can_be_an_address(paste, url):
         ("redis://:hunter2?x=y@127.0.0.1:1", "%3F"),
         ("redis://default:hunter2", "cut off"),
         (f"{REDIS}?family=0", "parameter family"),
+        ("redis://127.0.0.1:1?password=x&hunter2=y", "%26"),
         ("rediss://127.0.0.1:1?ssl_cert_reqs=CERT_NONE", "none or required"),
         (f"{REDIS},127.0.0.1:2", "comma"),
     ],
@@ -99,6 +100,17 @@ async def test_unusable_redis_url(paste, url, cause):
         async with open_redis(url):
             pass
     assert "hunter2" not in str(caught.value)
+
+
+@pytest.mark.parametrize("url", ["postgresql://u:p@a:5432, b:5432/db", "postgresql://h/db?password=a@b'"])
+def test_unusual_database_url_is_kept(paste, url):
+    """A URL with which a service can connect is not refused."""
+    assert (
+        load_settings(
+            ServeSettings, "gateway", paste(DATABASE_URL=url, TIDINGS_DATABASE_URL=url)
+        ).database_url
+        == url
+    )
 
 
 def test_line_end_of_secrets(paste):
@@ -135,6 +147,7 @@ def test_name_of_a_copied_variable(paste, changes, named):
     ("name", "value", "event"),
     [
         ("TIDINGS_DEFAULT_TIMEZONE", "hunter2", "variable_not_used"),
+        ("TIDINGS_OLD_SERVICE_SECRET", "hunter2", "variable_not_used"),
         ("TIDINGS_SERVICE_SECRET", f"'{'hunter2' * 5}'", "variable_used_as_pasted"),
         ("TIDINGS_EMAIL_SMTP_USERNAME", "hunter2 # login", "variable_used_as_pasted"),
         ("KEY", '"hunter2"', "variable_used_as_pasted"),
@@ -143,6 +156,9 @@ def test_name_of_a_copied_variable(paste, changes, named):
 def test_line_in_the_log(paste, capsys, name, value, event):
     """The line names only this variable, without its value. Variables for other programs get none."""
     others = {"TIDINGS_API_KEY": "x", "TIDINGS_URL": "x", "TIDINGS_ADMIN_DATABASE_URL": "x"}
+    others["TIDINGS_SMS_PROVIDERS"] = (
+        """headers = {Authorization = "Bearer ${TOKEN}"}\nbody = '{"to": "x"}'"""
+    )
     paste(**others, **{name: value})
     with _logging_restored():
         warn_of_settings("all", [USERS, EMAIL])

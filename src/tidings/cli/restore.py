@@ -16,6 +16,7 @@ from tidings.cli.output import out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.upkeep.restore.store import hold_work
 from tidings.kit.errors import Unavailable
+from tidings.kit.formats.logins import address_without_login
 from tidings.kit.postgres.database import open_database
 from tidings.kit.postgres.migrations import (
     CONNECT_TIMEOUT,
@@ -82,6 +83,7 @@ async def _hold_until_requeue() -> None:
     configure_logging("after-restore", settings.log_level, settings.log_format)
     url = settings.database_direct_url or settings.database_url
     setting = DIRECT_URL_SETTING if settings.database_direct_url else URL_SETTING
+    click.echo(f"Using the database at {address_without_login(url)}.", err=True)
     # This comes first, because opening the database would create the tables.
     if not await retry_until_available(partial(_has_tables, url), url, "gateway", setting):
         raise CannotContinue(

@@ -30,7 +30,7 @@ _database_option = click.option(
     required=True,
     help="Address of the database, postgresql://…, with an administrator's login. Set "
     "TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE instead to keep it out of process lists. "
-    "With the variables of `tidings serve`, you can leave it out.",
+    "With the variables of `tidings serve` and one role, you can leave it out.",
 )
 
 

@@ -39,8 +39,9 @@ if TYPE_CHECKING:
 
 _ALIKE = 0.86
 """How similar two names are if one has a typing error. The names of two settings differ more."""
-_KEEP_VALUE = "Stored keys depend on this exact value. To change it, see docs/reference/secrets.md"
+_KEEP_VALUE = "Leave it as it is, because stored keys and sent links depend on this exact value"
 _PREFIX = "TIDINGS_"
+_STRING_VALUE = re.compile(r'= *"([^"\\]*)"')
 _REFERENCE = re.compile(r"\$\{(\w+)\}")
 
 log = structlog.get_logger(__name__)
@@ -97,7 +98,9 @@ def _find_misspelt_variables(
     known |= {field for one in services for field in one.settings.__struct_fields__}
     known |= {"optional_services", "secrets_folder"}
     # These are read by other processes, commands and clients.
-    others = tuple(f"{name}_" for name in {*SERVICES, "admin", "old"} - {one.name for one in services})
+    others = tuple(
+        f"{name}_" for name in {*SERVICES, "admin", "old_database"} - {one.name for one in services}
+    )
     referenced = _find_referenced_variables(environ)
     for variable in environ.keys() - referenced:
         name = variable.removeprefix(_PREFIX).lower()
@@ -112,7 +115,7 @@ def _find_doubtful_values(environ: Mapping[str, str]) -> Iterator[tuple[str, str
     referenced = _find_referenced_variables(environ)
     for variable, text in environ.items():
         if variable.endswith("_PROVIDERS"):
-            values = re.findall(r'"([^"]*)"', _REFERENCE.sub("", unwrap_value(text)))
+            values = _STRING_VALUE.findall(_REFERENCE.sub("value", unwrap_value(text)))
         elif variable.endswith("SERVICE_SECRET"):
             values = [text]
         elif variable in referenced or variable.endswith(("_SECRET", "_PASSWORD", "_TOKEN")):

@@ -21,10 +21,10 @@ def find_login_fault(url: str) -> str | None:
 
 def find_address_fault(url: str) -> str | None:
     """Why a URL cannot lead to a server, whatever its login is. It quotes nothing of the URL."""
-    if mistake := find_paste_mistake(url.rpartition("@")[2].partition("password=")[0]):
+    if mistake := find_paste_mistake(url.partition("password=")[0].rpartition("@")[2]):
         return mistake
     try:
-        for host in address_without_login(url).partition("/")[0].split(","):
+        for host in re.split(", *", address_without_login(url).partition("/")[0]):
             if urlsplit(f"//{host}").port == 0 or re.search(r"\s|^\.|\.\.", host):
                 return _BROKEN_HOST
     except ValueError:  # its text would quote a password that was cut off before the @

@@ -144,8 +144,9 @@ class Pool:
                 on_error.pop_all()
         finally:
             self._connecting -= 1
-        self._open.add(connection)
-        connection.add_termination_listener(lambda _proxy: self._forget_connection(connection))
+        if not connection.is_closed():  # asyncpg raises an error for a closed one
+            self._open.add(connection)
+            connection.add_termination_listener(lambda _proxy: self._forget_connection(connection))
         self._shrinking.set(0)
         return connection
 

@@ -58,6 +58,8 @@ class Connections:
                 if not is_refused:
                     raise
             else:
+                if is_new:  # Redis has room again, or is back
+                    self._refused_at = -inf
                 return connection
 
     def give_back(self, connection: Connection) -> None:

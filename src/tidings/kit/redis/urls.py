@@ -42,5 +42,7 @@ def _find_parameter_fault(scheme: str, parts: SplitResult) -> str | None:
         except (TypeError, ValueError, RedisError):
             remedy = "Write none or required, with rediss://" if name == "ssl_cert_reqs" else "Remove it"
             unusable = f"the parameter {name} or its value is not supported. {remedy}"
+            if "password=" in parts.query or not parts.hostname:  # the name may be a part of a password
+                unusable = "a parameter is not supported. Remove it, or write & in a password as %26"
             return BROKEN_LOGIN if "@" in parts.query and "@" not in parts.netloc else unusable
     return None

@@ -19,6 +19,7 @@ from tidings.kit.broker.postgres.connections import (
 from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.broker.postgres.watch import QueueWatcher, Subscription
 from tidings.kit.concurrency.fair_queuing import TrafficClass
+from tidings.kit.installation.guard import NotAdmitted
 
 _RENEW_INTERVAL = 10.0
 
@@ -130,7 +131,7 @@ class ConsumerSession:
                     connection = await stack.enter_async_context(borrowing)
                     break
                 except CONNECTION_ERRORS as error:
-                    if self.is_lost:
+                    if self.is_lost or isinstance(error, NotAdmitted):
                         raise
                     await backoff.pause_after(error)
             yield connection
