@@ -151,6 +151,9 @@ def test_name_of_a_copied_variable(paste, changes, named):
         ("TIDINGS_SERVICE_SECRET", f"'{'hunter2' * 5}'", "variable_used_as_pasted"),
         ("TIDINGS_EMAIL_SMTP_USERNAME", "hunter2 # login", "variable_used_as_pasted"),
         ("KEY", '"hunter2"', "variable_used_as_pasted"),
+        ("TIDINGS_PUBLIC_URL", "https://notify.shop.example/hunter2", "variable_used_as_pasted"),
+        ("TIDINGS_EMAIL_SENDER", r"\"hunter2\" <hello@shop.example>", "variable_used_as_pasted"),
+        ("TIDINGS_EMAIL_PROVIDERS", 'providers.hunter2 = {api_key = "$${KEY}"}', "variable_used_as_pasted"),
     ],
 )
 def test_line_in_the_log(paste, capsys, name, value, event):

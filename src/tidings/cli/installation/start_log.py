@@ -112,10 +112,12 @@ def _find_misspelt_variables(
 
 def _find_doubtful_values(environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Find values that seem to be pasted wrongly. They are not refused, because they may be right."""
+    if re.search("://[^/]+/[^/]", environ.get("TIDINGS_PUBLIC_URL", "")):
+        yield "TIDINGS_PUBLIC_URL", "the value has a path. Links only work if your proxy removes that path"
     referenced = _find_referenced_variables(environ)
     for variable, text in environ.items():
         if variable.endswith("_PROVIDERS"):
-            values = _STRING_VALUE.findall(_REFERENCE.sub("value", unwrap_value(text)))
+            values = _STRING_VALUE.findall(_REFERENCE.sub("VALUE", unwrap_value(text)))
         elif variable.endswith("SERVICE_SECRET"):
             values = [text]
         elif variable in referenced or variable.endswith(("_SECRET", "_PASSWORD", "_TOKEN")):

@@ -11,6 +11,7 @@ _MISTAKES = {
     r"\s#(?!\d)": "has a comment. Move that to a line of its own",
     r"^[“”„‘’`]\S*$|[“”‘’`]$": "has curly quotes or backticks. Remove them",  # noqa: RUF001 - as editors write them
     r"""^(["']).*\1$|^["'][^"']*$|^[^"']*["']$""": "has quotes that count as part of it. Remove them",
+    r'\\"': "has a backslash before a quote. Remove the backslash",
     r"<[\w .-]+>|\[[A-Z_-]+\]|…|\.\.\.|\*\*\*": "has a placeholder. Replace it with your own value",
     rf"^\s|\s$|[\r\n\u00a0{_INVISIBLE}]": "has a space, line break or invisible character. Type it again",
     "[\udc80-\udcff]": "is not text in UTF-8. Type it again",
