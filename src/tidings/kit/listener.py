@@ -60,7 +60,7 @@ def listener_job(
         if not is_wanted():
             return
         lost = asyncio.Event()
-        connection = await connect(url, timeout=5, command_timeout=check_seconds)
+        connection = await connect(url, is_listener=True, timeout=5, command_timeout=check_seconds)
         try:
             connection.add_termination_listener(lambda _connection: lost.set())
             await connection.add_listener(channel, lambda *arguments: receive(str(arguments[-1])))

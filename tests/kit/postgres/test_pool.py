@@ -10,11 +10,12 @@ from structlog.testing import capture_logs
 from support.polling import eventually
 from support.servers import PATIENCE, create_owned_database
 from tidings.kit.errors import Unavailable
-from tidings.kit.postgres.connection_limit import find_shortage
-from tidings.kit.postgres.database import Database
+from tidings.kit.postgres.connection_limit import LIMITS, find_shortage
+from tidings.kit.postgres.database import Database, open_database
 from tidings.kit.postgres.pool import IDLE_SECONDS, open_pool
 from tidings.kit.postgres.urls import connected
 
+BOOKSHOP = {"schema": "bookshop", "package": "kit.bookshop", "min_timeout": PATIENCE}
 PID = "select pg_backend_pid()"
 
 
@@ -184,3 +185,14 @@ async def test_refusal_of_a_pooler_is_an_outage(code, message, cause):
         async with open_pool(url, size=1, seconds=PATIENCE) as pool:
             with pytest.raises(Unavailable, match=f"PostgreSQL {cause}"):
                 await Database(pool).ping()
+
+
+async def test_service_notes_when_it_has_half_of_the_limit(plan):
+    """Its pool then only grows for callers that are stuck, which leaves room for a deploy or a backup."""
+    await plan.allow(6)
+    async with open_database(plan.url, **BOOKSHOP) as database:
+        await grow(database, 2)
+        assert not LIMITS[plan.url].is_tight()
+        await grow(database, 3)
+        assert LIMITS[plan.url].is_tight()
+        await grow(database, 5)

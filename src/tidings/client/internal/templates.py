@@ -5,17 +5,15 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from time import monotonic
 
-import structlog
 from cachetools import LRUCache
 
 from tidings.client.http import Answer, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import NEWEST_SECONDS, CompiledTemplate, Template
+from tidings.kit.telemetry.outages import log_outage
 
 KEPT_VERSIONS = 1_000
 UNKNOWN = frozenset({"unknown_template", "unknown_version"})
-
-log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,11 +70,16 @@ class TemplatesClient:
             return seen.template
         try:
             return await self._share_request(template_id, None, fresh=fresh)
-        except RemoteUnavailable:
+        except RemoteUnavailable as error:
             seen = self._newest.get(template_id)
             if seen is None or fresh:
                 raise
-            log.warning("template_from_memory", template_id=template_id, version=seen.template.version)
+            log_outage(
+                "template_from_memory",
+                template_id=template_id,
+                version=seen.template.version,
+                error=str(error),
+            )
             return seen.template
 
     async def draft(self, template_id: str) -> Template | None:

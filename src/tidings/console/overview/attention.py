@@ -19,6 +19,7 @@ from tidings.contracts.dead_letters import DeadLetterGroups
 from tidings.contracts.providers import BreakerState, ProviderStates
 from tidings.contracts.results import Results
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity
+from tidings.kit.postgres.connection_limit import SHORTAGE_SUBJECT
 
 _PAGES: Final = {Area.DNS: "/domains"}
 _HEADINGS: Final = {
@@ -65,7 +66,7 @@ def of_diagnosis(diagnosis: Diagnosis) -> Iterable[AttentionItem]:
             link = f"/broadcasts/{one.subject.removeprefix(PAUSED_SUBJECT)}"
             yield AttentionItem("A broadcast is paused", link=link, detail=one.detail, bad=False)
         elif one.severity in {Severity.ERROR, Severity.WARNING}:
-            is_technical = one.area in _TECHNICAL
+            is_technical = one.area in _TECHNICAL and one.subject != SHORTAGE_SUBJECT
             text = ". ".join(filter(None, (one.detail, one.remedy)))
             yield AttentionItem(
                 _HEADINGS[one.area],

@@ -66,7 +66,7 @@ class PoolSlots:
             self._assign_slots(self._count_slots())
 
     def _count_slots(self) -> int:
-        """An empty pool connects without a wait, unless the server has just refused a connection."""
+        """An empty pool connects without a wait, unless the server is full."""
         return self._count_connections() or int(not self._is_server_full())
 
     def _assign_slots(self, slots: int) -> None:

@@ -11,7 +11,13 @@ from tidings.kit.diagnosis.configuration import fault_and_remedy
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
-from tidings.kit.postgres.connection_limit import LIMITS, MORE_CONNECTIONS, find_shortage
+from tidings.kit.postgres.connection_limit import (
+    LIMITS,
+    MORE_CONNECTIONS,
+    READ_LIMIT,
+    SHORTAGE_SUBJECT,
+    find_shortage,
+)
 from tidings.kit.postgres.database import NO_WRITES, Database
 from tidings.kit.postgres.migrations import Migrator
 from tidings.kit.postgres.urls import connected_in_turn
@@ -74,15 +80,15 @@ def database_checks(
 
 def connection_limit_check(database: Database, url: str) -> DiagnosticCheck:
     """A check that names the limit while work of this process fails for lack of connections."""
-    subject = Subject(Area.DATABASE, "postgresql connections")
+    subject = Subject(Area.DATABASE, SHORTAGE_SUBJECT)
 
     async def examine() -> Iterable[Finding]:
         if (shortage := find_shortage()) is None:
             return []
-        message = f"Notifications wait or requests fail, for lack of connections: {shortage.refusal}"
+        message = f"Work waits or fails, for lack of connections: {shortage.refusal}"
         if shortage is LIMITS[url]:
             with suppress(Unavailable):  # the check of the server reports this
-                message = f"{message}. This role's limit is {await database.fetchval(_LIMIT)}"
+                message = f"{message}. This role's limit is {await database.fetchval(READ_LIMIT)}"
         return [subject.error(message, MORE_CONNECTIONS)]
 
     return DiagnosticCheck(subject, examine, quick=True)
@@ -205,14 +211,6 @@ from (
         select active_pid from pg_replication_slots where slot_type = 'logical' and active_pid is not null
     )
 ) as standbys
-"""
-_LIMIT = """
-select least(
-    (select nullif(rolconnlimit, -1) from pg_roles where rolname = session_user),
-    (select nullif(datconnlimit, -1) from pg_database where datname = current_database()),
-    current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
-        - coalesce(current_setting('reserved_connections', true)::int, 0)
-)
 """
 # Only privileged roles see when another role's transaction began. Others count the later transactions.
 # Autovacuum has no role.

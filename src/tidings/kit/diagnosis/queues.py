@@ -55,9 +55,10 @@ def _check_queue_counts(name: str, service: str, counts: QueueCounts) -> Finding
     subject = Subject(Area.BROKER, name)
     waiting = counts.waiting
     if waiting and counts.consumers == 0:
+        remedy = f"Read the log of the process that should run the {service} service, and restart it"
         return subject.error(
             f"The queue has no consumers. Waiting messages: {waiting:,}",
-            f"Read the log of the process that should run the {service} service, and restart it",
+            MORE_CONNECTIONS if find_shortage() else remedy,
         )
     share = waiting / counts.most if counts.most else 0.0
     if share < _LONG:

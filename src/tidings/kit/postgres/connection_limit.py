@@ -1,4 +1,4 @@
-"""What a process knows about a PostgreSQL server that has no connection left."""
+"""What a process knows about the number of connections that PostgreSQL allows."""
 
 from collections import defaultdict
 from math import inf
@@ -12,6 +12,15 @@ CONNECTIONS_NEEDED: Final = "One `tidings serve` needs 10 connections, and 20 du
 MORE_CONNECTIONS: Final = f"{CONNECTIONS_NEEDED}. Raise the limit, or let other programs use fewer"
 SHORTAGE_SECONDS: Final = 15.0
 """How long health reports work that got no connection. A consumer tries again sooner, so this has no gaps."""
+SHORTAGE_SUBJECT: Final = "postgresql connections"
+READ_LIMIT: Final = """
+select least(
+    (select nullif(rolconnlimit, -1) from pg_roles where rolname = session_user),
+    (select nullif(datconnlimit, -1) from pg_database where datname = current_database()),
+    current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+        - coalesce(current_setting('reserved_connections', true)::int, 0)
+)
+"""
 
 
 class ShrinkingPool(Protocol):
@@ -25,10 +34,12 @@ class ShrinkingPool(Protocol):
 
 
 class ConnectionLimit:
-    """The limit of connections behind one URL. We only learn of it when the server refuses a connection."""
+    """The limit of connections behind one URL, which other programs may share."""
 
     def __init__(self) -> None:
         self.pools = WeakSet[ShrinkingPool]()
+        self.allowed = inf
+        """The limit of the role, when a service last opened a connection."""
         self.refusal = ""
         """The server's words when it last refused a connection."""
         self._refused_at = -inf
@@ -36,6 +47,10 @@ class ConnectionLimit:
 
     def is_reached(self) -> bool:
         return monotonic() - self._refused_at < FULL_SECONDS
+
+    def is_tight(self) -> bool:
+        """Whether pools should only grow if they must. Half of the limit is left for a deploy or a backup."""
+        return self.is_reached() or 2 * sum(pool.count_connections() for pool in self.pools) >= self.allowed
 
     @property
     def stops_work(self) -> bool:

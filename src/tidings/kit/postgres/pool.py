@@ -43,7 +43,7 @@ class Pool:
         self._limit = LIMITS[url]
         self._seconds = seconds
         self._prepare = prepare
-        self._slots = PoolSlots(size, self.count_connections, self._limit.is_reached)
+        self._slots = PoolSlots(size, self.count_connections, self._limit.is_tight)
         self._connecting = 0
         self._open: set[asyncpg.Connection] = set()
         self._idle_since: dict[asyncpg.Connection, float] = {}

@@ -112,13 +112,15 @@ async def connect(
     timeout: float = CONNECT_SECONDS,
     writable: bool = True,
     pool: ShrinkingPool | None = None,
+    is_listener: bool = False,
     **options: Any,  # noqa: ANN401 - the same
 ) -> Connection:
     """Connect to a PostgreSQL host of `url` that accepts writes, beginning with the last one that did.
 
     With `writable=False`, a read-only host will do too. If the URL or the environment sets libpq's
     `target_session_attrs`, that decides instead of `writable`. `pool` is the pool that the connection is for.
-    `options` go to `asyncpg.connect`.
+    If the server refuses a listener, health reports that, because work waits for it. `options` go to
+    `asyncpg.connect`.
 
     Raises:
         ValueError: the login breaks the URL, a parameter is not supported, or PostgreSQL rejects it.
@@ -138,6 +140,8 @@ async def connect(
         host, connection = await connect_to_any(hosts, connect_to_host, timeout)
     except asyncpg.TooManyConnectionsError as error:
         LIMITS[url].note_refusal(str(error), pool)
+        if is_listener:
+            LIMITS[url].note_failed_work()
         raise
     if connection.primary_id:
         primary.register_connection(host.name, connection)

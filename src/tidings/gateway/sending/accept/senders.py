@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 
 import msgspec
-import structlog
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
@@ -11,11 +10,10 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.kit.errors import Forbidden, invalid_field
+from tidings.kit.telemetry.outages import log_outage
 
 SENDER_NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
 """The 403 of operations that send, for the API description."""
-
-log = structlog.get_logger(__name__)
 
 
 class SenderChecks:
@@ -90,7 +88,7 @@ class SenderChecks:
         try:
             category = await self._users.category(category_id)
         except (RemoteUnavailable, RemoteProblem) as error:
-            log.warning("accepted_unchecked", what="category", error=str(error))
+            log_outage("accepted_unchecked", what="category", error=str(error))
             return None
         return None if category is None else category.sender
 
@@ -98,7 +96,7 @@ class SenderChecks:
         try:
             return sender_id == DEFAULT_SENDER or await self._users.sender(sender_id) is not None
         except (RemoteUnavailable, RemoteProblem) as error:
-            log.warning("accepted_unchecked", what="sender", error=str(error))
+            log_outage("accepted_unchecked", what="sender", error=str(error))
             return True
 
 

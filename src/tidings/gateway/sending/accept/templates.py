@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-import structlog
 from cachetools import LRUCache
 from msgspec import UNSET, UnsetType
 
@@ -16,12 +15,11 @@ from tidings.contracts.expiry import UnusableExpiry
 from tidings.contracts.secrets import HIDDEN, json_path, value_at
 from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.errors import FieldFault, Unavailable, Unprocessable, invalid_field, invalid_fields
+from tidings.kit.telemetry.outages import log_outage
 from tidings.rendering.faults import advice_for_missing
 from tidings.rendering.lint.source import ShownTimes, TemplateReader
 from tidings.rendering.schemas.secrets import all_paths, secret_paths
 from tidings.rendering.schemas.variables import check_variables
-
-log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +75,7 @@ class TemplateChecks:
         except (RemoteUnavailable, RemoteProblem) as error:
             if fresh:
                 raise _templates_unavailable_error(error) from error
-            log.warning("accepted_unchecked", what="template", error=str(error))
+            log_outage("accepted_unchecked", what="template", error=str(error))
             return CheckedTemplate(version, None, None, leaves_expiry_to_worker=needs_expiry)
         if template is None and version is not None:
             message = f"The template {template_id!r} has no version {version}"

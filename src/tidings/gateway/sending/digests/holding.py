@@ -8,7 +8,6 @@ from time import monotonic
 from typing import Final, NamedTuple
 
 import msgspec
-import structlog
 from msgspec.structs import replace
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
@@ -26,14 +25,13 @@ from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
 from tidings.gateway.sending.digests.templates import is_stricter_about_duplicates
 from tidings.gateway.sending.digests.timing import due_time, period_of
+from tidings.kit.telemetry.outages import log_outage
 
 REFRESH_TIMEOUT: Final = 0.25
 """How long requests wait for changes of the categories, before the known ones count."""
 COOLDOWN_SECONDS: Final = 5.0
 """How long the known categories count after that."""
 _NO_PARTS: Final = EmailParts()
-
-log = structlog.get_logger(__name__)
 
 
 class DigestPolicy(NamedTuple):
@@ -149,7 +147,7 @@ class DigestScheduler:
         try:
             found = await self._users.contacts(missing) if missing else []
         except (RemoteUnavailable, RemoteProblem) as error:
-            log.warning("accepted_unchecked", what="frequency", error=str(error))
+            log_outage("accepted_unchecked", what="frequency", error=str(error))
             return known
         return {**known, **{user_id: one for user_id, one in zip(missing, found, strict=True) if one}}
 

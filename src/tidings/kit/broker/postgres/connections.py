@@ -88,10 +88,11 @@ class GuardedPool:
 
 
 @asynccontextmanager
-async def open_connection(url: str, name: str) -> AsyncIterator[Connection]:
+async def open_connection(url: str, name: str, *, is_listener: bool = False) -> AsyncIterator[Connection]:
     """A connection outside of the pool. `name` identifies it in PostgreSQL."""
     connection: Connection = await connect(
         url,
+        is_listener=is_listener,
         timeout=RESPONSE_TIMEOUT,
         command_timeout=RESPONSE_TIMEOUT,
         server_settings={"application_name": name},

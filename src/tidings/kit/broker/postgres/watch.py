@@ -2,18 +2,15 @@
 
 import asyncio
 import secrets
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
-
-import asyncpg
 
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.connections import ReconnectBackoff, open_connection
 from tidings.kit.broker.postgres.schema import Connection
 from tidings.kit.concurrency.background import start_supervised, stop_supervised
 from tidings.kit.jobs import Wakeup
-from tidings.kit.postgres.connection_limit import LIMITS
 
 POLL = 1.0
 """How often to poll for events without a notification: delays of other consumers, messages of dead ones."""
@@ -85,20 +82,14 @@ class QueueWatcher:
     async def _watch_with_reconnects(self) -> None:
         backoff = ReconnectBackoff()
         while not self._closing:
-            async with backoff.attempt(), self._connect() as connection:
+            async with (
+                backoff.attempt(),
+                open_connection(self._url, "tidings-broker watcher", is_listener=True) as connection,
+            ):
                 connection.add_termination_listener(lambda _: self._poll.wake())
                 await connection.add_listener(store.CHANNEL, self._on_notification)
                 backoff.reset()
                 await self._poll_queues(connection)
-
-    @asynccontextmanager
-    async def _connect(self) -> AsyncIterator[Connection]:
-        try:
-            async with open_connection(self._url, "tidings-broker watcher") as connection:
-                yield connection
-        except asyncpg.TooManyConnectionsError:
-            LIMITS[self._url].note_failed_work()
-            raise
 
     async def _poll_queues(self, connection: Connection) -> None:
         registered: list[Subscription] = []
