@@ -80,7 +80,7 @@ async def test_gateway_that_could_not_start(
         "doctor", "--url", url, "--api-key", "tdg_live_x", env={"TIDINGS_CACHE_URL": valkey_url}
     )
     assert code == 3
-    assert "TIDINGS_GATEWAY_DATABASE_URL" in shown
+    assert "TIDINGS_DATABASE_URL" in shown
     assert 'database "nowhere" does not exist' in shown
 
 
