@@ -52,7 +52,7 @@ class NewCancels(Incoming, frozen=True, kw_only=True):
 
     A group contains the notifications that one request sent to several people or channels. A `filter` cancels
     matching notifications that are waiting, newest first; `before` continues after the notification with this
-    id.
+    id. `withdraw` also removes the matching messages from inboxes.
     """
 
     needs_one_of: ClassVar = (("group_id", "schedule_id", "request_ids", "filter"),)
@@ -64,6 +64,7 @@ class NewCancels(Incoming, frozen=True, kw_only=True):
     reason: CancelReason | None = None
     filter: NotificationFilter | None = None
     before: UUID | None = None
+    withdraw: bool = False
     dry_run: bool = False
 
 
@@ -89,7 +90,8 @@ class CancelAnswer(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
 
     `left` counts the notifications that are still waiting, up to 10,000. To cancel them, repeat the request;
     for a `filter`, set `before` to the last of `items`. `unknown` lists the `request_ids` that no
-    notification of this API key has.
+    notification of this API key has. With `withdraw`, `withdrawn` counts the messages that were removed from
+    inboxes. Then repeat the same request, without `before`, while `left` is above 0.
     """
 
     cancelled: int
@@ -97,4 +99,5 @@ class CancelAnswer(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     left: int
     unknown: list[str]
     items: list[CancelItem]
+    withdrawn: int | None = None
     warnings: list[RequestWarning] = []
