@@ -204,3 +204,18 @@ async def test_refused_requests(inboxes, user_id, person, case):
     answer = await person.request(method, filled(path), json=sent)
     assert (answer.status_code, answer.json()["code"]) == (status, code), answer.text
     assert await counts_of(person) == (1, 1)
+
+
+async def test_several_categories(inboxes, user_id, person):
+    """The list, the counts and a mark take categories with commas between them."""
+    for category in ("orders", "offers", "general"):
+        [newest] = await inboxes.deliver(user_id, category, category=category)
+    both = {"category": "orders,news, offers"}
+    items = (await person.get("/inbox", params=both)).json()["items"]
+    assert [one["title"] for one in items] == ["offers", "orders"]
+    counts = (await person.get("/inbox/counts", params=both)).json()
+    assert (counts["unread"], counts["newest"]) == (2, items[0]["id"])
+    mark = {"read": True, "up_to": str(newest)}
+    for wrong in ("orders,", ",orders", "orders offers", ",".join(["orders"] * 51)):
+        assert (await person.post("/inbox/mark", json=mark | {"category": wrong})).status_code == 422
+    assert (await person.post("/inbox/mark", json=mark | both)).json()["counts"]["unread"] == 1

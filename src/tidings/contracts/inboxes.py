@@ -15,6 +15,11 @@ MAX_COUNTED = 100
 """The highest count. Show it as `99+`."""
 
 Selection = Literal["all", "unread", "read", "archived"]
+_CATEGORY = "[a-z0-9][a-z0-9_.-]{0,99}"
+Categories = Annotated[
+    str, Meta(pattern=rf"^{_CATEGORY}(?:, ?{_CATEGORY}){{0,49}}(?!\n)$", examples=["orders"])
+]
+"""A category, or up to 50 with commas between them."""
 
 
 class InboxButton(Outgoing, frozen=True, kw_only=True):
@@ -104,18 +109,23 @@ class InboxClick(Incoming, frozen=True, kw_only=True):
     action: Slug | None = None
 
 
-class InboxMark(Incoming, frozen=True, kw_only=True):
-    """Marks for several messages: either those in `ids`, or all that arrived no later than `up_to`.
-
-    `up_to` is the newest message that the person can see. With a `category`, only its messages are marked.
-    """
+class InboxTopicMark(Incoming, frozen=True, kw_only=True):
+    """Marks for the messages of a topic or prefix. With `ids` or `category`, only these are marked."""
 
     seen: Literal[True] | None = None
     read: Literal[True] | None = None
     archived: Literal[True] | None = None
     ids: Annotated[list[UUID], Meta(min_length=1, max_length=100)] | None = None
+    category: Categories | None = None
+
+
+class InboxMark(InboxTopicMark, frozen=True, kw_only=True):
+    """Marks for several messages: either those in `ids`, or all that arrived no later than `up_to`.
+
+    `up_to` is the newest message that the person can see. With a `category`, only its messages are marked.
+    """
+
     up_to: UUID | None = None
-    category: Annotated[Slug, Meta(examples=["orders"])] | None = None
 
 
 class MarkedInbox(Outgoing, frozen=True, kw_only=True):

@@ -18,7 +18,10 @@ class Person(NamedTuple):
 
 
 class Part(NamedTuple):
-    """The messages of an inbox with a topic or prefix, and a category. None stands for any."""
+    """The messages of an inbox with a topic or prefix, and a category. None stands for any.
+
+    `category` may name several, with commas between them.
+    """
 
     person: Person
     topic: str | None = None

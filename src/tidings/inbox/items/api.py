@@ -13,14 +13,15 @@ from litestar.openapi import ResponseSpec
 from litestar.params import JSONBody, QueryParameter
 from litestar.types import Guard
 
-from tidings.contracts.base import Slug
 from tidings.contracts.inboxes import (
+    Categories,
     ChangedItem,
     InboxChange,
     InboxClick,
     InboxCounts,
     InboxMark,
     InboxPage,
+    InboxTopicMark,
     MarkedInbox,
     Selection,
 )
@@ -47,7 +48,10 @@ Reports = NamedDependency[ReportsDue]
 Status = Annotated[
     Selection, QueryParameter(description="Which messages to list. Only `archived` contains archived ones")
 ]
-Category = Annotated[Slug | None, QueryParameter(description="Only messages of this category")]
+Category = Annotated[
+    Categories | None,
+    QueryParameter(description="Only messages of this category, or of several with commas between them"),
+]
 Topic = Annotated[
     str | None,
     QueryParameter(
@@ -144,7 +148,7 @@ async def mark_message(
     topic: Topic = None,
 ) -> ChangedItem:
     """Marks a message as seen, read or archived, or removes these marks with `false`."""
-    marks = _marks_in(data)
+    marks = marks_in(data)
     changed = await item_store.change(Part(_owner_of(request.user), topic), MESSAGE.id_of(item_id), marks)
     reports_due.wake()
     return changed
@@ -193,7 +197,7 @@ async def mark_messages(
     if (data.ids is None) == (data.up_to is None):
         raise invalid_field("$.up_to", "Give either `up_to` or `ids`")
     part = Part(_owner_of(request.user), topic, data.category)
-    counts = await item_store.mark(part, _marks_in(data), ids=data.ids, up_to=data.up_to)
+    counts = await item_store.mark(part, marks_in(data), ids=data.ids, up_to=data.up_to)
     reports_due.wake()
     return MarkedInbox(counts=counts)
 
@@ -216,7 +220,7 @@ def position_before(cursor: str | None) -> int | None:
     return int(cursor)
 
 
-def _marks_in(change: InboxChange | InboxMark) -> Marks:
+def marks_in(change: InboxChange | InboxTopicMark) -> Marks:
     """The marks, with those that follow from them.
 
     Reading or archiving a message also marks it as seen, and a message that is not seen is not read.

@@ -1,13 +1,25 @@
 """The inbox of any user, for the back end of your application."""
 
-from typing import Annotated
+from typing import Annotated, get_args
 from uuid import UUID
 
 from litestar.di import NamedDependency
-from litestar.params import PathParameter, QueryParameter
+from litestar.params import JSONBody, PathParameter, QueryParameter
 
-from tidings.contracts.inboxes import InboxCounts, InboxPage
-from tidings.inbox.items.api import INVALID, UNKNOWN, Before, Category, Limit, Status, Topic, position_before
+from tidings.contracts.inboxes import InboxCounts, InboxPage, InboxTopicMark, MarkedInbox
+from tidings.contracts.topics import TopicOrPrefix
+from tidings.inbox.items.api import (
+    INVALID,
+    UNKNOWN,
+    Before,
+    Category,
+    Limit,
+    Reports,
+    Status,
+    Topic,
+    marks_in,
+    position_before,
+)
 from tidings.inbox.items.examples import COUNTS, PAGE
 from tidings.inbox.items.store import MESSAGE, ItemStore
 from tidings.inbox.merges.worker import InboxMerger
@@ -29,7 +41,14 @@ UserInPath = Annotated[
 ]
 """The gateway replaces an `external_id`."""
 Sandbox = Annotated[
-    bool, QueryParameter(description="Read the inbox with the messages of test keys. Test keys always do")
+    bool, QueryParameter(description="Use the inbox with the messages of test keys. Test keys always do")
+]
+MarkedTopic = Annotated[
+    str,
+    QueryParameter(
+        pattern=get_args(TopicOrPrefix)[1].pattern,
+        description="The topic or prefix whose messages are marked",
+    ),
 ]
 
 
@@ -84,6 +103,35 @@ async def count_messages_of_user(
         [Part(_identify_person(user_id, request, sandbox=sandbox), topic, category)]
     )
     return counts
+
+
+@routes.post(
+    "/mark",
+    status_code=200,
+    summary="Mark a user's messages of a topic",
+    operation_class=example_of(request=InboxTopicMark(read=True), response_body=MarkedInbox(counts=COUNTS)),
+    errors={422: INVALID},
+)
+async def mark_messages_of_user(
+    *,
+    user_id: UserInPath,
+    data: JSONBody[InboxTopicMark],
+    request: AuthenticatedRequest,
+    item_store: Items,
+    merger: Merger,
+    reports_due: Reports,
+    topic: MarkedTopic,
+    sandbox: Sandbox = False,
+) -> MarkedInbox:
+    """Marks the messages that have arrived, as if the user had done so, such as when they open a page.
+
+    Open bells update, and fallbacks for unseen messages are cancelled. The counts are those of the topic.
+    """
+    part = Part(_identify_person(user_id, request, sandbox=sandbox), topic, data.category)
+    await _apply_merges(merger, part.person.user_id)
+    counts = await item_store.mark(part, marks_in(data), ids=data.ids, actor=request.user.owner)
+    reports_due.wake()
+    return MarkedInbox(counts=counts)
 
 
 @routes.delete("/{item_id:str}", summary="Withdraw a message", errors={404: f"`unknown_user`, or {UNKNOWN}"})

@@ -131,12 +131,18 @@ class ItemStore(SqlStore):
             return changed
 
     async def mark(
-        self, part: Part, marks: Marks, *, ids: Sequence[UUID] | None, up_to: UUID | None
+        self,
+        part: Part,
+        marks: Marks,
+        *,
+        ids: Sequence[UUID] | None,
+        up_to: UUID | None = None,
+        actor: str | None = None,
     ) -> InboxCounts:
-        """Set marks of the messages in `ids`, or of all that arrived no later than `up_to`.
+        """Set marks of the messages of a part: all, those in `ids`, or those up to the message `up_to`.
 
         Unknown `ids` are ignored, because a message may have been withdrawn while the person saw it. The
-        counts include all categories.
+        counts include all categories. The audit log names an `actor` who has changed another's inbox.
 
         Raises:
             NotFound: the message `up_to` is not in this inbox.
@@ -145,7 +151,11 @@ class ItemStore(SqlStore):
         async with self._database.transaction(timeout=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             last = up_to and MESSAGE.found(await connection.fetchval(_POSITION, *person, up_to), up_to)
-            await connection.execute(_CHANGE_MANY, *person, *marks, last, ids, part.category, part.topic)
+            changed = await connection.fetch(
+                _CHANGE_MANY, *person, *marks, last, ids, part.category, part.topic
+            )
+            if changed and actor:
+                await record(connection, actor, "inbox_messages.marked", str(person.user_id))
             [counts] = await _fetch_counts(connection, [part._replace(category=None)])
             return counts
 
@@ -213,7 +223,7 @@ def _build_part_condition(topic: str, category: str) -> str:
     """The condition for the messages of a `Part`, from two expressions."""
     return f"""
     ({topic} is null or items.topic = {topic} or right({topic}, 1) = '/' and items.topic ^@ {topic})
-    and ({category} is null or items.category = {category})
+    and ({category} is null or items.category = any(string_to_array(replace({category}, ', ', ','), ',')))
     """
 
 

@@ -62,6 +62,7 @@ def build_route_table(
         # Inboxes
         Route("GET", "/users/{user_id}/inbox", before=user_ids.replace_external_id),
         Route("GET", "/users/{user_id}/inbox/counts", before=user_ids.replace_external_id),
+        Route("POST", "/users/{user_id}/inbox/mark", before=user_ids.replace_external_id),
         Route(
             "DELETE",
             "/users/{user_id}/inbox/{item_id}",
