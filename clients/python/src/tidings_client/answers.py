@@ -142,6 +142,27 @@ class Cancels(msgspec.Struct, frozen=True, kw_only=True):
     left: int
     items: list[Cancel]
     warnings: list[RequestWarning] = []
+    withdrawn: int = 0
+
+
+class Withdrawal(msgspec.Struct, frozen=True, kw_only=True):
+    """The numbers of cancelled notifications, and of messages that were removed from inboxes."""
+
+    cancelled: int
+    withdrawn: int
+
+
+class InboxCounts(msgspec.Struct, frozen=True, kw_only=True):
+    """The numbers of unseen and unread messages. 100 means 100 or more."""
+
+    unseen: int
+    unread: int
+
+
+class MarkedInbox(msgspec.Struct, frozen=True, kw_only=True):
+    """The counts after messages were marked."""
+
+    counts: InboxCounts
 
 
 class Sent(msgspec.Struct, frozen=True, kw_only=True):

@@ -29,6 +29,7 @@ from tidings_client.answers import (
     FollowedTopics,
     Followers,
     IdentifiedUser,
+    MarkedInbox,
     MergeResult,
     Mutes,
     Notification,
@@ -39,11 +40,12 @@ from tidings_client.answers import (
     Subscription,
     User,
     Users,
+    Withdrawal,
 )
 from tidings_client.batches import BatchRequest
 from tidings_client.calls import RELATED, make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
-from tidings_client.errors import Problem, Refused, Unavailable
+from tidings_client.errors import Problem, Refused, Unavailable, invalid
 from tidings_client.operations import build_request
 from tidings_client.options import (
     BroadcastOptions,
@@ -185,6 +187,32 @@ class Tidings:
         if isinstance(filters := which.get("filter"), Mapping):
             which["filter"] = as_filters(filters, cancels=True)
         return self._call_api(Cancels, "POST", "/v1/notifications/cancel", which)
+
+    def withdraw(
+        self,
+        *,
+        request_id: str | UnsetType = UNSET,
+        topic: str | UnsetType = UNSET,
+        user_id: UserName | UnsetType = UNSET,
+        reason: str | None = None,
+    ) -> Withdrawal:
+        """Cancel the matching notifications that wait, and remove the matching messages from inboxes.
+
+        Give a `request_id`, a `topic` or a prefix, a `user_id`, or several that must all match. The request
+        is repeated until nothing is left. After an error, you can safely call it again.
+        """
+        named = {"request_id": request_id, "topic": topic, "user_id": user_id}
+        given = {name: value for name, value in named.items() if value is not UNSET}
+        if not given:
+            raise invalid("Give a `request_id`, a `topic` or a `user_id`")
+        cancelled = 0
+        withdrawn = 0
+        while True:
+            page = self.cancel_many(filter=given, withdraw=True, reason=reason)
+            cancelled += page.cancelled
+            withdrawn += page.withdrawn
+            if not page.left:
+                return Withdrawal(cancelled=cancelled, withdrawn=withdrawn)
 
     def change_followers(
         self, topic: str, *, add: Iterable[UserName] = (), remove: Iterable[UserName] = ()
@@ -459,6 +487,21 @@ class Tidings:
         """
         fields = {"recipient": as_id(external_id), "seconds": seconds, "preferences": preferences}
         return self._call_api(dict[str, Any], "POST", "/v1/tokens", fields)
+
+    def mark_inbox(
+        self,
+        user: UserName,
+        topic: str,
+        *,
+        seen: Literal[True] | None = None,
+        read: Literal[True] | None = None,
+        archived: Literal[True] | None = None,
+        category: str | None = None,
+    ) -> MarkedInbox:
+        """Mark a user's inbox messages about a topic or a prefix, as if the user had done it in the bell."""
+        fields = {"seen": seen, "read": read, "archived": archived, "category": category}
+        path = f"{self._path_of(user)}/inbox/mark?topic={_in_path(topic)}"
+        return self._call_api(MarkedInbox, "POST", path, fields)
 
     def find_senders(self, address: str) -> list[Sender]:
         """The senders with this address that the API key can use."""

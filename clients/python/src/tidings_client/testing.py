@@ -132,6 +132,17 @@ class FakeTidings:
                 response["status"] = "cancelled"
             case ["POST", "notifications", "cancel"] if [*call.body.get("filter", ())] == ["replace_key"]:
                 response = self._replacements.cancel(call.body["filter"]["replace_key"])
+            case ["POST", "notifications", "cancel"] if call.body.get("withdraw"):
+                response = {
+                    "cancelled": 0,
+                    "withdrawn": 0,
+                    "refused": 0,
+                    "left": 0,
+                    "unknown": [],
+                    "items": [],
+                }
+            case ["POST", "users", _, "inbox", "mark"]:
+                response = {"counts": {"unseen": 0, "unread": 0, "revision": 0, "newest": None}}
             case ["GET", "senders"]:
                 response = {"senders": []}
             case _:
