@@ -1,5 +1,5 @@
 import { notConfigured, readSecret, type Settings } from "./configuration.js";
-import { Refused } from "./errors.js";
+import { invalid, Refused } from "./errors.js";
 import { type Gateway, HttpGateway, replaced } from "./gateway.js";
 import { asNotifications, guardArguments, guardErasure, guardFollowers } from "./guards.js";
 import {
@@ -35,7 +35,7 @@ import {
   type SubscriptionOptions,
   type UserChanges,
 } from "./users.js";
-import { asList, asUser, kindOf } from "./values.js";
+import { asId, asList, asUser, kindOf } from "./values.js";
 import { logPartialSuccess } from "./warnings.js";
 
 export type Accepted = Result<"POST /v1/notifications">;
@@ -46,6 +46,13 @@ export type User = Result<"GET /v1/users/{user_id}">;
 export type Preferences = Result<"GET /v1/users/{user_id}/preferences">;
 export type Subscription = Result<"POST /v1/audiences/{audience_id}/subscribe">;
 
+/** The numbers of cancelled notifications, and of messages that were removed from inboxes. */
+export interface Withdrawal {
+  cancelled: number;
+  withdrawn: number;
+}
+
+type WithdrawalOptions = { request_id?: string; topic?: string; user_id?: UserName; reason?: string } & Abortable;
 type Users = UserName | Iterable<UserName>;
 type Mute = Omit<Schemas["Mute"], "topic">;
 
@@ -63,6 +70,7 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   wait: "id, {options}",
   cancel: "id, {options}",
   cancelMany: "which",
+  withdraw: "{which}",
   sendBroadcast: "audience, template, variables, {options}",
   readBroadcast: "id",
   pauseBroadcast: "id",
@@ -90,6 +98,7 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   unmute: "user, topic, {options}",
   mutes: "user, {options}",
   inboxToken: "externalId, {options}",
+  markInbox: "user, topic, {marks}",
   putCallbackEndpoint: "name, url, {options}",
   call: "operation, {input}",
 };
@@ -188,6 +197,24 @@ export class Tidings {
    */
   cancelMany(which: Body<"POST /v1/notifications/cancel">): Promise<Result<"POST /v1/notifications/cancel">> {
     return this.#ask("POST /v1/notifications/cancel", { body: which });
+  }
+
+  /**
+   * Cancel the matching notifications that wait, and remove the matching messages from inboxes.
+   * Give a `request_id`, a `topic` or a prefix, a `user_id`, or several that must all match.
+   * The request is repeated until nothing is left. After an error, you can safely call it again.
+   */
+  async withdraw({ reason, signal, ...filter }: WithdrawalOptions): Promise<Withdrawal> {
+    if (!Object.keys(filter).length) throw invalid("Give a `request_id`, a `topic` or a `user_id`");
+    if ("user_id" in filter) filter.user_id = asUser(filter.user_id, "user_id");
+    const body = { filter, reason, withdraw: true };
+    const total = { cancelled: 0, withdrawn: 0 };
+    while (true) {
+      const page = await this.#ask("POST /v1/notifications/cancel", { body, signal });
+      total.cancelled += page.cancelled;
+      total.withdrawn += page.withdrawn ?? 0;
+      if (!page.left) return total;
+    }
   }
 
   /**
@@ -428,6 +455,16 @@ export class Tidings {
     // Without a `recipient`, the token would have all scopes of the API key.
     const body = { ...options, recipient: asUser(externalId, "externalId") };
     return await this.#ask("POST /v1/tokens", { body });
+  }
+
+  /** Mark a user's inbox messages about a topic or a prefix, as if the user had done it in the bell. */
+  async markInbox(
+    user: UserName,
+    topic: string,
+    marks: Body<"POST /v1/users/{user_id}/inbox/mark">,
+  ): Promise<Result<"POST /v1/users/{user_id}/inbox/mark">> {
+    const parts = { path: await this.#pathOf(user), query: { topic: asId(topic, "topic") }, body: marks };
+    return await this.#ask("POST /v1/users/{user_id}/inbox/mark", parts);
   }
 
   /** Add or update the endpoint with this name. Its `secret` is TIDINGS_CALLBACK_SECRET unless given. */

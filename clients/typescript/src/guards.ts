@@ -16,7 +16,7 @@ export function guardArguments(methods: object, signatures: Record<string, strin
       // As a callback of `map`, a method also gets the index and the list.
       if (typeof given[1] === "number" && Array.isArray(given[2])) given.length = 1;
       // A lost option, such as `request_id` or `dry_run`, would change what is sent, cancelled, merged or erased.
-      if (/^(send|cancelMany|identify|merge|erase$)/.test(name) && !given.slice(names.length).every(isEmpty)) {
+      if (/^(send|cancelMany|withdraw|identify|merge|erase$)/.test(name) && !given.slice(names.length).every(isEmpty)) {
         throw invalid(`\`${name}(${signature})\` takes no further arguments`);
       }
       const checked = names.map((one, at) =>

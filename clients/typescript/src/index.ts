@@ -10,6 +10,7 @@ export {
   Tidings,
   tidings,
   type User,
+  type Withdrawal,
 } from "./client.js";
 export type { Settings } from "./configuration.js";
 export { type Fault, type Problem, Refused, TidingsError, Unavailable } from "./errors.js";

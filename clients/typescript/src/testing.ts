@@ -133,6 +133,12 @@ class FakeTidings {
     if (is("POST /v1/notifications/cancel") && `${Object.keys(Object(body.filter))}` === "replace_key") {
       return this.#replacements.cancel(Object(body.filter).replace_key);
     }
+    if (is("POST /v1/notifications/cancel") && body.withdraw) {
+      return { cancelled: 0, withdrawn: 0, refused: 0, left: 0, unknown: [], items: [] };
+    }
+    if (is("POST /v1/users/{user_id}/inbox/mark")) {
+      return { counts: { unseen: 0, unread: 0, revision: 0, newest: null } };
+    }
     if (is("POST /v1/broadcasts")) return this.#broadcast(body as Schemas["BroadcastRequest"], headers);
     if (is("GET /v1/broadcasts/{broadcast_id}")) return this.#find(name, "broadcast");
     if (is("POST /v1/broadcasts/{broadcast_id}/pause")) return this.#find(name, "broadcast", "paused");
