@@ -86,6 +86,26 @@ async def test_workspace_has_its_own_bell(site: Site) -> None:
     assert sorted(await page.evaluate("titles")) == ["Comment", "Order"]
 
 
+async def test_tab_with_several_categories(site: Site) -> None:
+    """A tab lists, follows and marks the messages of all its categories, and of no other."""
+    page, notify = await site.open(), site.installation.notify
+    tabs = json.dumps({"comments,offers": "Direct", "orders": "Orders"})
+    await page.evaluate(f"(tabs) => {ELEMENT}.setAttribute('tabs', tabs)", tabs)
+    await notify(site.person, "Order", category="orders")
+    await notify(site.person, "Comment", category="comments")
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 2")
+    await opened(page)
+    await page.get_by_role("button", name="Direct").click()
+    await expect(page.get_by_role("listitem")).to_contain_text(["Comment"])
+    await notify(site.person, "Offer", category="offers")
+    await expect(page.get_by_role("listitem")).to_contain_text(["Offer", "Comment"])
+    await expect(page.get_by_role("listitem")).to_have_count(2)
+    await page.get_by_role("button", name="Mark all as read").click()
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 1")
+    unread = await site.installation.api.get(f"/v1/users/{site.person}/inbox?status=unread")
+    assert [one["title"] for one in unread.json()["items"]] == ["Order"]
+
+
 async def test_mutes_and_preferences(site: Site) -> None:
     """A person mutes a topic, undoes it, and changes preferences everywhere and for one workspace."""
     site.preferences, issue = True, {"topic": "workspace:4/issue:1"}

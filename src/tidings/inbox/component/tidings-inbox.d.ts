@@ -132,7 +132,10 @@ export class Inbox {
   reset(): void;
   /** Check with a new token who is signed in. The state stays if the user is the same. */
   refresh(): void;
-  /** Load the list, and keep it up to date. `items` is null until a new token confirms who is signed in. */
+  /**
+   * Load the list, and keep it up to date. `items` is null until a new token confirms who is signed in.
+   * `category` may name several, with commas between them.
+   */
   open(filter?: { status?: Status; category?: string | null }): Promise<void>;
   /** Load as many items again as the list contains. */
   loadMore(): Promise<void>;
@@ -198,7 +201,7 @@ export interface InboxAttributes {
   url?: string;
   /** A topic, or a prefix such as `workspace:4/`. */
   topic?: string | null;
-  /** The names of the tabs by category, as JSON. */
+  /** The names of the tabs by their categories, as JSON: `{"mentions,replies": "Direct", "orders": "Orders"}`. */
   tabs?: string | null;
   badge?: "unread" | "unseen";
   texts?: Texts | null;
