@@ -105,6 +105,24 @@ async def test_files_for_browsers(container, path):
     assert (await container.http.get(path)).status_code == 200
 
 
+async def test_script_of_the_bell_is_compressed(container):
+    """The script has at most 40 KB with gzip. Other callers get it plain, and each form has its own ETag."""
+
+    async def load(accepted, known=""):
+        headers = {"Accept-Encoding": accepted, "If-None-Match": known}
+        return await container.http.get("/inbox/tidings-inbox.js", headers=headers)
+
+    small, plain = await load("br, gzip"), await load("gzip;q=0")
+    assert (small.headers["content-encoding"], plain.headers.get("content-encoding")) == ("gzip", None)
+    assert small.num_bytes_downloaded <= 40_000
+    assert small.content == plain.content
+    unchanged = await load("gzip", small.headers["etag"])
+    assert (unchanged.status_code, unchanged.headers["etag"]) == (304, small.headers["etag"])
+    assert (await load("identity", plain.headers["etag"])).status_code == 304
+    assert (await load("identity", small.headers["etag"])).status_code == 200
+    assert {one.headers["vary"] for one in (small, plain, unchanged)} == {"Accept-Encoding"}
+
+
 def test_only_one_port_is_open_to_other_machines(container):
     """The services listen on loopback, and the public port opens after them."""
     listeners = events(container, "listening_for_smtp") + events(container, "listening")

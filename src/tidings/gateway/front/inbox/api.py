@@ -35,11 +35,14 @@ MAX_BODY_BYTES = 64 * 1024
 REQUEST_HEADERS = ("if-match", "if-none-match", "accept", "accept-language")
 RESPONSE_HEADERS = ("content-type", "retry-after", "etag", "cache-control", "vary", "tidings-warning")
 MODULE_TIMEOUT = aiohttp.ClientTimeout(total=10)
+MODULE_REQUEST_HEADERS = ("accept-encoding", "if-none-match")
 MODULE_HEADERS = (
     "access-control-allow-origin",
     "cache-control",
+    "content-encoding",
     "content-type",
     "etag",
+    "vary",
     "x-content-type-options",
 )
 Forwarding = NamedDependency[Forwarder]
@@ -113,11 +116,10 @@ async def forward_module(
     name: FromPath[str], request: Request[Any, Any, Any], forwarder: Forwarding
 ) -> ASGIResponse:
     """Proxy a file of the inbox widget for web pages, such as `tidings-inbox.js`. It needs no credential."""
-    known = request.headers.get("if-none-match")
     policy = ForwardingPolicy(
         service=INBOX,
         path=f"/inbox/{quote(name, safe='')}",
-        headers={"If-None-Match": known} if known else {},
+        headers={one: request.headers[one] for one in MODULE_REQUEST_HEADERS if one in request.headers},
         response_headers=MODULE_HEADERS,
         timeout=MODULE_TIMEOUT,
     )

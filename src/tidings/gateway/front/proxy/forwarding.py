@@ -78,6 +78,7 @@ class Forwarder:
                 skip_auto_headers=AUTOMATIC_HEADERS,
                 timeout=policy.timeout,
                 allow_redirects=False,
+                auto_decompress="content-encoding" not in policy.response_headers,
             )
             upload.response = response
             return await _relay_response(response, request.scope["path"], policy.response_headers)
