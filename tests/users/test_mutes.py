@@ -187,6 +187,19 @@ async def test_prefixes_without_a_name_are_not_offered(
     assert page.words.count("Everything in") == 1
 
 
+@pytest.mark.parametrize("bare", ["01a2e0da-529c-715c-8d3e-5f0b7c9a1e42", "4711"])
+async def test_pages_show_no_bare_ids(browser: httpx.AsyncClient, add_user: AddUser, bare: str) -> None:
+    """Words stand for a topic of UUIDs or numbers, and each of its prefixes has its own."""
+    user_id = UUID(await add_user())
+    topic = f"{bare}/{bare}/{bare}"
+    link = unsubscribe_path(SERVICE_SECRET, user_id, "marketing", topic=topic)
+    assert "Unsubscribe only in this workspace" in page_of(await browser.get(link)).words
+    muted = page_of(await browser.post(mute_path(SERVICE_SECRET, user_id, topic))).words
+    assert "This topic Unmute Everything in this section Mute Everything in this workspace Mute" in muted
+    listed = page_of(await browser.get(preferences_path(SERVICE_SECRET, user_id))).words
+    assert "This topic Unmute" in listed
+
+
 async def test_preference_centre(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
 ) -> None:

@@ -1,6 +1,9 @@
 """The recipient's pages in the recipient's language."""
 
+import re
+import tomllib
 from collections.abc import Awaitable, Callable
+from importlib.resources import files
 from uuid import UUID
 
 import httpx
@@ -8,6 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from support.languages import LANGUAGES, SIMPLIFIED_CHINESE, TRADITIONAL_CHINESE
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import preferences_path, unsubscribe_path
 from tidings.kit.settings import load_settings
@@ -34,6 +38,9 @@ AddUser = Callable[..., Awaitable[str]]
         ("is", "fr", ("fr", "ltr")),
         ("is", "is, *", ("en", "ltr")),
         (None, "", ("en", "ltr")),
+        (None, "UK-ua", ("uk", "ltr")),
+        (None, "zh-CN,zh;q=0.9,zh-TW;q=0.8", ("zh", "ltr")),
+        (None, "zh-TW,zh;q=0.9,ja;q=0.8", ("ja", "ltr")),
     ],
 )
 async def test_language_of_the_page(
@@ -50,6 +57,33 @@ async def test_language_of_the_page(
         page = page_of(answer)
         assert (page.language, page.direction) == expected
         assert answer.headers["content-language"] == expected[0]
+
+
+@pytest.mark.parametrize("tag", SIMPLIFIED_CHINESE + TRADITIONAL_CHINESE)
+def test_chinese_scripts(tag: str) -> None:
+    """Readers of traditional characters do not get simplified ones, even if their browser also names `zh`."""
+    expected = "zh" if tag in SIMPLIFIED_CHINESE else "en"
+    assert language_for(tag, "zh").tag == expected
+    assert language_for(None, f"{tag},zh;q=0.9").tag == expected
+
+
+def placeholders_in(texts: dict) -> dict:
+    """The placeholders of each text that is not empty."""
+    return {
+        name: placeholders_in(text) if isinstance(text, dict) else sorted(re.findall(r"\{.*?\}", text))
+        for name, text in texts.items()
+        if text
+    }
+
+
+def test_each_language_has_every_text() -> None:
+    """Each language has the texts that English has, with the same placeholders."""
+    found = {
+        file.name.removesuffix(".toml"): placeholders_in(tomllib.loads(file.read_text("utf-8")))
+        for file in files("tidings.users.unsubscribe.words").iterdir()
+        if file.name.endswith(".toml")
+    }
+    assert found == dict.fromkeys(LANGUAGES, found["en"])
 
 
 async def test_language_of_an_invalid_link(users: httpx.AsyncClient) -> None:
@@ -97,7 +131,7 @@ async def test_built_in_categories_have_words_in_every_language(
     """The texts that a new service has are replaced by the recipients' words, which each language has."""
     path = f"/users/{await add_user()}/choices"
     texts = []
-    for tag in ("en", "de", "es", "fr", "pt", "ar"):
+    for tag in LANGUAGES:
         shown = {
             one["id"]: one for one in (await users.get(path, params={"locale": tag})).json()["categories"]
         }

@@ -227,7 +227,16 @@ DEFINITION: Final = ChannelDefinition(
         "en": "In the app",
         "es": "En la aplicación",
         "fr": "Dans l’application",  # noqa: RUF001 - French
+        "it": "Nell’app",  # noqa: RUF001 - Italian
+        "ja": "アプリ内",
+        "ko": "앱 내",
+        "nl": "In de app",
+        "pl": "W aplikacji",
         "pt": "No aplicativo",
+        "ru": "В приложении",  # noqa: RUF001 - Russian
+        "tr": "Uygulama içi",
+        "uk": "У застосунку",  # noqa: RUF001 - Ukrainian
+        "zh": "应用内",
     },
     fields={"title": "Title", "body": "Text", "link": "Link to open"},
     address=None,

@@ -22,7 +22,7 @@ UNSUBSCRIBE_WORDS = {
     "fr": "Se désabonner",
     "pt": "Cancelar inscrição",
 }
-"""The link in the footer of a Markdown email, in the languages of the page to which it leads."""
+"""The link in the footer of a Markdown email, by language."""
 
 _NO_LANGUAGE = frozenset({"", "und", "mul", "mis", "zxx"})
 

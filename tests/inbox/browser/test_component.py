@@ -8,6 +8,7 @@ from playwright.async_api import APIResponse, Route, expect
 
 from inbox.browser.shop import SITE, Site, bell_of, focus_in, opened
 from support.browsers import assert_accessible
+from support.languages import LANGUAGES, SIMPLIFIED_CHINESE, TRADITIONAL_CHINESE
 from support.polling import eventually
 
 TITLES = {
@@ -17,13 +18,21 @@ TITLES = {
     "es": "Notificaciones",
     "fr-CA": "Notifications",
     "pt-BR": "Notificações",
-    "ja": "Notifications",
+    "uk-UA": "Сповіщення",
+    "is": "Notifications",
+    **dict.fromkeys(SIMPLIFIED_CHINESE, "通知"),
+    **dict.fromkeys(TRADITIONAL_CHINESE, "Notifications"),
 }
 LIST = re.compile(r"/v1/inbox\?status=")
 ITEM = re.compile(r"/v1/inbox/[0-9a-f-]{36}")
 CONNECTED = "document.querySelector('tidings-inbox').inbox.getState().counts.revision >= 0"
 LONG = "All work and no play makes Jack a dull boy. " * 227
 PAGE_SIZE = 20
+FITS = """(element) => {
+  const text = new Range();
+  text.selectNodeContents(element);
+  return text.getBoundingClientRect().width <= element.getBoundingClientRect().width + 0.02;
+}"""
 PRESS_ALL = """(buttons) => {
   const notice = buttons[0].getRootNode().querySelector('[part~="notice"]');
   buttons.forEach((button) => button.click());
@@ -207,13 +216,25 @@ async def test_button_without_link_opens_link_of_message(site: Site) -> None:
 
 
 async def test_languages(site: Site) -> None:
-    """The texts are in six languages, for any region of them. All others get English."""
+    """A language applies in any region. Unknown languages and Traditional Chinese get English."""
     page = await site.open()
     names = {}
     for language in TITLES:
         await page.evaluate("(lang) => { document.querySelector('tidings-inbox').lang = lang }", language)
         names[language] = await bell_of(page).get_attribute("aria-label")
     assert names == TITLES
+
+
+async def test_heading_is_whole_on_a_phone(site: Site) -> None:
+    """At 360 px, "Mark all as read" wraps before the heading loses a letter."""
+    await site.ring()
+    page = await site.open()
+    await page.set_viewport_size({"width": 360, "height": 640})
+    for language in LANGUAGES:
+        await page.evaluate("(lang) => { document.querySelector('tidings-inbox').lang = lang }", language)
+        await opened(page)
+        await expect(page.locator('[part~="read-all"]')).to_be_in_viewport(ratio=1)
+        assert await page.locator('[part~="heading"]').evaluate(FITS), language
 
 
 async def test_older_list_does_not_overtake(site: Site) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 from playwright.async_api import expect
 
 from inbox.browser.shop import PACKAGE, Site
+from support.languages import LANGUAGES
 from support.npm import NODE
 from tidings.inbox.component import MODULE, joined_module
 
@@ -42,3 +43,16 @@ def test_package_has_no_dependencies(tmp_path: Path) -> None:
     for folder in (PACKAGE, tmp_path):
         done = subprocess.run([NODE, "-e", command], cwd=folder, capture_output=True, text=True, check=True)
         assert done.stdout.split() == ["Inbox,InboxError,TidingsInbox"]
+
+
+def test_each_language_has_every_text() -> None:
+    """Each language has the texts that English has. An application's own texts win, and the others stay."""
+    show = "console.log(JSON.stringify([TEXTS, languageOf('ja', { title: 'Own' }).texts]))"
+    script = (PACKAGE / "texts.js").read_text("utf-8") + show
+    done = subprocess.run(
+        [NODE, "--input-type=module"], input=script.encode(), capture_output=True, check=True
+    )
+    texts, mixed = json.loads(done.stdout)
+    names = {tag: {name for name, text in words.items() if text} for tag, words in texts.items()}
+    assert names == dict.fromkeys(LANGUAGES, names["en"])
+    assert mixed == texts["ja"] | {"title": "Own"}

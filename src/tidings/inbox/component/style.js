@@ -58,7 +58,9 @@ svg {
 [part~="panel"]:popover-open { display: flex; }
 [part~="header"] { display: flex; align-items: center; gap: 8px; padding-block: 14px 6px; padding-inline: 16px 12px; }
 [part~="heading"] { flex: 1 1 auto; overflow: hidden; text-overflow: ellipsis; font-size: 16px; font-weight: 600; }
-[part~="read-all"] { flex-shrink: 100; padding: 4px; color: var(--accent); font-size: 13px; line-height: 1.2; }
+[part~="read-all"] {
+  flex: 100 1 0; max-width: max-content; padding: 4px; color: var(--accent); font-size: 13px; line-height: 1.2;
+}
 [part~="close"] { display: none; padding: 8px; }
 [part~="settings"], [part~="back"] { padding: 6px; color: var(--quiet); }
 [part~="back"] { margin-inline-start: -6px; }

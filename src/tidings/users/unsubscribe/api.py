@@ -14,7 +14,7 @@ from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, UNSUBSCRIBED
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 from tidings.contracts.followers import MAX_MUTES, MuteChanges
-from tidings.contracts.topics import Mute, has_name, is_prefix
+from tidings.contracts.topics import Mute, has_name
 from tidings.contracts.users import Category, SuppressionReason
 from tidings.contracts.users.consent import ObstacleReason
 from tidings.kit.errors import Conflict, Gone, NotFound
@@ -177,10 +177,9 @@ def _mute_row(mute: Mute, visit: RecipientVisit, language: Language, *, is_on: b
         named(one, language, visit.user.locale).name for one in visit.categories if one.id == mute.category
     )
     only = [next(known, mute.category), mute.channel and language.channels[mute.channel]]
-    name = language.words.topics.everything_in if is_prefix(mute.topic) else "{topic}"
     return {
         "id": mute_id(mute),
-        "name": filled(name, topic=mute.topic.removesuffix("/")),
+        "name": language.words.topics.name_topic(mute.topic),
         "only": " · ".join(filter(None, only)),
         "is_on": is_on,
     }
@@ -206,7 +205,7 @@ async def _unsubscribe_page(
             if one.applies_to(visit.topic, visit.category.id, visit.channel)
         ]
         only_in = {
-            "label": filled(language.words.topics.only_in, topic=visit.topic.removesuffix("/")),
+            "label": language.words.topics.label_only_in(visit.topic),
             "url": f"..{centre.mute_path(visit, visit.topic, visit.category)}",
         }
     values = {

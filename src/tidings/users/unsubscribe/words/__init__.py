@@ -1,21 +1,25 @@
 """The texts of the recipients' pages, one file for each language, and the choice of the language."""
 
+import re
 from collections.abc import Mapping
 from functools import cache
 from importlib.resources import files
 from typing import Literal
 
 import msgspec
-from babel import Locale, negotiate_locale
+from babel import Locale
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
+from tidings.contracts.topics import is_prefix
 from tidings.contracts.users import Category, CategoryWords
+from tidings.kit.http.negotiation import list_accepted
 from tidings.rendering.locales import nearest_locale
 
 DEFAULT = "en"
-MAX_ACCEPTED = 20
-"""Number of languages that are read from `Accept-Language`; browsers send fewer than ten."""
+_TRADITIONAL_CHINESE = re.compile(r"zh(?!-hans).*-(?:hant|tw|hk|mo)\b")
+_BARE_ID = re.compile(r"[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}|^[0-9/]+$", re.IGNORECASE)
+"""Finds a UUID in a topic, or a topic of numbers alone. Neither means anything to a recipient."""
 _STORED_DESCRIPTIONS = {
     "general": "Everything that is in no other category",
     "transactional": "Answers to what you did",
@@ -54,9 +58,27 @@ class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     unmute: str
     everything_in: str
     only_in: str
+    this_topic: str
+    this_section: str
+    this_workspace: str
+    only_this_workspace: str
     list: str
     full: str
     full_explained: str
+
+    def name_topic(self, topic: str) -> str:
+        """The name of a topic or prefix in a list of mutes."""
+        name = topic.removesuffix("/")
+        if not _BARE_ID.search(name):
+            return filled(self.everything_in if is_prefix(topic) else "{topic}", topic=name)
+        if not is_prefix(topic):
+            return self.this_topic
+        return self.this_section if "/" in name else self.this_workspace
+
+    def label_only_in(self, prefix: str) -> str:
+        """The label of the button that unsubscribes only below a topic's first prefix."""
+        name = prefix.removesuffix("/")
+        return self.only_this_workspace if _BARE_ID.search(name) else filled(self.only_in, topic=name)
 
 
 class FrequencyWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -155,9 +177,14 @@ def language_for(locale: str | None, accept_language: str) -> Language:
 
     For `pt-BR`, this is `pt`. If no language matches, it is English.
     """
-    wanted = [*([locale] if locale else []), *_by_preference(accept_language)]
-    languages = _load_languages()
-    return languages[negotiate_locale(wanted, list(languages), sep="-") or DEFAULT]
+    languages = dict(_load_languages())
+    for tag in [(locale or "").lower(), *list_accepted(accept_language)]:
+        if _TRADITIONAL_CHINESE.match(tag):
+            # Our `zh` is simplified. It is also ruled out further down, as browsers send `zh` after `zh-TW`.
+            languages.pop("zh", None)
+        if found := languages.get(tag.partition("-")[0]):
+            return found
+    return languages[DEFAULT]
 
 
 def named(category: Category, language: Language, locale: str | None) -> Category:
@@ -187,21 +214,6 @@ def filled(text: str, **values: object) -> str:
         # Isolated (Unicode UAX #9), because it may be written in the other direction than the sentence.
         text = text.replace(f"{{{name}}}", f"\u2068{value}\u2069")
     return text
-
-
-def _by_preference(accept_language: str) -> list[str]:
-    """The languages of an `Accept-Language` header (RFC 9110, section 12.5.4), best first."""
-    weighed = [item.partition(";") for item in accept_language.split(",")[:MAX_ACCEPTED]]
-    named = [(tag.strip(), _parse_weight(parameter)) for tag, _, parameter in weighed if tag.strip()]
-    return [tag for tag, weight in sorted(named, key=lambda pair: -pair[1]) if weight > 0]
-
-
-def _parse_weight(parameter: str) -> float:
-    name, _, value = parameter.strip().partition("=")
-    try:
-        return float(value) if name == "q" else 1.0
-    except ValueError:
-        return 0.0
 
 
 @cache
