@@ -23,6 +23,7 @@ WITH_DATABASE = [name for name in sorted(SERVICES) if (PACKAGE / name / "migrati
 """The gateway comes first, while the users and templates of its examples are not deleted yet."""
 WRITES = {"POST", "PUT", "PATCH", "DELETE"}
 HIDDEN_BODIES = {
+    "/inboxes/withdrawals": {"actor": "key"},
     "/internal/claims": {"owner": "a", "call": 1, "claims": []},
     "/v1/providers/tests": {"channel": "email", "provider": "main", "to": "tester@example.com"},
     "/recipients": {"recipients": [{"to": "new@example.com", "actor": "tests"}]},

@@ -47,7 +47,7 @@ class CancelledNotification(Notification, frozen=True, kw_only=True):
     warnings: list[RequestWarning] = []
 
 
-class NewCancels(Incoming, frozen=True, kw_only=True):
+class NewCancels(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """The notifications to cancel. Give one of `group_id`, `schedule_id`, `request_ids` and `filter`.
 
     A group contains the notifications that one request sent to several people or channels. A `filter` cancels

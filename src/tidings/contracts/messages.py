@@ -77,6 +77,8 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """Set by `tidings providers verify`: the only provider that gets the message, even if it is paused."""
     is_fallback: bool | msgspec.UnsetType = msgspec.UNSET
     """Set when a fallback is published. After quiet hours, it lets the first notification go ahead."""
+    owner: str | msgspec.UnsetType = msgspec.UNSET
+    """Set for the inbox: the API key that sent it, which can withdraw the message by its `request_id`."""
     key_order: str | msgspec.UnsetType = msgspec.UNSET
     """Only in the JSON of a stored message: the order of the keys in `variables` (contracts/key_order.py)."""
 

@@ -23,6 +23,7 @@ from tidings.inbox.retention.worker import Trimmer, follow_erasures
 from tidings.inbox.routes import API
 from tidings.inbox.settings import InboxSettings
 from tidings.inbox.streams.changes import InboxChanges
+from tidings.inbox.withdrawals.store import WithdrawalStore
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.diagnosis.postgresql import database_checks
@@ -67,7 +68,15 @@ async def open_inbox(settings: InboxSettings, *, background: bool = True) -> Asy
                 runtime,
                 API,
                 database_checks(database, settings.database_url, schema="inbox", production=production),
-                provides=[database.barrier, ItemStore(database), merger, changes, due, AuditLog(database)],
+                provides=[
+                    database.barrier,
+                    ItemStore(database),
+                    WithdrawalStore(database),
+                    merger,
+                    changes,
+                    due,
+                    AuditLog(database),
+                ],
                 checks={"postgresql": database.ping},
                 on_stop=[changes.end_streams],
             ) as app,

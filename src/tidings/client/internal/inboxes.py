@@ -15,13 +15,14 @@ from tidings.contracts.inboxes import (
     InboxPage,
     InboxPart,
 )
+from tidings.contracts.withdrawals import InboxWithdrawal, WithdrawnMessages
 
 SILENCE_SECONDS = 15.0
 """The service sends a line every five seconds."""
 
 
 class InboxesClient(HttpClient):
-    """Follows changes of inboxes, and counts their messages."""
+    """Follows changes of inboxes, and counts and withdraws their messages."""
 
     async def counts(self, parts: Sequence[InboxPart]) -> list[InboxCounts]:
         """The counts of several inboxes, in the same order."""
@@ -40,6 +41,11 @@ class InboxesClient(HttpClient):
             if page.next is None:
                 return messages
             query["before"] = page.next
+
+    async def withdraw(self, wanted: InboxWithdrawal) -> WithdrawnMessages:
+        """Withdraw messages. Repeating it is harmless."""
+        answer = await self._http.call("POST", "/inboxes/withdrawals", body=wanted, attempts=REPEATS)
+        return answer.read(WithdrawnMessages)
 
     async def changes(self) -> AsyncGenerator[ChangedInboxes, None]:
         """Changes from now on, until the connection ends. The first one says that any may have changed.

@@ -7,7 +7,7 @@ from typing import Final
 from tidings.client.http import Backlogged, RemoteProblem, RemoteUnavailable
 from tidings.kit.errors import Overloaded, Unavailable
 
-_NOUNS: Final = {"users": "user", "templates": "template", "email": "email"}
+_NOUNS: Final = {"users": "user", "templates": "template", "email": "email", "inbox": "inbox"}
 
 
 @contextmanager

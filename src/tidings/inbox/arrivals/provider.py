@@ -73,6 +73,8 @@ class InboxProvider(Provider[FiledMessage, UUID]):
             msgspec.json.encode(kept).decode(),
             message.expires_at,
             message.topic,
+            message.request_id,
+            message.owner or None,
         )
         try:
             if await self._batches.submit(arrival):

@@ -25,6 +25,8 @@ class Arrival(NamedTuple):
     content: str
     expires_at: datetime | None
     topic: str | None
+    request_id: str | None = None
+    owner: str | None = None
 
 
 class Arrived(NamedTuple):
@@ -63,9 +65,11 @@ class ArrivalStore(SqlStore):
 _ADD = f"""
 with given as (
     select * from unnest(
-        $1::uuid[], $2::uuid[], $3::boolean[], $4::text[], $5::text[], $6::timestamptz[], $7::text[]
-    ) with ordinality as given (user_id, id, sandbox, category, content, expires_at, topic, place)
-    where (select set_config('lock_timeout', $8, true)) is not null
+        $1::uuid[], $2::uuid[], $3::boolean[], $4::text[], $5::text[], $6::timestamptz[], $7::text[],
+        $8::text[], $9::text[]
+    ) with ordinality
+        as given (user_id, id, sandbox, category, content, expires_at, topic, request_id, owner, place)
+    where (select set_config('lock_timeout', $10, true)) is not null
 ), fresh as (
     select *, row_number() over (partition by user_id, sandbox order by place) as step,
         count(*) over (partition by user_id, sandbox) as added
@@ -77,8 +81,11 @@ with given as (
     on conflict (user_id, sandbox) do update set revision = held.revision + excluded.revision
     returning user_id, sandbox, revision
 ), stored as (
-    insert into items (user_id, id, sandbox, arrived, category, content, created_at, expires_at, topic)
-    select user_id, id, sandbox, revision - added + step, category, content, now(), expires_at, topic
+    insert into items (
+        user_id, id, sandbox, arrived, category, content, created_at, expires_at, topic, request_id, owner
+    )
+    select user_id, id, sandbox, revision - added + step, category, content, now(), expires_at, topic,
+        request_id, owner
     from fresh join owners using (user_id, sandbox)
     on conflict do nothing
 )

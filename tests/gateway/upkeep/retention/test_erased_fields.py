@@ -25,6 +25,7 @@ KEPT_BECAUSE = {
         "provider_under_test",
         "is_fallback",
         "is_digest",
+        "owner",
         "of_events.some_have_fallbacks",
         "of_events.some_name_no_address",
     ),

@@ -13,6 +13,7 @@ from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.gateway.sending.cancel import examples
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.filters import refuse_null_filters
+from tidings.gateway.sending.withdrawing.withdrawer import Withdrawer
 from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.durability import skip_barrier
@@ -75,7 +76,8 @@ async def cancel_notification(
     operation_class=example_of(request=examples.NEW_CANCELS, response_body=examples.RESULTS),
     errors={
         422: "`invalid_request`, `naive_time` or `filter_required`: `errors` lists each invalid field",
-        503: "`database_unavailable` or `users_unavailable`: The notifications may still be sent. Try again",
+        503: "`database_unavailable` or `users_unavailable`, and with `withdraw` also `cache_unavailable` or "
+        "`inbox_unavailable`: The notifications may still be sent. Try again",
     },
 )
 async def cancel_notifications(
@@ -83,6 +85,7 @@ async def cancel_notifications(
     request: AuthenticatedRequest,
     canceller: NamedDependency[Canceller],
     user_ids: NamedDependency[UserIdResolver],
+    withdrawer: NamedDependency[Withdrawer],
 ) -> CancelAnswer:
     """Cancels the notifications of a group, a schedule, `request_ids` or a `filter`, each separately.
 
@@ -90,6 +93,8 @@ async def cancel_notifications(
     those of all API keys, so it also needs the scope `notifications:read`. Without that scope, a `filter`
     with a `replace_key` finds your own. With a schedule, a filter or a group of over 1,000, only waiting
     notifications are listed. Repeat the request while `left` is above 0.
+
+    With `withdraw`, the matching messages also leave the inboxes and the digests that are not sent yet.
     """
     if sum(getattr(data, way) is not None for way in _SELECTORS) != 1:
         raise invalid_field("$", "Give exactly one of `group_id`, `schedule_id`, `request_ids` and `filter`")
@@ -102,6 +107,8 @@ async def cancel_notifications(
         data = msgspec.structs.replace(data, dry_run=True)
     if data.dry_run:
         skip_barrier(request)
+    if data.withdraw:
+        return await withdrawer.withdraw(data, request.user)
     return await canceller.cancel_many(data, request.user)
 
 

@@ -1,0 +1,1 @@
+"""A cancel with `withdraw`, which also reaches inboxes and closed digests."""

@@ -1,0 +1,1 @@
+"""Withdraws many messages at once, for a cancel with `withdraw`."""
