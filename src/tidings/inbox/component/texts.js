@@ -252,7 +252,7 @@ const TEXTS = {
     unreadAgain: "标为未读", archive: "归档", restore: "取消归档", close: "关闭", more: "显示更多", empty: "暂无通知",
     allRead: "没有未读通知", emptyArchive: "没有已归档的通知", failed: "无法加载通知", retry: "重试",
     notSaved: "无法保存更改", arrived: "新通知", unfold: "展开", fold: "收起", allCategories: "所有类别",
-    mute: "将此话题设为免打扰", unmute: "取消免打扰", muted: "话题已设为免打扰", mutes: "免打扰的话题", undo: "撤销",
+    mute: "不再接收此话题的通知", unmute: "取消免打扰", muted: "话题已设为免打扰", mutes: "免打扰的话题", undo: "撤销",
     preferences: "偏好设置", back: "返回", preferencesFailed: "无法加载偏好设置", channels: "接收方式",
     always: "始终开启", blocked: "发往您地址的消息已被屏蔽。如需更改，请联系我们。",
     noAddress: "尚未设置，因此收不到任何消息。", newsletters: "您订阅的简报", otherMessages: "其他消息",
