@@ -3,7 +3,7 @@
 from typing import Annotated, ClassVar
 from uuid import UUID
 
-from msgspec import Meta
+from msgspec import UNSET, Meta, UnsetType
 
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Status
@@ -47,7 +47,7 @@ class CancelledNotification(Notification, frozen=True, kw_only=True):
     warnings: list[RequestWarning] = []
 
 
-class NewCancels(Incoming, frozen=True, kw_only=True, omit_defaults=True):
+class NewCancels(Incoming, frozen=True, kw_only=True):
     """The notifications to cancel. Give one of `group_id`, `schedule_id`, `request_ids` and `filter`.
 
     A group contains the notifications that one request sent to several people or channels. A `filter` cancels
@@ -64,7 +64,7 @@ class NewCancels(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     reason: CancelReason | None = None
     filter: NotificationFilter | None = None
     before: UUID | None = None
-    withdraw: bool = False
+    withdraw: bool | UnsetType = UNSET  # Gateways of release 1.3 would reject `false` too.
     dry_run: bool = False
 
 
