@@ -41,6 +41,7 @@ from stories.steps.facts import (
     Turn,
     Unsubscribe,
 )
+from stories.steps.inbox import MarkRead, Withdraw
 from stories.steps.people import Export, Forget, Identify, Leave, Merge, Subscribe
 from stories.steps.replacing import CancelKey, Race, SendAgain
 from stories.steps.reports import LateComplaint, Report
@@ -66,7 +67,7 @@ WAYS = (
 FREQUENCIES = ("now", "hour", "day", "week", None)
 QUIET_HOURS = ((8, 13), (8, 22), (22, 8), (13, 6), (9, 10))
 VALID_HOURS = (0.5, 1.5, 2.5, 4.5, 5.5, 14.5, 30.5)
-THEMES = ("quiet fallbacks", "reminders", "codes", "suppressions")
+THEMES = ("quiet fallbacks", "reminders", "codes", "suppressions", "bells")
 """Features that need several steps which fit together. A story has each theme by chance."""
 LAST_ACT = "thursday"
 """Each act with steps costs time, so the later ones only show what still arrives."""
@@ -85,6 +86,8 @@ class _Author:
         self.themes = [theme for theme in THEMES if self.chance(0.25)]
         self.channel = self.one_of([*CHANNELS, "email", "email", "email"])
         self.category = self.one_of([*CATEGORIES, "news", "news", "comments", "comments", "comments"])
+        if "bells" in self.themes:
+            self.channel = self.one_of(["inbox", "inbox", "email"])
         if "suppressions" in self.themes:
             self.channel = "email"
             self.category = self.mostly(SECURITY, [self.category])
@@ -94,7 +97,12 @@ class _Author:
         self.has_cap = "quiet fallbacks" not in self.themes and self.chance(0.25)
         options = ("topic", "topic", "address", "also", "fallback", "expires", "copy", "key", "several")
         self.favourites = self.random.sample(options, 3)
-        by_theme = {"quiet fallbacks": "fallback", "reminders": "replaces", "codes": "valid"}
+        by_theme = {
+            "quiet fallbacks": "fallback",
+            "reminders": "replaces",
+            "codes": "valid",
+            "bells": "topic",
+        }
         self.favourites += [by_theme[theme] for theme in self.themes if theme in by_theme]
         self.only_older_calls = self.chance(0.25)
         self.has_guests = not self.only_older_calls and self.chance(0.8 if self.channel == "email" else 0.3)
@@ -210,6 +218,9 @@ class _Author:
             yield from self.wait()
         if "quiet fallbacks" in self.themes and self.chance(0.6):
             yield See("ada") if self.channel == "inbox" else Report(self.recent_name(), "delivered")
+        if "bells" in self.themes:
+            yield from [MarkRead(self.person(), self.topic_or_prefix())] * self.chance(0.7)
+            yield from self.withdraw(self.person(), self.channel) if self.chance(0.7) else ()
         if "reminders" in self.themes:
             for _ in range(self.one_of([1, 2])):
                 yield self.move_reminder()
@@ -351,7 +362,7 @@ class _Author:
     def change(self) -> Iterator[Step]:
         who, channel = self.person(), self.mostly(self.channel, CHANNELS)
         facts = [self.move, self.turn, self.turn, self.suppress, self.mute, self.mute, self.report]
-        actions = [self.cancel, self.remove, self.erase, self.again, self.other]
+        actions = [self.cancel, self.withdraw, self.remove, self.erase, self.again, self.other]
         people = [self.sign_up, self.mistype, self.change_address, self.subscribe, self.forget, self.merge]
         if self.only_older_calls or self.chance(0.45):
             yield from self.one_of([*facts, *actions, *actions])(who, channel)
@@ -464,6 +475,11 @@ class _Author:
                 SteerSchedule(name, self.one_of(["pause", "resume", "end"])),
             ]
         )
+
+    def withdraw(self, who: str, _channel: str) -> Iterator[Step]:
+        filters = {"name": self.recent_name(), "topic": self.topic_or_prefix(), "who": who}
+        chosen = self.random.sample(list(filters), self.one_of([1, 1, 2, 2, 3]))
+        yield Withdraw(**{name: filters[name] for name in chosen})
 
     def remove(self, who: str, _channel: str) -> Iterator[Step]:
         yield Remove(who, self.topic_or_prefix())

@@ -1,6 +1,7 @@
 """When events are held, and which digests they become (docs/reference/digests.md)."""
 
 from collections import defaultdict
+from collections.abc import Callable
 
 from stories.model.promise import Message, State
 from stories.model.world import World
@@ -105,6 +106,16 @@ def still_stands(world: World, digest: Message) -> bool:
         digest.named, digest.version = wanted[0].named, world.version
         digest.expires = world.digest_valid and digest.accepted + world.digest_valid
     return digest.is_open
+
+
+def take_back(world: World, messages: list[Message], matches: Callable[[Message], bool]) -> None:
+    """Cancel the messages that match, and take the events that match out of closed digests."""
+    world.cancel([message for message in messages if matches(message)])
+    for digest in messages:
+        for event in digest.events:
+            event.removed |= matches(event)
+        if digest.is_open and any(event.removed for event in digest.events):
+            replace(world, digest, [event for event in digest.events if not event.removed])
 
 
 def replace(world: World, digest: Message, events: list[Message]) -> None:

@@ -99,8 +99,11 @@ class Message:
     has_dead_letter: bool = False
     """Whether it has failed, and has not been sent again."""
     seen: bool = False
+    read: bool = False
+    withdrawn: bool = False
+    """Whether it was taken out of the inbox after it had arrived."""
     removed: bool = False
-    """Its user was removed from its topic after it went into a digest."""
+    """It was withdrawn, or its user was removed from its topic, after it went into a digest."""
 
     @property
     def required(self) -> bool:

@@ -61,6 +61,8 @@ class World:
     broadcasts: dict = field(default_factory=dict)
     later: dict = field(default_factory=dict)
     """The outbox rows and schedules, which become messages later, by their names."""
+    schedules: set[str] = field(default_factory=set)
+    """The names of all schedules, also of those that have ended."""
     dedupe_keys: dict[tuple[str, int], float] = field(default_factory=dict)
     """Until when a user has had a key."""
     keyed: list[KeyedRequest] = field(default_factory=list)
@@ -132,6 +134,8 @@ class World:
             "reached": set(),
             "bounced": set(),
             "reports": set(),
+            "read": False,
+            "withdrawn": False,
         }
         return self.add(
             replace(
@@ -148,6 +152,11 @@ class World:
 
     def of(self, user: User) -> list[Message]:
         return [message for message in self.messages if message.user is user]
+
+    def inbox_of(self, user: User) -> list[Message]:
+        """The messages that the user's bell shows."""
+        arrived = (one for one in self.of(user) if one.channel == "inbox" and one.state is State.SENT)
+        return [one for one in arrived if not one.withdrawn and not one.has_expired(self.now)]
 
     def is_due(self, message: Message) -> bool:
         return message.state is State.WAITING and message.due <= self.now

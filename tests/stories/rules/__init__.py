@@ -9,6 +9,7 @@ from stories.rules.consent import CONSENT
 from stories.rules.digests import DIGESTS
 from stories.rules.expiry import EXPIRY
 from stories.rules.fallbacks import FALLBACKS
+from stories.rules.inbox import INBOX
 from stories.rules.people import PEOPLE
 from stories.rules.replacing import REPLACING
 from stories.rules.requests import REQUESTS
@@ -21,6 +22,7 @@ RULES = [
     *CONSENT,
     *SUPPRESSIONS,
     *TOPICS,
+    *INBOX,
     *TIMES,
     *EXPIRY,
     *REQUESTS,

@@ -99,12 +99,7 @@ class Remove(Action):
     def apply(self, world):
         user = world.user(self.who)
         user.follows = {topic for topic in user.follows if not topic_covers(self.topic, topic)}
-        world.cancel([message for message in world.of(user) if topic_covers(self.topic, message.topic)])
-        for digest in world.of(user):
-            for event in digest.events:
-                event.removed |= topic_covers(self.topic, event.topic)
-            if digest.is_open and any(event.removed for event in digest.events):
-                digests.replace(world, digest, [event for event in digest.events if not event.removed])
+        digests.take_back(world, world.of(user), lambda message: topic_covers(self.topic, message.topic))
 
 
 class Erase(Action):
@@ -136,8 +131,8 @@ class See(Action):
             await app.call("POST", "/v1/inbox/mark", marks, key=token["access_token"])
 
     def apply(self, world):
-        for message in world.of(world.user(self.who)):
-            message.seen = message.channel == "inbox" and message.state is State.SENT
+        for message in world.inbox_of(world.user(self.who)):
+            message.seen = True
 
 
 class Replay(Action):

@@ -165,11 +165,7 @@ class Export(Step):
         sent = [message for message in world.of(user) if message.state is State.SENT]
         world.response = [
             *(f"{message.name} by {message.channel}" for message in sent),
-            *(
-                "an inbox message"
-                for one in sent
-                if one.channel == "inbox" and not one.has_expired(world.now)
-            ),
+            *("an inbox message" for _ in world.inbox_of(user)),
             *["a subscription"] * user.is_subscriber,
         ]
 

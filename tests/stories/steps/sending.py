@@ -364,6 +364,7 @@ class Schedule(Step):
 
     def apply(self, world):
         times = [time for time in ACTS.values() if ACTS[self.send.at] <= time <= ACTS[self.last]]
+        world.schedules.add(self.send.name)
         world.later[self.send.name] = Recurrence(
             self.send, identity.find_recipient(world, self.send.to[0]), times
         )
