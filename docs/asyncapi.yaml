@@ -1069,6 +1069,8 @@ components:
           type: string
         is_fallback:
           type: boolean
+        owner:
+          type: string
         key_order:
           type: string
       required:

@@ -23,6 +23,10 @@ pytestmark = pytest.mark.expensive
 
 CANCEL = "/v1/notifications/cancel"
 WAITING = "status in ('accepted', 'queued', 'retrying', 'parked')"
+DIGESTS = """
+select jsonb_path_query_array(message, '$.variables.events[*].variables.text')::text
+from gateway.notifications where topic ^@ $1 and channel = 'email' and status in ('accepted', 'queued')
+"""
 
 
 @dataclass
@@ -78,7 +82,7 @@ class Wiki:
         return sorted(one["title"] for one in page.json()["items"])
 
     async def count(self, table, condition):
-        statement = f"select count(*) from {table} where topic ^@ $1 and {condition}"  # noqa: S608
+        statement = f"select count(*) from {table} where topic ^@ $1 and {condition}"  # noqa: S608 - our texts
         return await self.admin.fetchval(statement, self.name)
 
     async def until_none(self, condition=f"channel = 'inbox' and {WAITING}"):
@@ -97,12 +101,7 @@ class Wiki:
         return await self.digests()
 
     async def digests(self):
-        texts = "jsonb_path_query_array(message, '$.variables.events[*].variables.text')::text"
-        statement = f"select {texts} from gateway.notifications where topic ^@ $1 and channel = 'email'"  # noqa: S608
-        return [
-            msgspec.json.decode(row[0])
-            for row in await self.admin.fetch(f"{statement} and {WAITING}", self.name)
-        ]
+        return [msgspec.json.decode(row[0]) for row in await self.admin.fetch(DIGESTS, self.name)]
 
     async def new_key(self, *scopes):
         return (await self.post("/v1/api-keys", {"name": uuid4().hex, "scopes": scopes}))["key"]

@@ -25,7 +25,8 @@ from generate_series(0, 9999) as n
 ITEMS = f"""
 insert into items (user_id, id, sandbox, arrived, category, content, created_at, topic, request_id, owner)
 select user_id, id, false, n, 'orders', '', now(), topic, request_id, 'key' from ({ROWS}) as given;
-analyze items
+insert into inboxes select user_id, false, max(arrived) from items group by user_id;
+analyze items, inboxes
 """  # noqa: S608 - a text of ours
 NOTIFICATIONS = f"""
 insert into notifications (

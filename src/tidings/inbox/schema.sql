@@ -59,10 +59,14 @@ CREATE TABLE items (
     archived_at timestamptz,
     hidden boolean DEFAULT false NOT NULL,
     topic text COLLATE pg_catalog."C",
+    request_id text COLLATE pg_catalog."C",
+    owner text,
     CONSTRAINT items_pkey PRIMARY KEY (user_id, id)
 );
 CREATE UNIQUE INDEX items_by_arrival ON items (user_id, sandbox, arrived);
 CREATE INDEX items_by_creation ON items (created_at);
+CREATE INDEX items_by_request ON items (request_id) WHERE ((request_id IS NOT NULL) AND (NOT hidden));
+CREATE INDEX items_by_topic ON items (topic) WHERE ((topic IS NOT NULL) AND (NOT hidden));
 CREATE INDEX items_expiring ON items (expires_at, user_id, sandbox)
     WHERE ((expires_at IS NOT NULL) AND (NOT hidden));
 CREATE INDEX items_expiring_of_person ON items (user_id, sandbox, expires_at)
