@@ -46,7 +46,11 @@ HIDDEN_BODIES = {
     },
 }
 """A valid body for each route that needs one, and has no suitable example in its description."""
-QUERIES = {"/users/{user_id}/topics": {"topic": "post:1"}, "/v1/dead-letters": {"everything": "true"}}
+QUERIES = {
+    "/users/{user_id}/inbox/mark": {"topic": "post:1"},
+    "/users/{user_id}/topics": {"topic": "post:1"},
+    "/v1/dead-letters": {"everything": "true"},
+}
 
 
 def list_writes(app, document):
