@@ -89,6 +89,9 @@ class Api:
         if body or operation.bodies():
             headers["Content-Type"], shown = body or operation.bodies()[0]
             content = shown if isinstance(shown, str) else json.dumps(shown)
+        for parameter in operation.spec.get("parameters", []):
+            if (parameter["name"], parameter["in"], parameter.get("required")) == ("topic", "query", True):
+                query.setdefault("topic", "post:1")
         url = URL(f"{self.url}{quote(path, safe='/%')}?{urlencode(query)}", encoded=True)
         async with self.http.request(operation.method, url, headers=headers, data=content) as answer:
             is_endless = operation.method != "HEAD" and answer.content_type == "text/event-stream"
