@@ -156,7 +156,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         if bounces_by_email and self.bounce_domain is None:
             concerns["return_path"] = (
                 "bounces are not noticed, and addresses that do not exist are written to again. "
-                "Set TIDINGS_EMAIL_BOUNCE_DOMAIN and TIDINGS_EMAIL_BOUNCE_PORT"
+                "Set TIDINGS_EMAIL_BOUNCE_DOMAIN, and open a port as in docs/email.md#bounce-mailbox"
             )
         return concerns
 

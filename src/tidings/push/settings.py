@@ -87,7 +87,7 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
         if any(map(is_reserved, domains)):
             concerns["vapid_subject"] = (
                 "it is an example, and push services may refuse it. Set TIDINGS_PUSH_VAPID_SUBJECT to an "
-                "address where you are reached"
+                "address where you are reached. By default, `tidings serve` takes TIDINGS_EMAIL_SENDER"
             )
         return concerns
 

@@ -180,7 +180,7 @@ class FilePlacer:
 
 def _show_shared_login(placed: InstallationFiles, login: RestoredLogin) -> None:
     place = without_login(login.url)
-    out(f"All schemas belong to the role {login.role}. Start Tidings with that role's URL for {place}.")
+    out(f"All schemas belong to the role {login.role}. Tidings must use that role at {place}.")
     for name in ("database_url", "database_direct_url", BROKER_FILE):
         url = placed.setting(name) or ""
         if is_postgres(url) and url != login.url:
