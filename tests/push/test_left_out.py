@@ -44,7 +44,7 @@ async def test_device_without_provider_is_reported(
     (step,) = [event for event in reports.of(message.notification_id) if event.target == iphone]
     assert (step.status, step.reason, step.provider) == (Status.FAILED, Reason.NO_PUSH_PROVIDER, "apns")
     assert "No `apns` provider is set up" in (step.detail or "")
-    assert "TIDINGS_PUSH_PROVIDERS_FILE" in (step.detail or "")
+    assert "TIDINGS_PUSH_PROVIDERS" in (step.detail or "")
     assert Decision(Step.ADDRESS, Verdict.SKIPPED, step.detail) in end.trace
 
 

@@ -65,7 +65,7 @@ async def reporting_use(stack):
         use["refused connections"] = await database.fetchval(REFUSED)
         use["refused clients"] = (await redis.info("stats"))["rejected_connections"]
     log = "".join(map(output_of, stack.home.parent.glob("serve*")))
-    print(dict(use), warnings_in(log))  # noqa: T201
+    print(dict(use), warnings_in(log))  # noqa: T201 - for `pytest -s`
 
 
 async def wait_for_more_requests(calls):
@@ -75,7 +75,7 @@ async def wait_for_more_requests(calls):
 
 async def assert_nothing_lost(stack, calls):
     """Assert that each accepted email has arrived. Returns the ids of those that arrived more than once."""
-    print("responses with an error:", dict(calls.refusals))  # noqa: T201
+    print("responses with an error:", dict(calls.refusals))  # noqa: T201 - for `pytest -s`
     counts = await counted(stack, calls.taken)
     assert counts.settled == {"sent": len(calls.taken)}
     assert counts.missing == 0

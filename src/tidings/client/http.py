@@ -198,17 +198,17 @@ class ServiceHttp:
         try:
             return await call_and_free_slot()
         except RemoteUnavailable as error:
-            first_error = error
+            first_error = [error]  # removed below, because a reference cycle would keep the body
         # Preparing the retries takes 2 % of an email's CPU time, so that only happens after a failure.
         is_worth_repeating = partial(self._is_worth_repeating, breaker)
         async for attempt in stamina.retry_context(
             on=is_worth_repeating, attempts=attempts, wait_initial=0.05, wait_max=0.5, timeout=None
         ):
-            if slots and attempt.num > 1:  # outside the attempt, so that a wait in vain is not repeated
+            if slots and not first_error:  # outside the attempt, so that a wait in vain is not repeated
                 await self._wait_for_slot(slots, until)
             with attempt:
-                if attempt.num == 1:
-                    raise first_error
+                if first_error:
+                    raise first_error.pop()
                 return await call_and_free_slot()
         raise AssertionError("stamina returns or raises")  # pragma: no cover
 

@@ -23,6 +23,7 @@ from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import time_of
 from tidings.kit.security.auth import Principal
+from tidings.kit.settings import name_variable
 
 CANCELS = Counter("tidings_cancels_total", "Requests to cancel a notification, by result", ["answer"])
 
@@ -146,8 +147,8 @@ def _cancel_error(
         return Conflict(message, code="already_sending")
     message = (
         f"Cannot find out whether the notification {state.id} was sent. Redis is not responding, is full "
-        "or has just lost its data, or the workers use another one (compare their URLs). The "
-        "notification may still be sent. Try again"
+        "or has just lost its data, or the workers use another one "
+        f"(compare {name_variable('TIDINGS_CACHE_URL')}). The notification may still be sent. Try again"
     )
     return Unavailable(message, code="cache_unavailable")
 
