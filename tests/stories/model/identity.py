@@ -129,6 +129,7 @@ def _merge_places(user: User, other: User) -> None:
             user.unconfirmed.discard(address)
     user.former |= (other.former | other.places_on("email", "sms") - other.unconfirmed) - user.places
     user.states_addresses |= other.states_addresses
+    user.unconfirmed -= other.own_places
     other.places -= other.places_on("push", "chat")
 
 

@@ -32,6 +32,7 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "notification.repeated": Phrase("resent the notification", "notification"),
     "provider.tested": Phrase("sent a test message through the provider", "thing"),
     "inbox_message.withdrawn": Phrase("withdrew the inbox message", "notification"),
+    "inbox_messages.marked": Phrase("marked inbox messages of", "person"),
     "inbox_messages.withdrawn": Phrase("withdrew inbox messages"),
     "callback_endpoint.created": Phrase("added the callback endpoint", "callback"),
     "callback_endpoint.changed": Phrase("changed the callback endpoint", "callback"),
