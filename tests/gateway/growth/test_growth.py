@@ -31,6 +31,7 @@ from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHIL
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
+from tidings.gateway.sending.digests.closed_store import NEXT_LEFT_BEHIND
 from tidings.gateway.sending.removals.store import NEXT_REMOVAL, FollowerRemoval, RemovalStore
 from tidings.gateway.sending.schedules.store import ScheduleStore
 from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE
@@ -224,7 +225,7 @@ async def test_due_times_of_jobs(watched):
     broadcasts = (NEXT_LISTING, NEXT_SENDING, NEXT_HALTING, WHILE_RUNNING)
     others = (NEXT_CALLBACK, NEXT_REPLAY, NEXT_ERASURE, NEXT_SECRET, NEXT_SCHEDULE, NEXT_REMOVAL)
     watched.forget()
-    for query in (*map(next_dispatch, Priority), *broadcasts, *others):
+    for query in (*map(next_dispatch, Priority), *broadcasts, *others, NEXT_LEFT_BEHIND):
         await watched.fetch(query)
     assert await watched.whole_scans() == []
 

@@ -11,7 +11,7 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.decoding import known
 from tidings.gateway.notifications.fallbacks import PrimaryNotification
 from tidings.gateway.notifications.redaction import redact
-from tidings.gateway.notifications.states import SETTLED
+from tidings.gateway.notifications.states import SETTLED, WAITING
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.sending.digests.store import (
     EVENT_COLUMNS,
@@ -22,6 +22,13 @@ from tidings.gateway.sending.digests.store import (
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, Connection, Database
 
 NEXT_CHANGE: Final = "select now() from digest_changes limit 1"
+# The request that has noted a digest gets a minute to replace it.
+_LEFT_BEHIND: Final = f"""
+select user_id, coalesce(updated_at + interval '1 minute', now()) as due_at from withdrawn_digests as noted
+left join lateral (select status, updated_at from notifications where id = noted.id offset 0) as n on true
+where (status = any('{{{",".join(WAITING)}}}')) is not true
+"""
+NEXT_LEFT_BEHIND: Final = f"select min(due_at) from ({_LEFT_BEHIND}) as found"
 _UNSENT: Final = [status for status in SETTLED if status not in {Status.SENT, Status.DELIVERED}]
 
 
@@ -98,6 +105,12 @@ async def find_outdated(database: Database, user_ids: Sequence[str]) -> list[UUI
     return [row["id"] for row in await database.fetch(_OUTDATED, user_ids, timeout=BACKGROUND_TIMEOUT)]
 
 
+async def find_left_behind(database: Database) -> list[str]:
+    """Some users with a digest that is finished, but still noted in `withdrawn_digests`."""
+    rows = await database.fetch(_USERS_LEFT_BEHIND, MAX_KEYS, timeout=BACKGROUND_TIMEOUT)
+    return [row["user_id"] for row in rows]
+
+
 async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
     """Delete an outdated digest's content so that it cannot be sent, and return the digest for rebuilding.
 
@@ -171,6 +184,7 @@ _OUTDATED = """
 select id from withdrawn_digests where user_id = any($1::text[])
 union select digest_id from digest_changes where user_id = any($1::text[]) and is_outdated
 """
+_USERS_LEFT_BEHIND = f"select user_id from ({_LEFT_BEHIND}) as found where due_at <= now() limit $1"
 _STATE = """
 select status, reason,
     (select max(detail) from events where notification_id = $1 and status = n.status) as detail

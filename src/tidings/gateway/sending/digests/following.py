@@ -47,6 +47,16 @@ class DigestReconciler:
                 )
         return bool(changes)
 
+    async def replace_left_behind(self) -> bool:
+        """Replace digests that a failed request has cancelled; returns whether there were any.
+
+        This also forgets the digests that a withdrawal or a removal was too late for.
+        """
+        user_ids = await closed_store.find_left_behind(self.database)
+        if user_ids:
+            await self.replace_outdated(user_ids)
+        return bool(user_ids)
+
     async def replace_outdated(self, user_ids: Sequence[str]) -> None:
         """Replace these users' digests that a removal has cancelled, or that a worker has found outdated.
 
