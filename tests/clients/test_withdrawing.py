@@ -48,4 +48,4 @@ def test_double_records_withdrawing_and_marking():
         assert tidings.withdraw(request_id="comment-7").withdrawn == 0
         assert tidings.mark_inbox(17, "page:7", read=True).counts.unread == 0
     withdrawal, mark = fake.calls
-    assert (withdrawal.body["filter"], mark.path) == ({"request_id": "comment-7"}, "/v1/users/17/inbox/mark")
+    assert (withdrawal.body["request_ids"], mark.path) == (["comment-7"], "/v1/users/17/inbox/mark")

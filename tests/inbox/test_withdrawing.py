@@ -3,6 +3,7 @@
 import asyncio
 import signal
 from dataclasses import dataclass, field
+from datetime import timedelta
 from uuid import uuid4
 
 import asyncpg
@@ -18,11 +19,13 @@ from support.servers import provision
 from support.serving import service_process, serving
 from support.timeouts import TIMEOUT
 from tidings.gateway.app import open_app
+from tidings.kit.ids import now
 
 pytestmark = pytest.mark.expensive
 
 CANCEL = "/v1/notifications/cancel"
 WAITING = "status in ('accepted', 'queued', 'retrying', 'parked')"
+BASIC_FIELDS = ("user_id", "channel", "template_id", "reason", "since", "until")
 DIGESTS = """
 select jsonb_path_query_array(message, '$.variables.events[*].variables.text')::text
 from gateway.notifications where topic ^@ $1 and channel = 'email' and status in ('accepted', 'queued')
@@ -74,8 +77,10 @@ class Wiki:
         await self.post(f"/v1/topics/{self.name}%2Fpage/followers", {"add": names})
 
     async def withdraw(self, key=API_KEY, **wanted):
+        """Select as the clients do."""
         given = {name: self.name + value for name, value in wanted.items()}
-        return await self.post(CANCEL, {"filter": given, "withdraw": True}, key)
+        which = {"request_ids": [given["request_id"]]} if [*given] == ["request_id"] else {"filter": given}
+        return await self.post(CANCEL, {**which, "withdraw": True}, key)
 
     async def titles(self, user="ada", **query):
         page = await self.installation.api.get(f"/v1/users/{self.name}{user}/inbox", params=query)
@@ -163,11 +168,46 @@ async def test_closed_digest_is_replaced(wiki):
     await wiki.add_followers(2)
     for text in ("first", "rude", "last"):
         await wiki.comment(text)
+    await wiki.until_none()
     assert await wiki.close_digests() == [["first", "rude", "last"]] * 2
     assert (await wiki.withdraw(request_id="rude", user_id="0"))["left"] == 0
     assert sorted(await wiki.digests()) == [["first", "last"], ["first", "rude", "last"]]
+    assert (await wiki.withdraw(request_id="rude"))["cancelled"] == 1
+    assert await wiki.digests() == [["first", "last"]] * 2
     await wiki.withdraw(topic="/")
     assert await wiki.digests() == []
+
+
+async def test_digests_that_a_request_has_left_behind(wiki):
+    """A digest that a failed request has cancelled is replaced, and one that was too late is forgotten."""
+    await wiki.add_followers(2)
+    for text in ("first", "last"):
+        await wiki.comment(text)
+    await wiki.close_digests()
+    end_and_note = """
+    with ended as (
+        update gateway.notifications set status = $2, updated_at = now() - interval '1 hour'
+        where id = (
+            select id from gateway.notifications
+            where topic ^@ $1 and channel = 'email' and status in ('accepted', 'queued') order by id limit 1
+        )
+        returning id, user_id
+    )
+    insert into gateway.withdrawn_digests select * from ended
+    """
+    for status in ("sent", "cancelled"):
+        await wiki.admin.execute(end_and_note, wiki.name, status)
+    await eventually(lambda: wiki.admin.fetchval("select count(*) = 0 from gateway.withdrawn_digests"))
+    assert await wiki.digests() == [["first", "last"]]
+
+
+async def test_request_id_of_a_test_key(wiki):
+    """A live key with all scopes does not cancel a waiting test notification with the same request id."""
+    later = (now() + timedelta(days=1)).isoformat()
+    for key in (API_KEY, TEST_API_KEY):
+        await wiki.send("a", "/1", key=key, send_at=later)
+    for key in (API_KEY, TEST_API_KEY):
+        assert (await wiki.withdraw(key, request_id="a"))["cancelled"] == 1
 
 
 async def test_only_matching_messages(wiki):
@@ -209,7 +249,7 @@ async def test_message_outlives_its_notification(wiki):
 
 
 async def test_old_message_of_a_merged_user(wiki):
-    """A message that release 1.3 has stored is found by its notification. Merged users lose theirs too."""
+    """A message that release 1.3 has stored is found by its user, also after a merge."""
     for title, user in (("a", "bob"), ("b", "bob"), ("c", "ada")):
         await wiki.send(title, "/1", to=user)
     await wiki.until_none()
@@ -217,9 +257,7 @@ async def test_old_message_of_a_merged_user(wiki):
         "update inbox.items set request_id = null, owner = null where topic ^@ $1", wiki.name
     )
     await wiki.post(f"/v1/users/{wiki.name}ada/merge", {"from": f"{wiki.name}bob"})
-    await wiki.withdraw(request_id="a")
-    assert await wiki.titles() == ["b", "c"]
-    assert (await wiki.withdraw(user_id="ada"))["withdrawn"] == 2
+    assert (await wiki.withdraw(user_id="ada"))["withdrawn"] == 3
 
 
 async def test_fallback_is_cancelled(wiki):
@@ -233,7 +271,8 @@ async def test_fallback_is_cancelled(wiki):
     assert (answer["cancelled"], answer["withdrawn"]) == (1, 1)
 
 
-async def test_message_that_is_being_stored(wiki, admin_url):
+@pytest.mark.parametrize("wanted", [{"topic": "/1"}, {"request_id": "a"}])
+async def test_message_that_is_being_stored(wiki, admin_url, wanted):
     """A message whose worker is too far to be cancelled never appears."""
     other = await asyncpg.connect(admin_url)
     # Only the statement that stores messages waits for this lock, before it locks an inbox.
@@ -251,7 +290,7 @@ async def test_message_that_is_being_stored(wiki, admin_url):
     try:
         await wiki.send("a", "/1")
         await until_waiting(wiki.admin, "with given as")
-        assert (await wiki.withdraw(topic="/1"))["refused"] == 1
+        assert (await wiki.withdraw(**wanted))["refused"] == 1
     finally:
         await other.close()
         await wiki.admin.execute("drop function inbox.hold cascade")
@@ -278,6 +317,7 @@ async def test_many_messages_are_paged(wiki):
         {"filter": {"topic": "a", "template_id": "b"}},
         {"filter": {"topic": "a"}, "before": str(uuid4())},
         {"filter": {}},
+        {"filter": {"topic": "a"} | dict.fromkeys(BASIC_FIELDS)},
     ],
 )
 async def test_selection_that_an_inbox_cannot_follow(installation, selection):

@@ -82,5 +82,3 @@ async def test_plans_of_the_gateway(database_url):
         for wanted in [*FILTERS, WithdrawalFilter(sandbox=False, topic="large/")]:
             assert await store.digests(wanted) == []
             assert await most_rows(database) < MAX_ROWS, wanted
-        assert [len(page) async for page in store.sent_messages(FILTERS[0])] == [10]
-        assert await most_rows(database) < MAX_ROWS

@@ -202,12 +202,16 @@ export class Tidings {
   /**
    * Cancel the matching notifications that wait, and remove the matching messages from inboxes.
    * Give a `request_id`, a `topic` or a prefix, a `user_id`, or several that must all match.
+   * A `request_id` alone finds only what your API key has sent.
    * The request is repeated until nothing is left. After an error, you can safely call it again.
    */
   async withdraw({ reason, signal, ...filter }: WithdrawalOptions): Promise<Withdrawal> {
     if (!Object.keys(filter).length) throw invalid("Give a `request_id`, a `topic` or a `user_id`");
     if ("user_id" in filter) filter.user_id = asUser(filter.user_id, "user_id");
-    const body = { filter, reason, withdraw: true };
+    const which = filter.request_id && Object.keys(filter).length === 1
+      ? { request_ids: [filter.request_id] }
+      : { filter };
+    const body = { ...which, reason, withdraw: true };
     const total = { cancelled: 0, withdrawn: 0 };
     while (true) {
       const page = await this.#ask("POST /v1/notifications/cancel", { body, signal });

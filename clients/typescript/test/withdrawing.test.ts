@@ -39,6 +39,7 @@ test("The fake records withdrawing and marking", async () => {
   try {
     assert.deepEqual(await tidings.withdraw({ request_id: "comment-7" }), { cancelled: 0, withdrawn: 0 });
     assert.equal((await tidings.markInbox(17, "page:7", { read: true })).counts.unread, 0);
+    assert.deepEqual(fake.calls[0]?.body, { request_ids: ["comment-7"], withdraw: true });
     assert.deepEqual(fake.calls.map((one) => one.path), ["/v1/notifications/cancel", "/v1/users/17/inbox/mark"]);
   } finally {
     fake.restore();

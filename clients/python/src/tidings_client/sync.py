@@ -198,17 +198,20 @@ class Tidings:
     ) -> Withdrawal:
         """Cancel the matching notifications that wait, and remove the matching messages from inboxes.
 
-        Give a `request_id`, a `topic` or a prefix, a `user_id`, or several that must all match. The request
-        is repeated until nothing is left. After an error, you can safely call it again.
+        Give a `request_id`, a `topic` or a prefix, a `user_id`, or several that must all match. A
+        `request_id` alone finds only what your API key has sent. The request is repeated until nothing is
+        left. After an error, you can safely call it again.
         """
         named = {"request_id": request_id, "topic": topic, "user_id": user_id}
         given = {name: value for name, value in named.items() if value is not UNSET}
         if not given:
             raise invalid("Give a `request_id`, a `topic` or a `user_id`")
+        filters = as_filters(given, cancels=True)
+        which = {"request_ids": [request_id]} if [*filters] == ["request_id"] else {"filter": filters}
         cancelled = 0
         withdrawn = 0
         while True:
-            page = self.cancel_many(filter=given, withdraw=True, reason=reason)
+            page = self.cancel_many(**which, withdraw=True, reason=reason)
             cancelled += page.cancelled
             withdrawn += page.withdrawn
             if not page.left:

@@ -6,11 +6,11 @@ from tidings.kit.security.auth import AuthenticatedRequest
 _IN_EVERY_RELEASE = {"user_id", "channel", "template_id", "reason", "since", "until"}
 
 
-async def refuse_null_filters(request: AuthenticatedRequest) -> None:
+async def refuse_null_filters(request: AuthenticatedRequest, *, strict: bool = False) -> None:
     """Reject a bulk cancel or replay whose filter has a null id, key or topic, which would match too much.
 
     Such a null can come from a failed look-up in the caller's code. But some serialisers write null for every
-    unset field, so nulls are allowed if the filter lists all the basic fields.
+    unset field, so nulls are allowed if the filter lists all the basic fields, unless `strict` is set.
 
     Raises:
         Unprocessable: `invalid_request`.
@@ -23,5 +23,5 @@ async def refuse_null_filters(request: AuthenticatedRequest) -> None:
     ]
     message = "This filter has no value. Give it one, or leave it out"
     faults = [FieldFault(field=f"$.filter.{name}", message=message) for name in ids if fields[name] is None]
-    if faults and not _IN_EVERY_RELEASE.issubset(fields):
+    if faults and (strict or not _IN_EVERY_RELEASE.issubset(fields)):
         raise invalid_fields(faults)

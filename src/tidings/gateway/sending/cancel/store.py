@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
+import asyncpg
 import msgspec
 
 from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT, NewCancels
@@ -44,7 +45,8 @@ def _selection_sql(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[ob
         return "schedule_id = $1", (wanted.schedule_id, caller.sandbox, None)
     # Request ids belong to an API key, as idempotency keys do. Notification ids cannot be guessed, so they
     # need no such condition.
-    return "request_id = any($1::text[])", (wanted.request_ids, caller.sandbox, owner_filter_for(caller))
+    condition = _OF_NAMES_IN_SANDBOX if wanted.withdraw else _OF_NAMES
+    return condition, (wanted.request_ids, caller.sandbox, owner_filter_for(caller))
 
 
 async def _select_by_filter(
@@ -83,12 +85,23 @@ async def _select_by_name(connection: Connection, wanted: NewCancels, caller: Pr
         # The last request for a large group must not count those of the earlier requests again.
         settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, remaining + 1)
         rows += settled if len(settled) <= remaining else []
-    unknown = []
-    if wanted.request_ids is not None:
-        met = {row["request_id"] for row in rows}
-        missing = await connection.fetch(_UNKNOWN, *terms)
-        unknown = [row["name"] for row in missing if row["name"] not in met]
+    unknown = [] if wanted.request_ids is None else await _find_unknown(connection, terms, rows)
     return Selection([row["id"] for row in rows], left, unknown)
+
+
+async def _select_to_withdraw(connection: Connection, wanted: NewCancels, caller: Principal) -> Selection:
+    """Select by request ids as a filter does: only waiting notifications, newest first, after `before`."""
+    _, terms = _selection_sql(wanted, caller)
+    rows = await connection.fetch(_TO_WITHDRAW, *terms, WAITING, MAX_CANCELS + MAX_LEFT, wanted.before)
+    ids = [row["id"] for row in rows]
+    return Selection(ids[:MAX_CANCELS], len(ids[MAX_CANCELS:]), await _find_unknown(connection, terms, rows))
+
+
+async def _find_unknown(
+    connection: Connection, terms: Sequence[object], selected: Sequence[asyncpg.Record]
+) -> list[str]:
+    met = {row["request_id"] for row in selected}
+    return [row["name"] for row in await connection.fetch(_UNKNOWN, *terms) if row["name"] not in met]
 
 
 async def _count_waiting(
@@ -118,7 +131,14 @@ def _of_name_sql(name: str) -> str:
 
 
 _OF_GROUP = "(id = $1 or group_id = $1)"
+_OF_NAMES = "request_id = any($1::text[])"
+_OF_NAMES_IN_SANDBOX = f"{_OF_NAMES} and coalesce((message ->> 'sandbox')::boolean, false) = $2"
 _REACHED = "(not $2::boolean or (message ->> 'sandbox')::boolean) and ($3::text is null or owner = $3)"
+_TO_WITHDRAW = f"""
+select id, request_id from notifications
+where {_OF_NAMES_IN_SANDBOX} and {_REACHED} and status = any($4::text[]) and ($6::uuid is null or id < $6)
+order by id desc limit $5
+"""
 _SETTLED_GROUP = f"""
 select id, request_id from notifications
 where {_OF_GROUP} and {_REACHED} and status <> all($4::text[]) order by id limit $5
@@ -216,7 +236,8 @@ class CancelStore:
                 return await _select_by_filter(connection, wanted.filter, wanted.before, caller)
             # Rare and common names need different indexes, and a cached plan does not know which it has.
             async with planned(connection, PLAN_EACH_TIME):
-                return await _select_by_name(connection, wanted, caller)
+                select = _select_to_withdraw if wanted.withdraw else _select_by_name
+                return await select(connection, wanted, caller)
 
     async def count(self, wanted: NewCancels, caller: Principal) -> int:
         """Count the selected notifications that are waiting, up to 10,000."""

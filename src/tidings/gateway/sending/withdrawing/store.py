@@ -1,12 +1,12 @@
 """SQL that finds what a cancel alone would leave: messages for inboxes, and events in closed digests."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 from uuid import UUID
 
 import asyncpg
 
-from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT
+from tidings.contracts.cancels import MAX_LEFT
 from tidings.contracts.withdrawals import NamedMessage, WithdrawalFilter
 from tidings.gateway.notifications.redaction import redact
 from tidings.gateway.notifications.states import WAITING
@@ -31,14 +31,11 @@ class WithdrawalStore(SqlStore):
 
     async def messages_among(self, wanted: WithdrawalFilter, ids: Sequence[UUID]) -> list[NamedMessage]:
         """The inbox messages of these notifications."""
-        return _to_messages(await self._fetch(_AMONG, wanted, ids), wanted)
-
-    async def sent_messages(self, wanted: WithdrawalFilter) -> AsyncIterator[list[NamedMessage]]:
-        """The inbox messages of all sent notifications, in pages."""
-        after = UUID(int=0)
-        while rows := await self._fetch(_SENT, wanted, after, MAX_CANCELS):
-            yield _to_messages(rows, wanted)
-            after = rows[-1]["id"]
+        return [
+            NamedMessage(user_id=user_id, sandbox=wanted.sandbox, id=row["id"])
+            for row in await self._fetch(_AMONG, wanted, ids)
+            if (user_id := uuid_of(row["user_id"]))  # an erased user has none
+        ]
 
     async def digests(self, wanted: WithdrawalFilter) -> list[AffectedDigest]:
         """The closed digests with matching events that wait, or are about to be replaced."""
@@ -58,14 +55,6 @@ class WithdrawalStore(SqlStore):
         )
 
 
-def _to_messages(rows: Sequence[asyncpg.Record], wanted: WithdrawalFilter) -> list[NamedMessage]:
-    return [
-        NamedMessage(user_id=user_id, sandbox=wanted.sandbox, id=row["id"])
-        for row in rows
-        if (user_id := uuid_of(row["user_id"]))  # an erased user has none
-    ]
-
-
 _MATCHING = f"""
 select id, user_id, digest_id from notifications
 where coalesce((message ->> 'sandbox')::boolean, false) = $1
@@ -73,9 +62,6 @@ where coalesce((message ->> 'sandbox')::boolean, false) = $1
     and ($4::text is null or {covers_sql("$4", "topic")}) and ($5::text[] is null or user_id = any($5))
 """
 _AMONG = f"{_MATCHING} and channel = 'inbox' and id = any($6::uuid[])"
-_SENT = (
-    f"{_MATCHING} and channel = 'inbox' and status in ('sent', 'delivered') and id > $6 order by id limit $7"
-)
 _DIGESTS = f"""
 with events as not materialized ({_MATCHING} and digest_id is not null)
 select digest_id, user_id, digest_id in (select id from withdrawn_digests) as is_noted, array_agg(id) from (

@@ -4,6 +4,7 @@ The cancel comes first. After it, an inbox notification is cancelled, or is stor
 a worker has begun to store it. That last kind is named to the inbox, which then never shows it.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 from uuid import UUID
@@ -57,13 +58,12 @@ class Withdrawer:
         withdrawn, left = await self._withdraw_messages(
             matching, refused, caller.owner, dry_run=wanted.dry_run
         )
-        left += answer.left + sum(not one.is_noted for one in await self.store.digests(matching))
+        # Another request may just have moved matching events to a new digest.
+        handled = {one.id for one in digests}
+        left += answer.left + sum(one.id not in handled for one in await self.store.digests(matching))
         known = {one.id for one in answer.items}
         items = [*answer.items, *(one for one in digests if one.id not in known)]
         problems = [one.problem for one in items if one.problem]
-        for problem in problems:
-            if problem.status == Unavailable.status:
-                raise Unavailable(problem.detail, code=problem.code)
         return replace(
             answer,
             cancelled=len(items) - len(problems),
@@ -98,9 +98,11 @@ class Withdrawer:
         """Cancel a page. Pages that are too late altogether are passed, so that each request gets further."""
         page = await self.canceller.cancel_many(wanted, caller)
         items = page.items
-        while wanted.filter and page.left and page.refused and not page.cancelled:
+        while page.left and page.refused and not page.cancelled:
+            _raise_if_undecided(page.items)
             page = await self.canceller.cancel_many(replace(wanted, before=page.items[-1].id), caller)
             items = [*items, *page.items]
+        _raise_if_undecided(page.items)
         return replace(page, items=items)
 
     async def _replace_digests(
@@ -116,6 +118,7 @@ class Withdrawer:
             await self.store.remove_events(chunk)
             items += await self.canceller.cancel_each([one.id for one in chunk], terms)
             await self.digests.replace_outdated([one.user_id for one in chunk])
+            _raise_if_undecided(items)
         return items
 
     async def _withdraw_messages(
@@ -127,12 +130,6 @@ class Withdrawer:
             messages = await self.store.messages_among(matching, chunk)
             withdrawn += (await self._call_inbox(InboxWithdrawal(actor=actor, messages=messages))).withdrawn
         page = await self._call_inbox(InboxWithdrawal(actor=actor, filter=matching, dry_run=dry_run))
-        if matching.request_ids and not page.left and not dry_run:
-            # Messages that release 1.3 has stored have no request id.
-            async for messages in self.store.sent_messages(matching):
-                withdrawn += (
-                    await self._call_inbox(InboxWithdrawal(actor=actor, messages=messages))
-                ).withdrawn
         return withdrawn + page.withdrawn, page.left
 
     async def _call_inbox(self, request: InboxWithdrawal) -> WithdrawnMessages:
@@ -140,3 +137,9 @@ class Withdrawer:
             return WithdrawnMessages(withdrawn=0, left=0)
         with requiring_service("inbox", to="withdraw the messages"):
             return await self.inboxes.withdraw(request)
+
+
+def _raise_if_undecided(items: Sequence[CancelItem]) -> None:
+    for problem in (one.problem for one in items):
+        if problem and problem.status == Unavailable.status:
+            raise Unavailable(problem.detail, code=problem.code)
