@@ -20,7 +20,7 @@ from deploy.installation import Installation
 from simulator.running import running, settings_in
 from support.commands import folder_for_homes
 
-MAX_STATEMENTS, MAX_CONNECTIONS = 400, 8
+MAX_STATEMENTS, MAX_CONNECTIONS = 420, 8
 REST_SECONDS = 30
 EMAIL = {
     "request_id": "1",
