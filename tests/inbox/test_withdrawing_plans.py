@@ -10,7 +10,7 @@ from gateway.growth.plans import Watched
 from support.migrated import create_migrated_database
 from support.servers import PATIENCE, open_schema, provision
 from tidings.contracts.withdrawals import WithdrawalFilter
-from tidings.gateway.sending.withdrawing.store import WithdrawalStore as NotificationStore
+from tidings.gateway.sending.cancel.withdrawal_store import WithdrawalStore as NotificationStore
 from tidings.inbox.withdrawals.store import WithdrawalStore
 from tidings.kit.ids import new_id
 

@@ -12,8 +12,8 @@ from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
 from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.gateway.sending.cancel import examples
 from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.cancel.withdrawer import Withdrawer
 from tidings.gateway.sending.filters import refuse_null_filters
-from tidings.gateway.sending.withdrawing.withdrawer import Withdrawer
 from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.durability import skip_barrier

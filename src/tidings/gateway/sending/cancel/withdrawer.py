@@ -20,8 +20,8 @@ from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import CancelTerms
+from tidings.gateway.sending.cancel.withdrawal_store import WithdrawalStore
 from tidings.gateway.sending.digests.following import DigestReconciler
-from tidings.gateway.sending.withdrawing.store import WithdrawalStore
 from tidings.kit.errors import Unavailable, invalid_field
 from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import normalize_id, stored_forms

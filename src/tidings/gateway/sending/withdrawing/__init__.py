@@ -1,1 +1,0 @@
-"""A cancel with `withdraw`, which also reaches inboxes and closed digests."""
