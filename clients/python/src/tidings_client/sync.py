@@ -501,7 +501,10 @@ class Tidings:
         archived: Literal[True] | None = None,
         category: str | None = None,
     ) -> MarkedInbox:
-        """Mark a user's inbox messages about a topic or a prefix, as if the user had done it in the bell."""
+        """Mark a user's inbox messages about a topic or a prefix, as if the user had done it in the bell.
+
+        The counts in the result are those of that topic.
+        """
         fields = {"seen": seen, "read": read, "archived": archived, "category": category}
         path = f"{self._path_of(user)}/inbox/mark?topic={_in_path(topic)}"
         return self._call_api(MarkedInbox, "POST", path, fields)
