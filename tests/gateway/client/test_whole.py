@@ -27,7 +27,7 @@ from tidings.contracts.callbacks import CallbackEndpointPatch, NamedCallbackEndp
 from tidings.contracts.cancels import NewCancels
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch, NewReplayJob
-from tidings.contracts.inboxes import NewInboxToken
+from tidings.contracts.inboxes import InboxTopicMark, NewInboxToken
 from tidings.contracts.keys import ApiKeyPatch, NewApiKey
 from tidings.contracts.lookups import NewLookup
 from tidings.contracts.notifications import NewNotification
@@ -195,6 +195,7 @@ CALLS: dict[str, Call] = {
     "DELETE /v1/users/{}/destinations/{}": lambda t: t.users.remove_destination(ID, ID),
     "GET /v1/users/{}/inbox": lambda t: t.inboxes.read(ID),
     "GET /v1/users/{}/inbox/counts": lambda t: t.inboxes.counts(ID),
+    "POST /v1/users/{}/inbox/mark": lambda t: t.inboxes.mark(ID, "acme/", InboxTopicMark(read=True)),
     "DELETE /v1/users/{}/inbox/{}": lambda t: t.inboxes.withdraw(ID, ID),
     "GET /v1/categories": lambda t: anext(t.categories.find()),
     "GET /v1/categories/{}": lambda t: t.categories.read("news"),

@@ -5,7 +5,7 @@ from uuid import UUID
 from tidings.client.api.users import UserName, path_of
 from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import query
-from tidings.contracts.inboxes import InboxCounts, InboxPage, Selection
+from tidings.contracts.inboxes import InboxCounts, InboxPage, InboxTopicMark, MarkedInbox, Selection
 
 
 class UserInboxesClient(HttpClient):
@@ -43,6 +43,14 @@ class UserInboxesClient(HttpClient):
         """The number for the bell."""
         params = query(topic=topic, category=category, sandbox=sandbox or None)
         return await self._http.read(InboxCounts, path_of(user_id, "inbox/counts"), params=params)
+
+    async def mark(
+        self, user_id: UserName, topic: str, marks: InboxTopicMark, *, sandbox: bool = False
+    ) -> MarkedInbox:
+        """Mark a user's messages of a topic or a prefix, as the user would. Returns the topic's counts."""
+        params = query(topic=topic, sandbox=sandbox or None)
+        path = path_of(user_id, "inbox/mark")
+        return await self._http.repeatable(MarkedInbox, "POST", path, body=marks, params=params)
 
     async def withdraw(self, user_id: UserName, item_id: UUID) -> None:
         """Remove a message from a user's inbox, and cancel its fallback. The notification remains."""

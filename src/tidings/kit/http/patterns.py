@@ -20,6 +20,9 @@ WORDS = {
     r"^[a-z0-9][a-z0-9_.-]{0,99}$": (
         "of at most 100 lower-case letters, digits, `_`, `.` and `-`, the first a letter or a digit"
     ),
+    r"^[a-z0-9][a-z0-9_.-]{0,99}(?:, ?[a-z0-9][a-z0-9_.-]{0,99}){0,49}(?!\n)$": (
+        "that is the id of a category, or up to 50 ids with commas between them"
+    ),
     r"^(sender:)?[a-z0-9][a-z0-9_.-]{0,99}(?!\n)$": (
         "that is the id of a category, or `sender:` and the id of a sender"
     ),
