@@ -54,7 +54,7 @@ FAILURES = {
     "providers verify": "You can verify: smtp",
     "take-over": "These servers are in use",
 }
-"""What these commands print although they fail. Others succeed, or the API does not know their id."""
+"""The output of the commands that fail. Others succeed, or the API does not know their id."""
 
 
 def list_commands(group, prefix=""):

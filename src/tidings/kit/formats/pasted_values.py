@@ -26,5 +26,5 @@ def unwrap_value(text: str) -> str:
 
 
 def find_paste_mistake(text: str) -> str | None:
-    """What seems to have been pasted by mistake, and what to do. It quotes nothing of the value."""
+    """Describe a likely pasting mistake and its remedy. The text quotes nothing of the value."""
     return next((f"the value {why}" for sign, why in _MISTAKES.items() if re.search(sign, text)), None)

@@ -1,4 +1,4 @@
-"""What a process knows about the number of connections that PostgreSQL allows."""
+"""Tracks the limit of connections to PostgreSQL, and the refusals that this process has met."""
 
 from collections import defaultdict
 from math import inf
