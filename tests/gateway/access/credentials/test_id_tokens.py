@@ -18,13 +18,21 @@ from tidings.kit.security.openid import VerificationKeyOfProvider, nonce_of
 
 ISSUER = "https://login.example.com/"
 SECRET = "s" * 43
+ADA = "ada@example.com"
+PHONE = "+447400123456"
 KEY = rsa.generate_private_key(65537, 2048)
 
 
 class Provider:
-    """A provider with one key that names no algorithm."""
+    """A provider with one key that names no algorithm. `info` is its userinfo response."""
 
     issuer = ISSUER
+
+    def __init__(self, **info: object) -> None:
+        self._info = {"sub": "7", **info}
+
+    async def userinfo(self, _access_token: str) -> Mapping[str, object]:
+        return self._info
 
     async def keys(self) -> Mapping[str, VerificationKeyOfProvider]:
         return {"one": VerificationKeyOfProvider(KEY.public_key(), ["RS256", "PS256"])}
@@ -68,6 +76,32 @@ async def test_name_and_role_of_a_person(
     """The name is a verified address or a full name, never that of a key. The best role counts."""
     identity = Identity(ISSUER, "7", name, Role.ADMIN, "the claim app.roles contains a=b, boss")
     assert await id_tokens.check(signed(**claims), SECRET) == identity
+
+
+@pytest.mark.parametrize(
+    ("claim", "in_token", "in_userinfo", "role"),
+    [
+        ("email", {"email": ADA}, {}, Role.ADMIN),
+        ("email", {"email": ADA, "email_verified": True}, {}, Role.ADMIN),
+        ("email", {}, {"email": ADA, "email_verified": "true"}, Role.ADMIN),
+        ("email", {"email": ADA, "email_verified": True, "phone_number_verified": False}, {}, Role.ADMIN),
+        ("groups", {"email": ADA, "email_verified": False, "groups": ["boss"]}, {}, Role.ADMIN),
+        ("email", {"email": ADA, "email_verified": False}, {"email": ADA}, None),
+        ("email", {"email": ADA, "email_verified": "False"}, {}, None),
+        ("email", {}, {"email": ADA, "email_verified": "false"}, None),
+        ("email", {"email_verified": False}, {"email": ADA}, None),
+        ("email", {"email_verified": True}, {"email": ADA, "email_verified": False}, None),
+        ("upn", {"upn": ADA, "email": ADA.title(), "email_verified": False}, {}, None),
+        ("phone_number", {"phone_number": PHONE, "phone_number_verified": False}, {}, None),
+    ],
+)
+async def test_role_from_an_address(claim, in_token, in_userinfo, role) -> None:
+    """An address gives no role, in any claim, if the ID token or userinfo marks it as unverified."""
+    roles = [f"{value}=admin" for value in (ADA, PHONE, "boss")]
+    id_tokens = IdTokenVerifier(Provider(**in_userinfo), "tidings", roles_claim=claim, roles=roles)
+    identity = await id_tokens.check(signed(**in_token), SECRET, "an access token")
+    assert identity.role == role
+    assert ("unverified" in identity.claimed) == (role is None)
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ import asyncpg
 import httpx
 import msgspec
 import pytest
+from structlog.testing import capture_logs
 
 from gateway.access.credentials.conftest import bearer, status_and_code
 from gateway.conftest import OpenGateway
@@ -163,6 +164,24 @@ async def test_sign_in_without_a_role(gateway: httpx.AsyncClient, provider: Open
     assert status_and_code(answer) == (403, "no_role")
     assert "bob@example.com" in answer.json()["detail"]
     assert "groups contains staff" in answer.json()["detail"]
+
+
+async def test_sign_in_with_an_unverified_address(
+    open_gateway: OpenGateway, provider: OpenIdProviderProcess
+) -> None:
+    """Of two accounts with an administrator's address, only the verified one signs in. The log says why."""
+    await provider.add("kim", email="kim@example.com", email_verified=True)
+    await provider.add("not-kim", email="kim@example.com", email_verified=False)
+    settings = {"openid_roles_claim": "email", "openid_roles": ("kim@example.com=admin",)}
+    async with open_gateway(openid_issuer=provider.url, openid_client_id=CLIENT, **settings) as gateway:
+        assert (await sign_in(gateway, await provider.id_token("kim"))).json()["role"] == "admin"
+        with capture_logs() as logs:
+            response = await sign_in(gateway, await provider.id_token("not-kim"))
+    assert status_and_code(response) == (403, "no_role")
+    (line,) = (one for one in logs if one["event"] == "sign_in_without_role")
+    assert line["subject"] == "not-kim"
+    for text in (response.json()["detail"], line["why"]):
+        assert "marks kim@example.com as unverified" in text
 
 
 async def test_id_tokens_for_others(gateway: httpx.AsyncClient, provider: OpenIdProviderProcess) -> None:

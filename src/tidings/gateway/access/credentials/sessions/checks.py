@@ -6,6 +6,7 @@ from datetime import timedelta
 from functools import partial
 from uuid import UUID
 
+import structlog
 from cachetools import TTLCache
 from msgspec.structs import asdict
 
@@ -23,6 +24,8 @@ from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
 
 SESSION = Resource("session", code="unknown_session")
+
+log = structlog.get_logger(__name__)
 
 
 @dataclass(eq=False, repr=False)
@@ -67,6 +70,7 @@ class SessionManager:
             Forbidden: the person has no role here.
         """
         if identity.role is None:
+            log.warning("sign_in_without_role", subject=identity.subject, why=identity.claimed)
             await self.people.clear_role(identity)
             raise Forbidden(
                 f"{identity.name} has no role in this installation: {identity.claimed}", code="no_role"

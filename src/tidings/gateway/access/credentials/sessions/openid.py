@@ -21,8 +21,10 @@ LEEWAY_SECONDS: Final = 60
 """Maximum difference between the provider's clock and ours."""
 REQUIRED: Final = ["iss", "sub", "aud", "exp", "iat", "nonce"]
 NAMES: Final = ("email", "preferred_username", "name", "sub")
-UNVERIFIED: Final = (False, "false")
-"""Some providers send this claim as text."""
+ADDRESSES: Final = ("email", "phone_number")
+"""The claims that a provider can mark, with `email_verified` and `phone_number_verified`."""
+UNVERIFIED: Final = ("false", "0")
+"""Marks are compared as text, because some providers, such as Amazon Cognito, send them as text."""
 NAME_CHARS: Final = 100
 
 log = structlog.get_logger(__name__)
@@ -32,8 +34,8 @@ log = structlog.get_logger(__name__)
 class Identity:
     """A person who signed in with the OpenID provider, with their role here.
 
-    `issuer` and `subject` identify the person; `name` is only shown. `claimed` is the text of the roles
-    claim.
+    `issuer` and `subject` identify the person; `name` is only shown. `claimed` says what the roles claim
+    contains, and which of its values do not count.
     """
 
     issuer: str
@@ -64,6 +66,7 @@ class IdTokenVerifier:
         """Verify an ID token and return the person's identity.
 
         If the ID token contains no roles, they are read from the provider's userinfo with the `access_token`.
+        An address that the provider marks as unverified gives no role, whichever claim contains it.
 
         Raises:
             Unauthenticated: the token is not from the provider, is for another application, has expired, or
@@ -76,23 +79,28 @@ class IdTokenVerifier:
             raise _invalid_token_error(str(error)) from error
         if not hmac.compare_digest(str(claims["nonce"]).encode(), nonce_of(nonce_secret).encode()):
             raise _invalid_token_error("its nonce belongs to another sign-in")
+        info: Mapping[str, Any] = {}
         if access_token and not claim_values(claims, self._roles_claim):
-            claims = await self._with_userinfo(claims, access_token)
+            info = await self._read_userinfo(claims["sub"], access_token)
+        claims = {**info, **claims}
+        # A mark in the ID token must not hide the one in userinfo.
+        unverified = _unverified_addresses(claims) | _unverified_addresses(info)
         values = claim_values(claims, self._roles_claim)
+        granted = {self._roles.get(value) for value in values if value.lower() not in unverified}
         return Identity(
             issuer=self._issuer,
             subject=str(claims["sub"]),
-            name=_display_name(claims, urlsplit(self._issuer).hostname or self._issuer),
-            role=next((role for role in Role if role in {self._roles.get(value) for value in values}), None),
-            claimed=f"the claim {self._roles_claim} contains {', '.join(values) or 'nothing'}",
+            name=_display_name(claims, unverified, urlsplit(self._issuer).hostname or self._issuer),
+            role=next((role for role in Role if role in granted), None),
+            claimed=_describe_claim(self._roles_claim, values, unverified),
         )
 
-    async def _with_userinfo(self, claims: Mapping[str, Any], access_token: str) -> Mapping[str, Any]:
-        """The claims, completed from the userinfo endpoint (OpenID Connect Core 1.0, section 5.3)."""
+    async def _read_userinfo(self, subject: object, access_token: str) -> Mapping[str, Any]:
+        """The person's claims at the userinfo endpoint (OpenID Connect Core 1.0, section 5.3)."""
         info = await self._provider.userinfo(access_token)
-        if info and info.get("sub") != claims["sub"]:
+        if info and info.get("sub") != subject:
             raise _invalid_token_error("the access token belongs to another account")
-        return {**info, **claims}
+        return info
 
     async def _decode_claims(self, token: str) -> Mapping[str, Any]:
         key = await self._keys.find(str(jwt.get_unverified_header(token).get("kid", "")))
@@ -124,9 +132,22 @@ def claim_values(claims: Mapping[str, Any], name: str) -> list[str]:
     return [str(value) for value in (found if isinstance(found, list) else [found]) if value is not None]
 
 
-def _display_name(claims: Mapping[str, Any], host: str) -> str:
+def _unverified_addresses(claims: Mapping[str, Any]) -> set[str]:
+    """The addresses that are marked as unverified, in lower case. Many providers send no mark at all."""
+    marked = (name for name in ADDRESSES if str(claims.get(f"{name}_verified")).lower() in UNVERIFIED)
+    return {address.lower() for name in marked for address in claim_values(claims, name)}
+
+
+def _describe_claim(name: str, values: Sequence[str], unverified: set[str]) -> str:
+    text = f"the claim {name} contains {', '.join(values) or 'nothing'}"
+    if ignored := ", ".join(value for value in values if value.lower() in unverified):
+        return f"{text}, but the provider marks {ignored} as unverified. Verify it there, and sign in again"
+    return text
+
+
+def _display_name(claims: Mapping[str, Any], unverified: set[str], host: str) -> str:
     """The person's name in the audit log. It must never look like an API key or a service."""
-    unproven = {"email"} if claims.get("email_verified") in UNVERIFIED else set()
+    unproven = {"email"} if str(claims.get("email")).lower() in unverified else set()
     claim = next(claim for claim in NAMES if claims.get(claim) and claim not in unproven)
     name = " ".join(str(claims[claim]).split())[:NAME_CHARS]
     # Only the claim `email` is a verified address. In the other claims, people may have entered another
