@@ -84,7 +84,11 @@ def read(gateway: httpx.AsyncClient) -> Read:
 async def turn_back(admin: asyncpg.Connection, schedule_id: str, **ago: float) -> None:
     """Make a schedule due, as if no gateway had run for that long."""
     await admin.execute(
-        "update schedules set next_local = next_local - $2::interval, due_at = now() where id = $1",
+        """
+        update schedules
+        set next_local = next_local - $2::interval, next_at = next_at - $2::interval, due_at = now()
+        where id = $1
+        """,
         schedule_id,
         timedelta(**ago),
     )

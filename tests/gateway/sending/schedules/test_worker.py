@@ -87,6 +87,17 @@ async def test_occurrence_missed_for_too_long(add: Add, overdue: Overdue, read: 
     assert (await read(added["id"]))["next_at"] == added["next_at"]
 
 
+async def test_occurrence_planned_by_older_zone_rules(
+    add: Add, overdue: Overdue, read: Read, admin: asyncpg.Connection
+) -> None:
+    """If new rules move an occurrence into the past, it is sent at its planned time, and not skipped."""
+    added = await add(rrule="FREQ=DAILY", start_at_local=wall(days=-9, hours=-2))
+    planned_later = "update schedules set next_at = next_at + interval '2 hours' where id = $1"
+    await admin.execute(planned_later, added["id"])
+    await overdue(added["id"], days=1)
+    assert await has(read, added["id"], made=1, skipped=0, next_at=added["next_at"])
+
+
 async def test_many_missed_occurrences(add: Add, overdue: Overdue, read: Read) -> None:
     """However many occurrences were missed, the newest is sent."""
     added = await add(rrule=EVERY_MINUTE, start_at_local=wall(days=-9))
@@ -136,12 +147,11 @@ async def test_paused_schedule_sends_nothing(
     """An occurrence that was leased before the pause creates no notification after it."""
     schedule_id, other = (await add())["id"], (await add())["id"]
     await gateway.post(f"/v1/schedules/{schedule_id}/pause")
-    await admin.execute(
-        "update schedules set due_at = now(), next_local = start_at_local where id = $1", schedule_id
-    )
-    await admin.execute(
-        "update schedules set due_at = now(), next_local = start_at_local where id = $1", other
-    )
+    at_start = """
+        update schedules set due_at = now(), next_local = start_at_local, next_at = began_at where id = $1
+    """
+    await admin.execute(at_start, schedule_id)
+    await admin.execute(at_start, other)
     await gateway.run("schedules")
     assert await has(read, other, made=1)
     assert await made_by(gateway, schedule_id) == []
@@ -276,7 +286,9 @@ async def copies(admin: asyncpg.Connection, schedule_id: str, count: int) -> lis
 
 
 _AN_HOUR_AGO = """
-update schedules set next_local = next_local - interval '1 hour', due_at = now() where id = any($1::uuid[])
+update schedules
+set next_local = next_local - interval '1 hour', next_at = next_at - interval '1 hour', due_at = now()
+where id = any($1::uuid[])
 """
 
 

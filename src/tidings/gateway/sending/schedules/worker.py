@@ -28,7 +28,7 @@ from tidings.kit.errors import (
     Unavailable,
     Unprocessable,
 )
-from tidings.kit.formats.wall_clock import moment_of, zone_named
+from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import now
 from tidings.kit.security.auth import Principal
 
@@ -53,9 +53,8 @@ class OccurrenceBuilder:
         zone = await self._resolve_time_zone(schedule)
         began_at = schedule.began_at or start_in_utc(schedule.start_at_local, zone_named(schedule.zone))
         recurrence = Recurrence(parse_rule(schedule.rrule), schedule.start_at_local, began_at=began_at)
-        found = due_occurrence(
-            recurrence, zone, planned=_planned_occurrence(schedule), at=now(), grace=self._grace
-        )
+        planned = Occurrence(schedule.next_local, schedule.next_at)
+        found = due_occurrence(recurrence, zone, planned=planned, at=now(), grace=self._grace)
         step = ScheduleStep(schedule, zone.key, began_at, found.following, skipped=found.skipped)
         if found.due is None:
             return step
@@ -96,17 +95,6 @@ class OccurrenceBuilder:
         usage = RateLimitUsage(self._limits, caller, request_counted=True)
         counted = await usage.count_notifications(resolved.first.user_id, resolved.channels)
         return replace(step, rows=tuple(resolved.rows), counted=counted)
-
-
-def _planned_occurrence(schedule: DueSchedule) -> Occurrence:
-    """Rebuild a schedule's next occurrence from its stored times.
-
-    If the local time occurs twice because the clock changes, `next_at` tells which one it is.
-    """
-    wall = schedule.next_local
-    zone = zone_named(schedule.zone)
-    second = moment_of(wall, zone, fold=1)
-    return Occurrence(wall, second if second == schedule.next_at else moment_of(wall, zone))
 
 
 def as_request(notification: RecurringNotification, *, request_id: str | None = None) -> NewNotification:
