@@ -12,5 +12,7 @@ def main() -> None:
     gc.set_threshold(COLLECT_AT_START_EVERY)
     atexit.register(gc.freeze)  # the last collections would take a quarter of a short command
     from tidings.cli.app import app  # noqa: PLC0415 - forked services import this module again, and need no more
+    from tidings.kit.formats.zone_rules import use_newest_zone_rules  # noqa: PLC0415 - the same
 
+    use_newest_zone_rules()
     app(prog_name="tidings")
