@@ -34,7 +34,7 @@ EVERYTHING = {
     },
     "quiet_hours": [
         {"days": ["fri", "sat"], "start": "22:00", "end": "07:30", "channels": ["push"]},
-        {"days": ["sun"], "start": "00:00", "end": "23:59", "channels": ["email", "push"]},
+        {"days": ["sun"], "start": "00:00", "end": "00:00", "channels": ["email", "push"]},
     ],
     "frequency_caps": [{"most": 3, "per": "day", "channel": "email"}],
 }
@@ -112,7 +112,8 @@ async def test_preferences_of_an_erased_user(users: httpx.AsyncClient, add_user:
     [
         ({"categories": {"weather": {"email": False}}}, "$.categories['weather']"),
         ({"categories": {"security": {"email": False}}}, "$.categories['security'].email"),
-        ({"quiet_hours": [{"start": "22:00", "end": "22:00"}]}, "$.quiet_hours[0].end"),
+        ({"quiet_hours": [{"start": "22:00", "end": "22:00"}]}, "$.quiet_hours"),
+        ({"quiet_hours": [{"start": "22:00", "end": "24:00"}]}, "$.quiet_hours[0].end"),
         ({"quiet_hours": [{"start": "24:00", "end": "07:00"}]}, "$.quiet_hours[0].start"),
         ({"quiet_hours": ALL_DAY}, "$.quiet_hours"),
         ({"quiet_hours": ALL_WEEK}, "$.quiet_hours"),

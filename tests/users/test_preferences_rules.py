@@ -81,8 +81,6 @@ def test_accepted_preferences_are_valid(new: Preferences, categories: list[Categ
         for channel in Channel:
             refused = name in known and known[name].required and getattr(choice, channel) is False
             assert (f"{path}.{channel}" in fields) == refused
-    for position, hours in enumerate(new.quiet_hours):
-        assert (f"$.quiet_hours[{position}].end" in fields) == (hours.start == hours.end)
 
 
 @given(preferences=PREFERENCES, category=CATEGORIES, channel=CHANNELS)

@@ -45,6 +45,21 @@ def test_days_of_quiet_hours_name_the_evening() -> None:
     assert quiet_until([friday], ZoneInfo("UTC"), sunday_morning) is None
 
 
+@pytest.mark.parametrize(
+    ("at", "end"),
+    [
+        ("2026-10-23T21:59", None),
+        ("2026-10-23T22:00", "2026-10-25T23:00"),
+        ("2026-10-24T21:59:30", "2026-10-25T23:00"),
+        ("2026-10-25T23:00", None),
+    ],
+)
+def test_quiet_hours_cover_whole_days(at: str, end: str | None) -> None:
+    """A weekend from midnight to midnight has no gap, even if the clock changes in it."""
+    weekend = QuietHours(days=(Weekday.SAT, Weekday.SUN), start="00:00", end="00:00")
+    assert quiet_until([weekend], ZoneInfo("Europe/Berlin"), utc(at)) == (utc(end) if end else None)
+
+
 def test_adjacent_quiet_hours_end_together() -> None:
     """Quiet hours without a gap between them end when the last one does."""
     hours = [QuietHours(start="20:00", end="22:00"), QuietHours(start="21:00", end="23:30")]

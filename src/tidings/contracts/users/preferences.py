@@ -63,8 +63,8 @@ class QuietHours(Incoming, frozen=True, kw_only=True):
     """Hours in the user's time zone in which only required notifications are sent.
 
     They begin at `start` on each of the `days`, and end at the next `end`: 22:00 to 07:00 ends the next
-    morning. Quiet hours for both email and push apply to every channel. The inbox makes no sound, so it has
-    none.
+    morning, and 00:00 to 00:00 is the whole day. Quiet hours for both email and push apply to every channel.
+    The inbox makes no sound, so it has none.
     """
 
     days: Annotated[tuple[Weekday, ...], Meta(min_length=1, max_length=7)] = tuple(Weekday)

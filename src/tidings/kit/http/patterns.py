@@ -72,7 +72,7 @@ WORDS = {
     r"^whsec_([A-Za-z0-9+/]{4}){8,21}([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?(?!\n)$": (
         "that is `whsec_` and base64 of 24 to 64 bytes"
     ),
-    r"^([01][0-9]|2[0-3]):[0-5][0-9](?!\n)$": "that is a time of day from `00:00` to `23:59`",
+    r"^([01][0-9]|2[0-3]):[0-5][0-9](?!\n)$": "that is a time of day from `00:00` (midnight) to `23:59`",
     r"^([A-Z]{2}|default)(?!\n)$": "that is `default` or the code of a country, such as `GB`",
     r"^\+?[1-9][0-9]{1,18}$": "that is a phone number, such as `+447900900123`",
     r"^[0-9]{0,2}\.[0-9]{1,5}$": "that is a price, such as `0.05`",

@@ -76,15 +76,8 @@ def _category_faults(
 def _quiet_hours_faults(new: NewPreferences, held: NewPreferences) -> Iterator[FieldFault]:
     if msgspec.to_builtins(new.quiet_hours) == msgspec.to_builtins(held.quiet_hours):
         return
-    for position, hours in enumerate(new.quiet_hours):
-        if hours.start == hours.end:
-            message = (
-                "Quiet hours must end at another time than they start. To send nothing at all, turn the "
-                "channel off"
-            )
-            yield FieldFault(field=f"$.quiet_hours[{position}].end", message=message)
-    possible = [hours for hours in new.quiet_hours if hours.start != hours.end]
-    silent = [channel for channel in Channel if never_end(one for one in possible if one.apply_to(channel))]
+    hours = new.quiet_hours
+    silent = [channel for channel in Channel if never_end(one for one in hours if one.apply_to(channel))]
     if silent:
         message = (
             f"These quiet hours leave no time in the week for {' and '.join(silent)}. To send nothing "
