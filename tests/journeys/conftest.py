@@ -227,3 +227,17 @@ async def shared_email_world() -> AsyncIterator[EmailWorld]:
     """A system that can send emails through any provider, on embedded servers."""
     async with email_world() as world:
         yield world
+
+
+@pytest.fixture
+async def email_world_reset(shared_email_world: EmailWorld) -> AsyncIterator[None]:
+    """Resets that system after the test."""
+    yield
+    await shared_email_world.reset()
+
+
+@pytest.fixture(autouse=True)
+def _leave_no_paused_provider(request: pytest.FixtureRequest) -> None:
+    """Every test of `@email` ends with a reset, so that none depends on the tests before it."""
+    if "shared_email_world" in request.fixturenames:
+        request.getfixturevalue("email_world_reset")

@@ -60,7 +60,6 @@ async def world(installation):
 
     await eventually(are_webhooks_ready)
     yield installation
-    await installation.stack.faults()
     await installation.report_to_nobody()
 
 
@@ -364,7 +363,7 @@ async def test_paused_provider_is_verified(world):
     """A provider can be tested before its pause ends, and the test does not end the pause."""
     address = new_address()
     await world.stack.faults({"provider": "resend", "status": 429, "retry_after": 3600, "match": address})
-    waiting = await world.send(address, priority="bulk")
+    await world.send(address, priority="bulk")
 
     async def is_paused():
         return (await read_state(world, "paused"))["state"] == "paused"
@@ -372,7 +371,6 @@ async def test_paused_provider_is_verified(world):
     await eventually(is_paused)
     assert outcomes(await verify(world, "paused"))[:2] == ["passed", "passed"]
     assert await is_paused()
-    await call(world, f"notifications/{waiting}/cancel", {})
 
 
 async def test_sms_passes(world):

@@ -1,6 +1,7 @@
 """A stack whose emails can use any of the six kinds of providers, with their webhooks and bounces."""
 
 import secrets
+import signal
 from base64 import b64encode
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
@@ -46,7 +47,13 @@ class EmailWorld:
         """Make each of these lanes use one provider, with a new providers file and a service restart."""
         keys = (await self.stack.http.get(f"{self.stack.simulator}/api/webhooks/keys")).json()
         self.file.write_text(_providers(self.stack.port_base, lanes, keys["sendgrid"]) + more_providers)
-        await self.stack.restart("email")
+        await self._replace_worker()
+
+    async def reset(self) -> None:
+        """Remove what a test has left: faults, unfinished notifications, emails and pauses of providers."""
+        await self.stack.clear()
+        if await self._paused_providers():
+            await self._replace_worker()
 
     async def report_to(self, url: str) -> None:
         """Make every provider send its events to this URL."""
@@ -124,6 +131,19 @@ class EmailWorld:
 
         await eventually(there)
         return found
+
+    async def _replace_worker(self) -> None:
+        # A killed worker could not withdraw its report, so its pauses would be shown for another 20 s.
+        await self.stack.restart("email", signal.SIGTERM)
+        assert await self._paused_providers() == []
+
+    async def _paused_providers(self) -> list[dict[str, Any]]:
+        """The email providers that a worker has paused, or is still probing."""
+        response = await self.stack.http.get(f"{self.stack.gateway}/v1/providers")
+        (email,) = (
+            one for one in response.raise_for_status().json()["channels"] if one["channel"] == "email"
+        )
+        return [provider for provider in email["providers"] if provider.get("reason")]
 
     def _webhooks(self) -> str:
         return f"{self.stack.simulator}/api/webhooks"
