@@ -230,6 +230,21 @@ async def test_changing_preferences(page, tidings, ada, check):
     assert [(hours.start, hours.end) for hours in wanted.quiet_hours] == [("22:00", "07:00")]
 
 
+async def test_quiet_hours_for_whole_days(page, tidings, ada):
+    """Quiet hours from midnight to midnight are saved for a weekend, but not for the whole week."""
+    await page.goto(f"/people/{ada.id}/preferences")
+    await page.get_by_label("From").first.fill("00:00")
+    await page.get_by_label("to", exact=True).first.fill("00:00")
+    await page.get_by_role("button", name="Save preferences").click()
+    await page.get_by_role("alert").filter(has_text="leave no time in the week").wait_for()
+    for day in ("Mon", "Tue", "Wed", "Thu", "Fri"):
+        await page.get_by_role("checkbox", name=day, exact=True).first.uncheck()
+    await page.get_by_role("button", name="Save preferences").click()
+    await page.get_by_text("Saved.").wait_for()
+    (hours,) = (await tidings.users.preferences(ada.id)).quiet_hours
+    assert (hours.days, hours.start, hours.end) == (("sat", "sun"), "00:00", "00:00")
+
+
 async def test_the_inbox_of_a_person(page, tidings, ada, check):
     """Support staff see the messages in an inbox, and can withdraw one."""
     content = InlineContent(inbox=InlineInbox(title="<b>Sold</b> out"))
