@@ -100,7 +100,8 @@ def test_each_render_has_its_own_locale(make_template: Make) -> None:
     [
         ("v|date", "tomorrow", "date: 'tomorrow' is not an ISO 8601 date or time"),
         ("v|date", [], "date: [] is neither an ISO 8601 string nor seconds since 1970"),
-        ("v|date", "1798031200000", "date: '1798031200000' is too large for seconds since 1970"),
+        ("v|date", "1798031200000", "date: '1798031200000' is too large for seconds. Divide milliseconds"),
+        ("v|datetime", 1798031200000, "datetime: 1798031200000 is too large for seconds. Divide"),
         ("v|date(zone='Mars/Base')", WHEN, "date: the time zone 'Mars/Base' does not exist"),
         ("v|date(5)", WHEN, "date: write date(format)"),
         ("v|number", "many", "number: 'many' is not a number"),

@@ -46,6 +46,8 @@ _QUOTED_OR_SHORT_OFFSET = re.compile(r"('[^']*+')|(?<!O)O(?!O)")
 _IRELAND = frozenset({"Europe/Dublin", "Eire"})
 _SECONDS = re.compile(r"-?[0-9]{9,10}(?:\.[0-9]+)?")
 """Seconds since 1970 as text, from 1973 to 2286. Eight digits are a date."""
+_YEAR_10000 = 253_402_300_800
+"""The first second that Python cannot show as a date."""
 
 # Beyond these numbers, JavaScript uses an exponent:
 # https://tc39.es/ecma262/#sec-numeric-types-number-tostring
@@ -188,9 +190,9 @@ def _parse_datetime(value: object, zone: str | None) -> datetime:
     wanted = _load_time_zone(zone) if zone is not None else None
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         raise ValueError(f"{_short_repr(value)} is neither an ISO 8601 string nor seconds since 1970")  # noqa: TRY004 - a value that does not fit; TypeError is a filter used wrongly
+    if _is_too_large_for_seconds(value):
+        raise ValueError(f"{_short_repr(value)} is too large for seconds. Divide milliseconds by 1000")
     if isinstance(value, str) and not _SECONDS.fullmatch(value):
-        if value.isdecimal() and len(value) > len("20260131"):  # Python would read a date from its start
-            raise ValueError(f"{_short_repr(value)} is too large for seconds since 1970")
         if len(value) <= len("2026-01-31"):
             return datetime.combine(_parse_iso(date.fromisoformat, value), time(), tzinfo=UTC)
         moment = _parse_iso(datetime.fromisoformat, value)
@@ -198,6 +200,12 @@ def _parse_datetime(value: object, zone: str | None) -> datetime:
     else:
         moment = datetime.fromtimestamp(float(value), UTC)
     return moment.astimezone(wanted) if wanted else moment
+
+
+def _is_too_large_for_seconds(value: float | str) -> bool:
+    if isinstance(value, str):  # Python would read a date from the start of such digits
+        return value.isdecimal() and len(value) > len("20260131") and not _SECONDS.fullmatch(value)
+    return value >= _YEAR_10000
 
 
 def _parse_time_of_day(value: object) -> time | None:
