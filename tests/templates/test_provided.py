@@ -70,7 +70,8 @@ async def test_previews_of_digests_have_examples(templates, fresh_id, email, sam
     [
         ("Hello {{ person.name }}", ["name"]),
         ("{{ offer }} for {{ person.plan }}, {{ person.name|upper }}", ["name", "plan"]),
-        ("Until {{ person.renews|date }} in {{ person.address.city|default('') }}", ["address", "renews"]),
+        ("Until {{ person.renews|date }} in {{ person.address.city|default('') }}", ["renews"]),
+        ("In {{ person.address.city }}{% if person.company.size > 9 %}!{% endif %}", ["address"]),
         ("Hello {{ person.name|default('there') }} {{ person.name or 'you' }}", []),
         ("{% if person.name %}Hello {{ person.name }}{% endif %} {{ actor.name }}", []),
         ("{% if person.plan is defined %}{{ person.plan }}{% endif %} for {{ person.email }}", []),

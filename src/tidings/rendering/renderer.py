@@ -271,13 +271,17 @@ class _FieldRenderer(msgspec.Struct, frozen=True):
         Raises:
             EngineError: a value is missing, null or invalid, or a limit is exceeded.
         """
-        try:
-            return self._render_checking_nulls(form, field_name, self.variant)
-        except EngineError as error:
-            if not error.is_missing:
-                raise
         # The engine's mode `semi_strict` still rejects comparisons, and prints `[]` for a missing `a[:9]`.
-        return self._render_checking_nulls(form, field_name, self.variant.with_needs(missing=True))
+        # Each rewrite is longer and slower than the one before, so it only runs if that one fails.
+        variant = self.variant
+        for need in ("missing", "parents"):
+            try:
+                return self._render_checking_nulls(form, field_name, variant)
+            except EngineError as error:
+                if not error.is_missing:
+                    raise
+            variant = variant.with_needs(**{need: True})
+        return self._render_checking_nulls(form, field_name, variant)
 
     def _render_checking_nulls(self, form: _CompiledForm, field_name: str, variant: _SourceVariant) -> str:
         if self.nulls is None:

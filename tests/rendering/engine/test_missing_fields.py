@@ -38,6 +38,11 @@ def render(request, make_email):
         ("item.note or item.title", True),
         ("item.title and item.note", False),
         ("item.gift and item.gift.note", False),
+        ("item.gift.note", False),
+        ("not item['gift'].wraps[0]['colour']", True),
+        ("item.gift.wrap.colour is defined", False),
+        ("item.gift.kind != 'card' and not item.gift.price > 0", True),
+        ("gift.wrap.colour or item.title", True),
         ("item.kind == 'gift'", False),
         ("item.kind != 'gift'", True),
         ("item.discount > 0 or item.discount <= 0 or item.discount == 0", False),
@@ -54,6 +59,31 @@ def test_missing_field_in_a_condition(render, condition, holds):
         f"{{{{ 'c' if {condition} }}}}{{% for one in ['d'] if {condition} %}}{{{{ one }}}}{{% endfor %}}."
     )
     assert render(source) == ("abcd." if holds else ".")
+
+
+@pytest.mark.parametrize("item", [{}, {"gift": None}, {"gift": {}}, {"gift": {"card": None}}])
+@pytest.mark.parametrize(
+    "source",
+    [
+        "{{ item.gift.card.text|default('-') }}",
+        "{% for one in [item] %}{{ one['gift']['card'].text or '-' }}{% endfor %}",
+        "{% set gift = item.gift %}{{ gift.card.text|default('-') }}",
+        "{% set n = namespace() %}{% set n.text = item.gift.card.text %}{{ n.text or '-' }}",
+        "{% macro show(card) %}{{ card.text or '-' }}{% endmacro %}{{ show(item.gift.card) }}",
+    ],
+)
+def test_missing_object_gets_the_default(render, source, item):
+    """It makes no difference at which depth an object is missing or null, or which name it has."""
+    assert render(source, item=item) == "-"
+
+
+@pytest.mark.parametrize(
+    "use", ["note", "note|upper", "price * 2", "price|currency('EUR')", "code|urlencode", "lines[0].title"]
+)
+def test_printed_field_of_a_missing_object_is_an_error(render, use):
+    """The error names the object, and not one in a condition before it."""
+    with pytest.raises(RenderError, match=r"line 2: .*`item\.gift[\w.]*` is undefined"):
+        render(f"{{% if item.box.size %}}{{% endif %}}\n{{{{ item.gift.{use} }}}}")
 
 
 def test_long_condition_with_missing_fields(render):

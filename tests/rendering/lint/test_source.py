@@ -74,7 +74,12 @@ def test_source_that_may_work_is_accepted(source: str) -> None:
     [
         ("{{ a.b.c }} {% for x in xs %}{{ x }}{{ loop.index }}{% endfor %}", ["a", "xs"]),
         ("{{ a|default('x') }} {{ b|d }} {% if c is defined %}{{ c }}{% endif %}{{ d }}", ["d"]),
-        ("{{ a.b|default('x') }} b|default {{ b }}", ["a", "b"]),
+        ("{{ a.b|default('x') }} b|default {{ b }}", ["b"]),
+        ("{% if a.b.c %}{{ a.b.c|upper }}{% endif %}{% if d['e'] > 1 %}{{ d.e }}{% endif %}", []),
+        ("{{ a.b|default('x') }}{{ a.c }}{% if d.e %}{% endif %}{{ d.e }}", ["a", "d"]),
+        ("{{ a.b|upper|default('x') }}{{ c.get('d') }}{% if e.f + 1 > 2 %}{% endif %}", ["a", "c", "e"]),
+        ("{% if a.b != 1 %}{{ a.b }}{% endif %}", ["a"]),
+        ("{{ person.name|default('there') }}", ["person"]),
         ("{% set a = 1 %}{{ a }}{{ range(3) }}", []),
         ("{% if premium %}{{ plan }}{% endif %}", ["plan", "premium"]),
         ("{% if vip %}{% set hi = 'Dear' %}{% else %}{% set hi = 'Hi' %}{% endif %}{{ hi }}", ["vip"]),

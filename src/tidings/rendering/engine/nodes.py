@@ -7,13 +7,13 @@ from typing import Final, Literal, NamedTuple
 from tidings.rendering.engine.coercion import MISSING, PREFIX
 from tidings.rendering.syntax.tags import NAME, STRING
 
-PATH: Final = re.compile(r"[^|(){}\"'\\]+")
+_PATH: Final = re.compile(r"[^|(){}\"'\\]+")
 _CALL: Final = re.compile(rf"{STRING}|(?:\||\bis\b(?:\s++not\b)?)\s*+{NAME}|(\.?{NAME}|[])])\s*+\(|{NAME}")
 OF_TEXT: Final = frozenset(dir(str))
 _READERS: Final = {f".{method}" for method in (*OF_TEXT, "get", "items", "keys", "values")}
 _NO_EFFECT: Final = {"and", "or", "not", "in", "if", "else", "range", "dict", *_READERS}
 _FIELD: Final = re.compile(r"map\(attribute\s*=\s*['\"]([\w.]+)")
-_LIST: Final = re.compile(r"[\s(]*+((?:[\w.]|\[\d++\])++)")
+_LIST: Final = re.compile(r"[\s(]*+(?:\S++ if \S++ is undefined else )*((?:[\w.]|\[\d++\])++)")
 MAX_CODE_LENGTH: Final = 20_000
 """The limit for a changed expression. Some parts are written several times, and they can be nested."""
 
@@ -30,6 +30,9 @@ class Node(NamedTuple):
 
     A calculation has two versions: `coerced` converts its operands, and runs if one of the conditions in
     `guards` is true. Otherwise, the faster `plain` runs.
+
+    A field of an object that may be missing has its `path` as written, such as `a.b.c`, and its `parents`,
+    `a` and `a.b`, which `code` tests first.
     """
 
     code: str
@@ -39,6 +42,13 @@ class Node(NamedTuple):
     coerced: str = ""
     guards: tuple[str, ...] = ()
     is_unwrapped: bool = False
+    path: str = ""
+    parents: tuple[str, ...] = ()
+
+    def name(self) -> str | None:
+        """The variable or field as an error names it; None for other expressions."""
+        written = self.path or self.code
+        return written.strip() if self.kind == "unknown" and _PATH.fullmatch(written) else None
 
     def bracketed(self) -> str:
         """The code, in brackets if a filter could not follow it otherwise."""
@@ -51,13 +61,29 @@ class Node(NamedTuple):
         """
         if self.coerced:
             return self.coerced
-        name = self.code.strip() if PATH.fullmatch(self.code) else "(...)"
+        name = self.name() or "(...)"
         return self.bracketed() + (f'|default("{MISSING}{name}")' if self.kind == "unknown" else "")
 
 
 def has_side_effect(code: str) -> bool:
     """Whether code must run only once, as `loop.changed(x)` or a macro must."""
     return any(found[1] not in _NO_EFFECT for found in _CALL.finditer(code) if found[1])
+
+
+def read_optional_field(value: Node, steps: Sequence[str]) -> Node:
+    """Build an expression that follows `steps`, such as `.gift` and `[0]`, up to the first missing value.
+
+    The result is then that missing value itself, so the engine still names it if it is printed.
+    """
+    path = value.path or value.code
+    parents = list(value.parents)
+    for step in steps:
+        parents.append(path.strip())
+        path += step
+        if len(path) * len(parents) > MAX_CODE_LENGTH:
+            raise OverflowError
+    tests = "".join(f"{parent} if {parent} is undefined else " for parent in parents)
+    return Node(f" ({tests}{path.strip()})", path=path, parents=tuple(parents))
 
 
 def guarded_coercion(
@@ -93,7 +119,7 @@ def require_all_items(items: str, line: int) -> str:
 
     Otherwise, `join` would print only the separator for that item.
     """
-    name = _LIST.match(items[:80])
+    name = _LIST.match(items[:400])
     field = _FIELD.search(items[-200:])
     marked = f"{MISSING}{name[1] if name else 'list'}[…]{f'.{field[1]}' if field else ''}"
     return f'{items}|map("default", "{marked}")|reject("{PREFIX}missing", "{line}")'

@@ -28,7 +28,6 @@ from tidings.rendering.engine.coercion import (
 from tidings.rendering.engine.nodes import (
     MAX_CODE_LENGTH,
     OF_TEXT,
-    PATH,
     Kind,
     Node,
     coerce_if_string,
@@ -36,6 +35,7 @@ from tidings.rendering.engine.nodes import (
     guarded_coercion,
     has_side_effect,
     join_code,
+    read_optional_field,
     require_all_items,
 )
 from tidings.rendering.engine.values import DEFAULT
@@ -52,6 +52,8 @@ _IS_NULL: Final = "{0} is undefined or {0} is none or {0} is sequence and none i
 _DEFAULTS: Final = {"default", "d", DEFAULT}
 _UNWRAPPING: Final = {DEFAULT, "pluralize", *FORMATS, *OF_DATES}
 """Filters that unwrap their input themselves."""
+_NAMELESS: Final = {"urlencode", *FORMATS, *OF_DATES}
+"""Filters that would not name a missing object in an error, so the engine must reject it before them."""
 _PICKING: Final = {*_DEFAULTS, "first", "last", "min", "max", "random", "attr"}
 """Filters whose result can be a wrapped value."""
 _OF_ALL: Final = {"tojson", "pprint", "urlencode", "text"}
@@ -73,6 +75,7 @@ class CoercionNeeds(NamedTuple):
     imported spreadsheet cells. `marks`: their nulls are replaced by objects that detect being printed.
     `joins`: the template version is from before 1.0, so its `+` concatenates strings.
     `missing`: the template reads a field that the variables lack, which conditions must tolerate.
+    `parents`: it also reads a field of such a missing value, which must count as missing too.
     """
 
     zeros: bool = False
@@ -80,6 +83,7 @@ class CoercionNeeds(NamedTuple):
     marks: bool = False
     joins: bool = False
     missing: bool = False
+    parents: bool = False
 
 
 class TagRewriter:
@@ -106,6 +110,9 @@ class TagRewriter:
             while self._peek_token() != "in":
                 code += self._take_token()
             code += self._take_token() + self._parse_or().code
+        if word == "set" and self._needs.parents:  # its target can be the field of a namespace
+            while self._peek_token() != "=":
+                code += self._take_token()
         if self._peek_token() in {"if", "elif"}:
             code += self._take_token() + self._as_condition(self._parse_or()).code
         elif word and word != "for":
@@ -302,8 +309,7 @@ class TagRewriter:
         guards = self._operation_guards(left, sign, right)
         if not guards:
             return unchanged._replace(kind="number") if kinds == {"number"} else unchanged
-        paths = [one.code for one in (left, right) if one.kind == "unknown" and PATH.fullmatch(one.code)]
-        location = f"{self._line} " + ", ".join(f"`{path.strip()}`" for path in paths)
+        location = f"{self._line} " + ", ".join(f"`{name}`" for name in (left.name(), right.name()) if name)
         is_quoted = not kinds.isdisjoint({"digits", "text"})
         plain = (left.plain or left.code) + written + (right.plain or right.code)
         guards += [*left.guards, *right.guards]
@@ -355,27 +361,34 @@ class TagRewriter:
             return self._parse_index_or_slice(node)
         fields = list[str]()
         while self._peek_token() == ".":
-            fields += [self._take_token(), self._take_token()]
+            fields.append(self._take_token() + self._take_token())
         if self._peek_token() != "(":
-            return Node(node.code + "".join(fields))
-        *before, dot, name = fields
+            return self._read_field(node, fields)
+        *before, method = fields
+        name = method.strip().removeprefix(".")
         node = Node(node.code + "".join(before)) if before else node
         if name.strip() in OF_TEXT:
             arguments = self._parse_arguments("string", depth=1)
             return Node(
-                self._unwrap_expression(node, "string").code + dot + name + join_code(arguments),
+                self._unwrap_expression(node, "string").code + method + join_code(arguments),
                 is_unwrapped=True,
             )
         arguments = self._parse_brackets()
         if name.strip() in {"get", "changed"}:  # these compare their first argument
             arguments[1] = self._unwrap_expression(arguments[1], "is")
-        return Node(node.code + dot + name + join_code(arguments))
+        return Node(node.code + method + join_code(arguments))
+
+    def _read_field(self, node: Node, steps: list[str]) -> Node:
+        """Append fields or an index to a value."""
+        if self._needs.parents and not has_side_effect(node.code):
+            return read_optional_field(node, steps)
+        return Node(node.code + "".join(steps))
 
     def _parse_index_or_slice(self, node: Node) -> Node:
         nodes = self._parse_brackets()
         code = node.code
         if all(one.code.strip() != ":" for one in nodes):
-            return Node(code + join_code([self._unwrap_expression(one, "is") for one in nodes]))
+            return self._read_field(node, [join_code([self._unwrap_expression(one, "is") for one in nodes])])
         index = "".join(self._as_number(one) if one.kind == "unknown" else one.code for one in nodes)
         if not self._may_be_wrapped(node) or has_side_effect(code + index):
             return Node(code + index)
@@ -421,6 +434,8 @@ class TagRewriter:
         """Parse the arguments of a filter, and rewrite the call to coerce its input."""
         arguments = self._parse_filter_arguments(node, name) if self._peek_token() == "(" else []
         listed = join_code(arguments)
+        if name in _NAMELESS and node.path:
+            node = Node(node.path)
         if name not in _UNWRAPPING:
             node = self._unwrap_expression(node, name, _MAX_DEPTH if name in _OF_ALL else 0)
         node = self._unwrap_items(node, name, arguments)

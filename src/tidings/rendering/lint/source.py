@@ -25,7 +25,7 @@ from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
 from tidings.rendering.lint.unencoded_emails import has_unencoded_email
 from tidings.rendering.lint.unnamed_zones import find_unzoned_times, line_of_unnamed_zone
-from tidings.rendering.lint.usage import find_variable_uses, paths_in_links
+from tidings.rendering.lint.usage import find_optional_objects, find_variable_uses, paths_in_links
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
 
@@ -41,6 +41,7 @@ The time zone is null if it is not known.
 BODIES = ("html", "text")
 """The fields of an email that must show a link to unsubscribe."""
 
+_PROVIDED_OBJECTS = ("person", "actor", "sender")
 _NEVER_RIGHT = frozenset(
     {"SyntaxError", "UnknownFilter", "UnknownTest", "UnknownFunction", "TemplateNotFound"}
 )
@@ -117,9 +118,9 @@ class TemplateReader:
     def required_variables(self) -> dict[Channel, list[str]]:
         """For each channel, the sorted names of the variables that some translation needs a value for.
 
-        A template field does not need variables that it tests with `is defined`, or gives a `default`. If it
-        includes a shared template (a partial), the variables of all partials count. Variables that Tidings
-        always adds, such as `unsubscribe_url`, are left out.
+        A template field does not need variables that it tests with `is defined`, or gives a `default`, nor
+        objects whose fields are all optional. If it includes a shared template (a partial), the variables of
+        all partials count. Variables that Tidings always adds, such as `unsubscribe_url`, are left out.
         """
         shared = set().union(*map(self._required_variables_in, self._partials.values()))
         names: dict[Channel, set[str]] = {}
@@ -139,11 +140,7 @@ class TemplateReader:
         uses: dict[str, list[VariableUse]] = {}
         for use in self._all_variable_uses():
             uses.setdefault(use.path[0], []).append(use)
-        found = [
-            name
-            for name in ("person", "actor", "sender")
-            if _is_used_as_provided_object(name, uses.get(name, []))
-        ]
+        found = [name for name in _PROVIDED_OBJECTS if _is_used_as_provided_object(name, uses.get(name, []))]
         found += ["actors"] if {"actors", "events"} <= uses.keys() else []
         return sorted([*found, *uses.keys() & {MUTE_URL}])
 
@@ -198,8 +195,7 @@ class TemplateReader:
     def fields_without_default(self, name: str) -> list[str]:
         """The sorted fields of a variable, such as `person`, that some place reads without a default."""
         uses = (use for use in self._all_variable_uses() if use.path[0] == name)
-        # A default for `person.address.city` does not help if there is no address.
-        fields = {use.path[1] for use in uses if use.path[2:] or (use.path[1:] and not use.has_fallback)}
+        fields = {use.path[1] for use in uses if use.path[1:] and (use.needs_value or not use.has_fallback)}
         return sorted(fields - {ITEM, VALUE})
 
     def fallbacks(self) -> dict[str, Path]:
@@ -296,7 +292,10 @@ class TemplateReader:
 
     def _required_variables_in(self, source: str) -> set[str]:
         uses = self._variable_uses(source)
-        return {use.path[0] for use in uses} - {use.path[0] for use in uses if use.optional}
+        optional = {use.path[0] for use in uses if use.optional}
+        # Services look for `person` among the required variables to decide whether to fill it in.
+        optional |= find_optional_objects(uses).difference(_PROVIDED_OBJECTS)
+        return {use.path[0] for use in uses} - optional
 
     def _find_fault(self, field: _Field, engine: Engine) -> Mistake | None:
         """The error that makes a template field fail whatever its variables are; None if there is none.

@@ -1,12 +1,12 @@
 """Finds out how a source uses its variables: in which loops, with or without a default, and as which type."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from tidings.rendering.syntax.expressions import ITEM, VALUE, ExpressionReader, Path, VariableUse
+from tidings.rendering.syntax.expressions import ITEM, MAX_DEPTH, VALUE, ExpressionReader, Path, VariableUse
 from tidings.rendering.syntax.tags import TAGS, tag_contents
 
 Names = Mapping[str, Path | None]
@@ -14,6 +14,7 @@ Names = Mapping[str, Path | None]
 
 _DEFAULT = re.compile(r"""\|\s*+(?:default|d)\((?!\{\}|""|'')""")
 """A default that is not empty."""
+_MAY_HOLD_FOR_NULL: Final = frozenset({"!=", "ne", "not", "or", "none", "None"})
 _ATTRIBUTE_VALUE: Final = r"""=\s*+(?:"[^"]*+|'[^']*+|[^\s>]*+)"""
 _ADDRESS: Final = re.compile(
     rf"""\b(?:src|background){_ATTRIBUTE_VALUE}|\bhref=["']?(?:mailto|tel):"""  # these are skipped
@@ -40,6 +41,7 @@ def find_variable_uses(source: str) -> list[VariableUse]:
                 printed.is_unconditional = not (names.may_skip or printed.is_tested or _DEFAULT.search(code))
         for use in tag.uses:
             use.always_printed &= use is printed and not names.in_block
+            use.is_compared |= names.is_guarded(use.path)
         found += tag.uses
     return found
 
@@ -49,7 +51,8 @@ class _Block:
     """An open template block, such as `for` or `if`, for tracking the scope of the names defined in it.
 
     `before` has the outer bindings to restore when it ends. `after` has the names that every branch of an
-    `if` has defined so far. They stay defined after the block only if it has an `else`.
+    `if` has defined so far. They stay defined after the block only if it has an `else`. `guarded`
+    has the fields, such as `person.plan`, that must exist because the comparisons of the current branch hold.
     """
 
     is_condition: bool = False
@@ -57,6 +60,7 @@ class _Block:
     before: dict[str, Path | None] = field(default_factory=dict)
     after: Names | None = None
     has_else: bool = False
+    guarded: set[Path] = field(default_factory=set)
 
 
 class _NameBindings:
@@ -73,6 +77,9 @@ class _NameBindings:
     @property
     def may_skip(self) -> bool:
         return not all(block.always_runs for block in self._blocks[1:])
+
+    def is_guarded(self, path: Path) -> bool:
+        return any(path[:2] in block.guarded for block in self._blocks[-MAX_DEPTH:])
 
     def read_statement(self, tag: ExpressionReader) -> None:
         word = tag.next()
@@ -98,6 +105,8 @@ class _NameBindings:
                 self._end_branch(word)
         if word in {"if", "elif", "call", "do"}:
             tag.read_expression(tested=True)
+        if word in {"if", "elif"} and not tag.has_any(_MAY_HOLD_FOR_NULL):
+            self._blocks[-1].guarded = {use.path[:2] for use in tag.uses if use.is_compared}
 
     def _read_for(self, tag: ExpressionReader) -> None:
         names = tag.read_names_until("in")
@@ -138,11 +147,27 @@ class _NameBindings:
             block.after = {name: self.known[name] for name in names}
         self.known |= block.before
         block.before = {}
+        block.guarded = set()
         if word.startswith("end"):
             self._blocks.pop()
             self._bind_names(block.after or {} if block.has_else else {})
         else:
             block.has_else = word == "else"
+
+
+def find_optional_objects(uses: Collection[VariableUse]) -> set[str]:
+    """The variables of which a source only reads fields that it tests, compares or gives a default."""
+    fields = [use for use in uses if use.path[1:]]
+    tested = {use.path for use in fields if (use.has_fallback or use.is_tested) and not use.needs_value}
+    needed = {use.path[0] for use in uses if not _is_optional_field(use, tested)}
+    return {use.path[0] for use in fields} - needed
+
+
+def _is_optional_field(use: VariableUse, tested: set[Path]) -> bool:
+    """Whether a use only compares a field, or reads one of the `tested` fields, or a part of one."""
+    if len(use.path) == 1 or use.is_unconditional:
+        return False
+    return use.is_compared or any(use.path[:length] in tested for length in range(2, len(use.path) + 1))
 
 
 def paths_in_links(source: str) -> set[Path]:

@@ -45,6 +45,25 @@ async def test_attribute_in_a_condition_may_be_missing(caster, audience, world, 
     assert ("missing_value" in {one["code"] for one in plan["warnings"]}) == is_printed_after
 
 
+@pytest.mark.parametrize(
+    ("text", "fails"),
+    [
+        ("{% if person.plan == 'pro' %}Thank you{% endif %}", False),
+        ("{% if person.points > 9 %}{{ person.points }} points{% endif %}", False),
+        ("{% if person.plan == 'pro' %}Pro{% else %}{{ person.plan }}{% endif %}", True),
+        ("{% if person.plan != 'pro' %}{{ person.plan }}{% endif %}", True),
+        ("{% if person.plan|lower == 'pro' %}Thank you{% endif %}", True),
+    ],
+)
+async def test_compared_attribute_may_be_missing(caster, audience, world, text, fails):
+    """The dry run only warns if the template needs the value for more than a comparison."""
+    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await audience.fill(*people(1))
+    notification = {"content": None, "template_id": f"hi-{audience.id}"}
+    plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
+    assert ("missing_value" in {one["code"] for one in plan["warnings"]}) == fails
+
+
 async def test_first_name_counts_as_the_name(caster: Caster, audience: Audience, world: World):
     """`person|first_name` needs no attribute, and the warning about an empty attribute names that form."""
     await audience.fill(*people(1, name="Ada King"), *people(2))

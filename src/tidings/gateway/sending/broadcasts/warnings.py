@@ -281,8 +281,8 @@ def find_person_fields(
     """Find the recipient fields (`person.…`) that a template reads, to count recipients who lack them.
 
     Returns whether each field is used without a default, and a warning if the list may be incomplete. A field
-    is left out if it is only the default of a variable that is `given`, or optional and only compared
-    with the name. `person|first_name` counts as the name, because it does not need the attribute.
+    is left out if it is only the default of a variable that is `given`, only compared, or optional and
+    compared with the name. `person|first_name` counts as the name, because it does not need the attribute.
     """
     needs: dict[str, bool] = {}
     hides_details = False
@@ -293,13 +293,15 @@ def find_person_fields(
         uses = [
             use
             for use in _uses_beside(given, simplified)
-            if use.path[0] == PERSON and not (use.has_fallback and use.differs_from == (PERSON, "name"))
+            if use.path[0] == PERSON
+            and not use.is_compared
+            and not (use.has_fallback and use.differs_from == (PERSON, "name"))
         ]
         named = [(use.path[1], use) for use in uses if use.path[1:2] not in {(), (ITEM,), (VALUE,)}]
         hides_details |= sum(
             bool(use.path[1:]) or not (use.is_tested or use.has_fallback) for use in uses
         ) > len(named)
-        allowed = {name for name, use in named if use.has_fallback or use.is_tested}
+        allowed = {name for name, use in named if use.has_fallback or (use.is_tested and not use.needs_value)}
         allowed -= {name for name, use in named if use.is_unconditional}
         for name, _ in named:
             detail = "name" if name == _STAND_IN else name
