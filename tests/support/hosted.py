@@ -118,20 +118,22 @@ class HostedStack(Stack):
         await self._write("POST", f"/v1/users/{self.ready['user_id']}/tokens", device)
 
     @asynccontextmanager
-    async def next_copy(self) -> AsyncIterator[ServiceProcess]:
-        """Start another `tidings serve` on other ports, and use it without a proxy once it is ready.
+    async def next_copy(self, proxied_port: int | None = None) -> AsyncIterator[ServiceProcess]:
+        """Start another `tidings serve` on other ports, and use it once it is ready.
 
-        The block gets the earlier process, and should end it. `output` is then the log of the new one.
+        It has no proxy, unless it gets a port that nginx knows. The block gets the earlier process, and
+        should end it. `output` is then the log of the new one.
         """
         earlier = ServiceProcess(self._process)
-        self.port_base = port = free_port_base()
+        self.port_base = port = proxied_port or free_port_base()
         self.home = self.home.with_name(f"serve-{port}")
         ports = {"PORT": str(port), "TIDINGS_INTAKE_SMTP_PORT": str(port + _INTAKE_SMTP)}
         url = f"http://127.0.0.1:{port}"
         try:
             self._process = await start_command(self.home, "serve", env={**self.variables, **ports})
             await eventually(lambda: _is_ready(url, self._process, self.home))
-            self.ready["services"]["gateway"]["url"] = self.ready["console"]["url"] = url
+            if not proxied_port:
+                self.ready["services"]["gateway"]["url"] = self.ready["console"]["url"] = url
             self.ready["intake"]["smtp"] = f"127.0.0.1:{port + _INTAKE_SMTP}"
             yield earlier
         finally:
@@ -153,8 +155,20 @@ async def hosted_stack(**variables: str) -> AsyncIterator[HostedStack]:
 
 
 @asynccontextmanager
+async def production_stack(second_port: int) -> AsyncIterator[HostedStack]:
+    """The same with the default time limits, a durable PostgreSQL, and a port in nginx for a deploy."""
+    port, tls_port = free_port_base(), free_port()
+    with (
+        folder_for_homes() as folder,
+        running_nginx(folder, "nginx", {443: tls_port, 8000: port}, second_port=second_port),
+    ):
+        async with _serving(port, f"https://localhost:{tls_port}", {}, CONNECTIONS, for_tests=False) as stack:
+            yield stack
+
+
+@asynccontextmanager
 async def served_stack(connections: int = CONNECTIONS, /, **variables: str) -> AsyncIterator[HostedStack]:
-    """The same without a proxy, for the tests that need nothing but `.venv`."""
+    """`tidings serve` without a proxy, for the tests that need nothing but `.venv`."""
     port = free_port_base()
     async with _serving(port, f"http://127.0.0.1:{port}", variables, connections) as stack:
         yield stack
@@ -162,11 +176,11 @@ async def served_stack(connections: int = CONNECTIONS, /, **variables: str) -> A
 
 @asynccontextmanager
 async def _serving(
-    port: int, public_url: str, changes: Mapping[str, str], connections: int
+    port: int, public_url: str, changes: Mapping[str, str], connections: int, *, for_tests: bool = True
 ) -> AsyncIterator[HostedStack]:
     async with AsyncExitStack() as running:
         folder = running.enter_context(folder_for_homes())
-        postgres = PostgresNode()
+        postgres = PostgresNode(durable=not for_tests)
         running.callback(postgres.remove)
         postgres.start()
         database_url = await create_owned_database(postgres.admin_dsn)
@@ -181,7 +195,7 @@ async def _serving(
         variables = {
             "PORT": str(port),
             "DATABASE_URL": database_url,
-            "REDIS_URL": valkey.url,
+            "REDIS_URL": valkey.url if for_tests else valkey.hasty_url,
             "TIDINGS_SERVICE_SECRET": secrets.token_hex(32),
             "TIDINGS_GATEWAY_BOOTSTRAP_API_KEY": f"tdg_live_{secrets.token_hex(24)}",
             "TIDINGS_PUBLIC_URL": public_url,
@@ -190,8 +204,7 @@ async def _serving(
             f'port = {urlsplit(smtp_url).port}, tls = "none"}}',
             "TIDINGS_INTAKE_SMTP_PORT": str(port + _INTAKE_SMTP),
             **_variables_of_other_channels(port + _SIMULATOR_HTTP, account),
-            **PATIENT,
-            **QUICK_RETRIES,
+            **(PATIENT | QUICK_RETRIES if for_tests else {}),
             **changes,
         }
         home = folder / "serve"
