@@ -168,7 +168,7 @@ def _name_field(written: WrittenText, field_id: str) -> str:
 
 def _without_default(text: str, channel: Channel) -> list[str]:
     """The recipient's fields that a text always needs. The confirmation counts the users who lack them."""
-    uses = find_variable_uses(normalize_source(text, markup=True))
+    uses = [use for use in find_variable_uses(normalize_source(text, markup=True)) if not use.is_compared]
     named = [(use.path[1], use) for use in uses if use.path[0] == PERSON and use.path[1:]]
     guarded = {name for name, use in named if use.is_tested} | {ITEM, VALUE}
     if channel is Channel.EMAIL:
