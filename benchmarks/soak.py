@@ -36,6 +36,8 @@ SAMPLE_SECONDS = 2
 PROGRESS_SECONDS = 300
 LAST_ARRIVAL_SECONDS = 170
 """The last schedule has its second occurrence up to 150 seconds after its request."""
+KEEP_INBOX_MESSAGES = {"TIDINGS_INBOX_MAX_MESSAGES": "100000"}
+"""They are counted at the end."""
 CONNECTIONS = "select count(*) from pg_stat_activity where usename = $1"
 
 
@@ -43,31 +45,32 @@ def main() -> None:
     """Run, and print the results."""
     parser = argparse.ArgumentParser(description="Use `tidings serve` for a long time, and look for wear.")
     parser.add_argument("--minutes", type=float, default=120, help="the length of the run (default: 120)")
-    missed = asyncio.run(_soak(parser.parse_args().minutes * 60))
-    print("\n".join(f"Missed: {goal}" for goal in missed) or "All goals are reached.")
-    sys.exit(bool(missed))
+    faults = asyncio.run(_soak(parser.parse_args().minutes * 60))
+    print("\n".join(faults) or "All goals are reached.")
+    sys.exit(bool(faults))
 
 
 async def _soak(seconds: float) -> list[str]:
-    """Returns the goals that were missed."""
+    """Returns a line for each goal that was missed."""
     second_port, ledger = free_port_base(), Ledger()
-    async with production_stack(second_port) as stack:
-        print(f"The logs are in {stack.home.parent}", flush=True)
+    async with production_stack(second_port, **KEEP_INBOX_MESSAGES) as stack:
+        print(f"Until the end, the logs are in {stack.home.parent}", flush=True)
         record = await _use(stack, ledger, seconds, second_port)
         print(f"\n{record.table()}\n\nWaiting for the last digests and schedules", flush=True)
         await asyncio.sleep(LAST_ARRIVAL_SECONDS)
         arrivals = await count_arrivals(stack, READERS)
+        print(f"{record.responses:,} responses, and {arrivals.total():,} messages: {by_kind(arrivals)}")
+        await stack.stop(signal.SIGTERM)
         warnings, errors = _read_logs(stack)
-    print(f"{arrivals.total():,} messages arrived: {by_kind(arrivals)}")
-    print(f"{record.responses:,} responses. Warnings in the log: {dict(warnings)}")
+        print(f"Warnings in the log: {dict(warnings)}")
     faults = {
-        "lost messages": by_kind(ledger.expected - arrivals),
-        "repeated or unwanted messages": by_kind(arrivals - ledger.expected),
-        "failures": dict(record.failures),
-        "errors in the log": dict(errors),
-        "changes by more than a tenth": record.unsteady(),
+        "Lost messages": by_kind(ledger.expected - arrivals),
+        "Repeated or unwanted messages": by_kind(arrivals - ledger.expected),
+        "Failures": dict(record.failures),
+        "Errors in the log": dict(errors),
+        "Changed by more than a tenth": record.unsteady(),
     }
-    return [f"no {name}, but {found}" for name, found in faults.items() if found]
+    return [f"{name}: {found}" for name, found in faults.items() if found]
 
 
 async def _use(stack: HostedStack, ledger: Ledger, seconds: float, second_port: int) -> Record:
@@ -137,14 +140,20 @@ async def _show_progress(record: Record) -> None:
 
 
 def _read_logs(stack: HostedStack) -> tuple[Counter[str], Counter[str]]:
-    """The warnings and the errors of both copies. A line that is not JSON is an error too."""
+    """Count the warnings and the errors of both copies, and print the first line of each kind.
+
+    A line that is not JSON is an error too.
+    """
     warnings: Counter[str] = Counter()
     errors: Counter[str] = Counter()
     for home in stack.home.parent.glob("serve*"):
         for line in output_of(home).splitlines():
             entry = json.loads(line) if line.startswith("{") else {"level": "error", "event": line}
             if entry["level"] != "info":
-                (warnings if entry["level"] == "warning" else errors)[entry["event"]] += 1
+                counts = warnings if entry["level"] == "warning" else errors
+                if entry["event"] not in counts:
+                    print(line)
+                counts[entry["event"]] += 1
     return warnings, errors
 
 

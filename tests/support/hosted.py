@@ -155,14 +155,15 @@ async def hosted_stack(**variables: str) -> AsyncIterator[HostedStack]:
 
 
 @asynccontextmanager
-async def production_stack(second_port: int) -> AsyncIterator[HostedStack]:
+async def production_stack(second_port: int, /, **variables: str) -> AsyncIterator[HostedStack]:
     """The same with the default time limits, a durable PostgreSQL, and a port in nginx for a deploy."""
     port, tls_port = free_port_base(), free_port()
     with (
         folder_for_homes() as folder,
         running_nginx(folder, "nginx", {443: tls_port, 8000: port}, second_port=second_port),
     ):
-        async with _serving(port, f"https://localhost:{tls_port}", {}, CONNECTIONS, for_tests=False) as stack:
+        url = f"https://localhost:{tls_port}"
+        async with _serving(port, url, variables, CONNECTIONS, for_tests=False) as stack:
             yield stack
 
 
