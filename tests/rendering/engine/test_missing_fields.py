@@ -78,7 +78,11 @@ def test_missing_object_gets_the_default(render, source, item):
 
 
 @pytest.mark.parametrize(
-    "use", ["note", "note|upper", "price * 2", "price|currency('EUR')", "code|urlencode", "lines[0].title"]
+    "use",
+    [
+        *("note", "price * 2", "price|currency('EUR')", "lines[0].title"),
+        *(f"note|{name}" for name in ("upper", "urlencode", "e", "escape", "join(',')", "pprint", "tojson")),
+    ],
 )
 def test_printed_field_of_a_missing_object_is_an_error(render, use):
     """The error names the object, and not one in a condition before it."""

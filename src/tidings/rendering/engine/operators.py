@@ -52,7 +52,7 @@ _IS_NULL: Final = "{0} is undefined or {0} is none or {0} is sequence and none i
 _DEFAULTS: Final = {"default", "d", DEFAULT}
 _UNWRAPPING: Final = {DEFAULT, "pluralize", *FORMATS, *OF_DATES}
 """Filters that unwrap their input themselves."""
-_NAMELESS: Final = {"urlencode", *FORMATS, *OF_DATES}
+_NAMELESS: Final = {"e", "escape", "join", "pprint", "tojson", "urlencode", *FORMATS, *OF_DATES}
 """Filters that would not name a missing object in an error, so the engine must reject it before them."""
 _PICKING: Final = {*_DEFAULTS, "first", "last", "min", "max", "random", "attr"}
 """Filters whose result can be a wrapped value."""

@@ -14,7 +14,7 @@ Names = Mapping[str, Path | None]
 
 _DEFAULT = re.compile(r"""\|\s*+(?:default|d)\((?!\{\}|""|'')""")
 """A default that is not empty."""
-_MAY_HOLD_FOR_NULL: Final = frozenset({"!=", "ne", "not", "or", "none", "None"})
+_MAY_HOLD_FOR_NULL: Final = frozenset({"!=", "ne", "not", "or", "none", "None", "undefined"})
 _ATTRIBUTE_VALUE: Final = r"""=\s*+(?:"[^"]*+|'[^']*+|[^\s>]*+)"""
 _ADDRESS: Final = re.compile(
     rf"""\b(?:src|background){_ATTRIBUTE_VALUE}|\bhref=["']?(?:mailto|tel):"""  # these are skipped
@@ -31,10 +31,13 @@ def find_variable_uses(source: str) -> list[VariableUse]:
     for begin, code in tag_contents(source):
         tag = ExpressionReader(code.strip("-+"), names.known)
         printed = None
+        tested = set[str]()
         if source.startswith("{%", begin):
             names.read_statement(tag)
         else:
             printed = tag.read_expression().use
+            if tag.has_any({"if"}) and not tag.has_any({"else"}):
+                tested = _find_tested_objects(tag)
             for use in tag.uses:
                 use.printed_at = begin
             if printed and len(tag.uses) == 1:
@@ -42,6 +45,7 @@ def find_variable_uses(source: str) -> list[VariableUse]:
         for use in tag.uses:
             use.always_printed &= use is printed and not names.in_block
             use.is_compared |= names.is_guarded(use.path)
+            use.follows_test = names.is_tested(use.path[0]) or use.path[0] in tested
         found += tag.uses
     return found
 
@@ -53,6 +57,7 @@ class _Block:
     `before` has the outer bindings to restore when it ends. `after` has the names that every branch of an
     `if` has defined so far. They stay defined after the block only if it has an `else`. `guarded`
     has the fields, such as `person.plan`, that must exist because the comparisons of the current branch hold.
+    `tested` has the objects that must exist because its condition holds.
     """
 
     is_condition: bool = False
@@ -61,6 +66,7 @@ class _Block:
     after: Names | None = None
     has_else: bool = False
     guarded: set[Path] = field(default_factory=set)
+    tested: set[str] = field(default_factory=set)
 
 
 class _NameBindings:
@@ -80,6 +86,9 @@ class _NameBindings:
 
     def is_guarded(self, path: Path) -> bool:
         return any(path[:2] in block.guarded for block in self._blocks[-MAX_DEPTH:])
+
+    def is_tested(self, name: str) -> bool:
+        return any(name in block.tested for block in self._blocks[-MAX_DEPTH:])
 
     def read_statement(self, tag: ExpressionReader) -> None:
         word = tag.next()
@@ -107,6 +116,7 @@ class _NameBindings:
             tag.read_expression(tested=True)
         if word in {"if", "elif"} and not tag.has_any(_MAY_HOLD_FOR_NULL):
             self._blocks[-1].guarded = {use.path[:2] for use in tag.uses if use.is_compared}
+            self._blocks[-1].tested = _find_tested_objects(tag)
 
     def _read_for(self, tag: ExpressionReader) -> None:
         names = tag.read_names_until("in")
@@ -148,6 +158,7 @@ class _NameBindings:
         self.known |= block.before
         block.before = {}
         block.guarded = set()
+        block.tested = set()
         if word.startswith("end"):
             self._blocks.pop()
             self._bind_names(block.after or {} if block.has_else else {})
@@ -156,18 +167,21 @@ class _NameBindings:
 
 
 def find_optional_objects(uses: Collection[VariableUse]) -> set[str]:
-    """The variables of which a source only reads fields that it tests, compares or gives a default."""
-    fields = [use for use in uses if use.path[1:]]
-    tested = {use.path for use in fields if (use.has_fallback or use.is_tested) and not use.needs_value}
-    needed = {use.path[0] for use in uses if not _is_optional_field(use, tested)}
-    return {use.path[0] for use in fields} - needed
+    """The variables whose fields a source tests, compares or gives a default, and only then uses further."""
+    needed = {use.path[0] for use in uses if not (_tolerates_missing_object(use) or use.follows_test)}
+    return {use.path[0] for use in uses} - needed
 
 
-def _is_optional_field(use: VariableUse, tested: set[Path]) -> bool:
-    """Whether a use only compares a field, or reads one of the `tested` fields, or a part of one."""
-    if len(use.path) == 1 or use.is_unconditional:
-        return False
-    return use.is_compared or any(use.path[:length] in tested for length in range(2, len(use.path) + 1))
+def _find_tested_objects(tag: ExpressionReader) -> set[str]:
+    """The variables that must exist if the condition in a tag holds, because it needs one of their fields."""
+    if tag.has_any(_MAY_HOLD_FOR_NULL):
+        return set()
+    return {use.path[0] for use in tag.uses if _tolerates_missing_object(use)}
+
+
+def _tolerates_missing_object(use: VariableUse) -> bool:
+    is_optional = use.is_compared or ((use.has_fallback or use.is_tested) and not use.needs_value)
+    return len(use.path) > 1 and is_optional
 
 
 def paths_in_links(source: str) -> set[Path]:

@@ -63,6 +63,7 @@ class VariableUse:
     prints the variable whatever its value. `has_fallback` means that this place tolerates a missing value, as
     with `default`. `is_tested` means that this place is a condition, and so tolerates null.
     `is_compared` means that it is compared, or only runs after a comparison that a missing value fails.
+    `follows_test` means that this place only runs if a condition has found a field of the same variable.
     `needs_value` means that a filter, method or calculation gets the value before any `default` or `or`.
     `is_zoned` means that a filter converts the value to a time zone that may differ from UTC. `default_from`
     is the path of the variable that a `default` uses instead, as in `name|default(person.name)`.
@@ -79,6 +80,7 @@ class VariableUse:
     has_fallback: bool = False
     is_tested: bool = False
     is_compared: bool = False
+    follows_test: bool = False
     needs_value: bool = False
     is_zoned: bool = False
     default_from: Path | None = None
