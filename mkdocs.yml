@@ -122,6 +122,7 @@ nav:
       - backup.md
       - Upgrading:
           - upgrading.md
+          - To 1.4: upgrading/1.4.md
           - To 1.3: upgrading/1.3.md
           - To 1.2: upgrading/1.2.md
           - To 1.1: upgrading/1.1.md
