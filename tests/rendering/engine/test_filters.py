@@ -1,3 +1,4 @@
+import zoneinfo
 from collections.abc import Callable
 
 import pytest
@@ -81,6 +82,32 @@ def test_time_zone_labels(make_template: Make, pattern: str, zone: str, value: s
     arguments = f'"HH:mm {pattern}", "{zone}"' if zone else f'"HH:mm {pattern}"'
     for name in ("time", "datetime"):
         assert shown(make_template, f"v|{name}({arguments})", value, "en") == words
+
+
+@pytest.fixture
+def packaged_rules():
+    """The time zone rules of the package `tzdata`, because the system's may be older."""
+    zoneinfo.reset_tzpath([])
+    zoneinfo.ZoneInfo.clear_cache()
+    yield
+    zoneinfo.reset_tzpath()
+    zoneinfo.ZoneInfo.clear_cache()
+
+
+@pytest.mark.usefixtures("packaged_rules")
+@pytest.mark.parametrize(
+    ("zone", "value", "words"),
+    [
+        ("America/Vancouver", "2026-01-15T12:00:00Z", "04:00 PST Pacific Standard Time"),
+        ("America/Vancouver", "2026-12-15T12:00:00Z", "05:00 PDT Pacific Daylight Time"),
+        ("America/Edmonton", "2026-12-15T12:00:00Z", "06:00 MDT Mountain Daylight Time"),
+        ("America/Phoenix", "2026-12-15T12:00:00Z", "05:00 MST Mountain Standard Time"),
+        ("Australia/Sydney", "2026-07-15T12:00:00Z", "22:00 +1000 Australian Eastern Standard Time"),
+    ],
+)
+def test_zone_that_stays_on_summer_time(make_template, zone, value, words):
+    """The name fits the offset, although the rules call the former summer time standard."""
+    assert shown(make_template, f'v|time("HH:mm z zzzz", "{zone}")', value, "en") == words
 
 
 def test_each_render_has_its_own_locale(make_template: Make) -> None:

@@ -44,6 +44,8 @@ _ONES = re.compile(r"0(?:\.[0#]+)?")
 _CURRENCY = re.compile(r"[A-Za-z]{3}\Z")
 _QUOTED_OR_SHORT_OFFSET = re.compile(r"('[^']*+')|(?<!O)O(?!O)")
 _IRELAND = frozenset({"Europe/Dublin", "Eire"})
+_DATE_OF_ZONE_NAMES = datetime(2026, 1, 1, tzinfo=UTC)
+"""Babel's names fit the standard times that zones had on this date."""
 _SECONDS = re.compile(r"-?[0-9]{9,10}(?:\.[0-9]+)?")
 """Seconds since 1970 as text, from 1973 to 2286. Eight digits are a date."""
 _YEAR_10000 = 253_402_300_800
@@ -160,10 +162,25 @@ class _ZoneLabel(tzinfo):
     def dst(self, _: datetime | None, /) -> timedelta | None:
         # Ireland has a negative daylight saving time in winter, which Babel takes for summer time.
         # Morocco and Namibia have had one too, but Babel prints their offset during it.
-        return self._moment.utcoffset() if self.key in _IRELAND else self._moment.dst()
+        if self.key in _IRELAND:
+            return self._moment.utcoffset()
+        return _find_lasting_summer_time(self._moment) or self._moment.dst()
 
     def tzname(self, _: datetime | None, /) -> str | None:
         return self._moment.tzname()
+
+
+def _find_lasting_summer_time(moment: datetime | time) -> timedelta:
+    """The distance of a time ahead of the standard time that Babel names; zero if it is not ahead.
+
+    Vancouver has stayed on its summer time since 2026. Newer rules call that its standard time, but Babel's
+    "Pacific Standard Time" would be wrong by an hour.
+    """
+    if not isinstance(moment, datetime) or moment < _DATE_OF_ZONE_NAMES:
+        return timedelta()
+    earlier = _DATE_OF_ZONE_NAMES.astimezone(moment.tzinfo)
+    standard = (earlier.utcoffset() or timedelta()) - (earlier.dst() or timedelta())
+    return max((moment.utcoffset() or timedelta()) - standard, timedelta())
 
 
 def _with_long_offset(pattern: str) -> str:
