@@ -93,6 +93,23 @@ async def test_first_name_is_not_a_default_for_the_name(caster: Caster, audience
     assert message.startswith("2 of 3 recipients have no value for `person.name`")
 
 
+@pytest.mark.parametrize(
+    ("text", "warns"),
+    [
+        ("{% if person.address %}{{ person.address.city }}{% endif %}", True),
+        ("{% if person.address.city %}{{ person.address.city }}{% endif %}", False),
+        ("{{ person.address.city|default('your town') }}", False),
+    ],
+)
+async def test_field_inside_an_attribute(caster, audience, world, text, warns):
+    """The dry run says that it cannot count the recipients who lack the field, and shows the remedy."""
+    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    notification = {"content": None, "template_id": f"hi-{audience.id}"}
+    plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
+    messages = "".join(one["message"] for one in plan["warnings"] if one["code"] == "unchecked_values")
+    assert ("`person.address.city | default" in messages) == warns
+
+
 async def test_template_that_cannot_be_checked(caster: Caster, audience: Audience, world: World):
     """The dry run warns if the template reads details under another name."""
     text = "{% set p = person %}{{ p.plan }}"

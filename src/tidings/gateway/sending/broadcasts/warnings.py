@@ -286,6 +286,7 @@ def find_person_fields(
     """
     needs: dict[str, bool] = {}
     hides_details = False
+    nested: list[str] = []
     for source in _collect_sources(template, channel):
         simplified = normalize_source(source, markup=False).replace(
             EXPANDED_FIRST_NAME, f"person.{_STAND_IN}|text"
@@ -303,12 +304,15 @@ def find_person_fields(
         ) > len(named)
         allowed = {name for name, use in named if use.has_fallback or (use.is_tested and not use.needs_value)}
         allowed -= {name for name, use in named if use.is_unconditional}
+        nested += _find_needed_nested_fields(uses)
         for name, _ in named:
             detail = "name" if name == _STAND_IN else name
             needs[detail] = needs.get(detail, False) or name not in allowed
     counted = dict(list(needs.items())[:MAX_DETAILS])
     if hides_details:
         cause = "uses `person` as a whole, as in `set p = person`. Write `person.plan` for each detail"
+    elif nested:
+        cause = f'reads a field inside an attribute. Give it a default: `{nested[0]} | default("…")`'
     elif len(needs) > MAX_DETAILS:
         cause = f"reads more than {MAX_DETAILS} details. Give each one a `default`"
     else:
@@ -316,6 +320,13 @@ def find_person_fields(
     message = f"Cannot count all recipients who lack a value, because the template {cause}"
     field = "$.notification.template_id"
     return counted, [RequestWarning(code="unchecked_values", field=field, message=message)]
+
+
+def _find_needed_nested_fields(uses: Collection[VariableUse]) -> list[str]:
+    """Fields such as `person.address.city` that have no default and no test. Only `address` is counted."""
+    optional = {use.path for use in uses if use.has_fallback or use.is_tested}
+    paths = (use.path for use in uses if use.path[2:] and use.path not in optional)
+    return [".".join(path) for path in paths if not {ITEM, VALUE} & set(path)]
 
 
 def missing_value_warnings(
