@@ -30,14 +30,12 @@ def find_variable_uses(source: str) -> list[VariableUse]:
     found = list[VariableUse]()
     for begin, code in tag_contents(source):
         tag = ExpressionReader(code.strip("-+"), names.known)
+        is_condition = tag.peek() in {"if", "elif"}
         printed = None
-        tested = set[str]()
         if source.startswith("{%", begin):
             names.read_statement(tag)
         else:
             printed = tag.read_expression().use
-            if tag.has_any({"if"}) and not tag.has_any({"else"}):
-                tested = _find_tested_objects(tag)
             for use in tag.uses:
                 use.printed_at = begin
             if printed and len(tag.uses) == 1:
@@ -45,7 +43,9 @@ def find_variable_uses(source: str) -> list[VariableUse]:
         for use in tag.uses:
             use.always_printed &= use is printed and not names.in_block
             use.is_compared |= names.is_guarded(use.path)
-            use.follows_test = names.is_tested(use.path[0]) or use.path[0] in tested
+            use.follows_test = names.is_tested(use.path[0])
+        if is_condition:  # only now, because a condition does not follow its own test
+            names.enter_branch(_find_tested_objects(tag))
         found += tag.uses
     return found
 
@@ -90,6 +90,9 @@ class _NameBindings:
     def is_tested(self, name: str) -> bool:
         return any(name in block.tested for block in self._blocks[-MAX_DEPTH:])
 
+    def enter_branch(self, tested: set[str]) -> None:
+        self._blocks[-1].tested = tested
+
     def read_statement(self, tag: ExpressionReader) -> None:
         word = tag.next()
         match word:
@@ -116,7 +119,6 @@ class _NameBindings:
             tag.read_expression(tested=True)
         if word in {"if", "elif"} and not tag.has_any(_MAY_HOLD_FOR_NULL):
             self._blocks[-1].guarded = {use.path[:2] for use in tag.uses if use.is_compared}
-            self._blocks[-1].tested = _find_tested_objects(tag)
 
     def _read_for(self, tag: ExpressionReader) -> None:
         names = tag.read_names_until("in")
@@ -174,7 +176,8 @@ def find_optional_objects(uses: Collection[VariableUse]) -> set[str]:
 
 def _find_tested_objects(tag: ExpressionReader) -> set[str]:
     """The variables that must exist if the condition in a tag holds, because it needs one of their fields."""
-    if tag.has_any(_MAY_HOLD_FOR_NULL):
+    has_default = any(use.has_fallback for use in tag.uses) and not tag.has_any({"defined"})
+    if has_default or tag.has_any(_MAY_HOLD_FOR_NULL):
         return set()
     return {use.path[0] for use in tag.uses if _tolerates_missing_object(use)}
 
