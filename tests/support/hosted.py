@@ -168,16 +168,24 @@ async def production_stack(second_port: int, /, **variables: str) -> AsyncIterat
 
 
 @asynccontextmanager
-async def served_stack(connections: int = CONNECTIONS, /, **variables: str) -> AsyncIterator[HostedStack]:
+async def served_stack(
+    connections: int = CONNECTIONS, redis_clients: int = REDIS_CLIENTS, /, **variables: str
+) -> AsyncIterator[HostedStack]:
     """`tidings serve` without a proxy, for the tests that need nothing but `.venv`."""
     port = free_port_base()
-    async with _serving(port, f"http://127.0.0.1:{port}", variables, connections) as stack:
+    async with _serving(port, f"http://127.0.0.1:{port}", variables, connections, redis_clients) as stack:
         yield stack
 
 
 @asynccontextmanager
 async def _serving(
-    port: int, public_url: str, changes: Mapping[str, str], connections: int, *, for_tests: bool = True
+    port: int,
+    public_url: str,
+    changes: Mapping[str, str],
+    connections: int,
+    redis_clients: int = REDIS_CLIENTS,
+    *,
+    for_tests: bool = True,
 ) -> AsyncIterator[HostedStack]:
     async with AsyncExitStack() as running:
         folder = running.enter_context(folder_for_homes())
@@ -189,7 +197,7 @@ async def _serving(
         admin_url = urlsplit(postgres.admin_dsn)._replace(path=owner.path).geturl()
         plan = DatabasePlan(str(owner.username), admin_url)
         await plan.allow(connections)
-        valkey = ValkeyNode(hz="1", maxclients=str(REDIS_CLIENTS))
+        valkey = ValkeyNode(hz="1", maxclients=str(redis_clients))
         running.callback(valkey.stop)
         account = await running.enter_async_context(_simulating(folder / "simulator", port))
         smtp_url, smtp = await running.enter_async_context(relay_to(port + _SIMULATOR_SMTP))
