@@ -46,7 +46,8 @@ class Application:
         self._record = record
         self._customers = cycle(CUSTOMERS)
         self._phone_owners = cycle(CUSTOMERS)  # a number gets only five text messages an hour
-        self._readers = cycle(READERS)
+        self._readers = cycle(READERS)  # each visit waits for a new message
+        self._followers = cycle(READERS)
 
     def jobs(self) -> dict[Job, float]:
         """What the application does, and the seconds from one time to the next."""
@@ -86,7 +87,7 @@ class Application:
 
     async def _send_comment(self) -> None:
         variables = {"mark": self._ledger.new_mark("digest")}
-        await self._send(next(self._readers), "email", template_id="comment", variables=variables)
+        await self._send(next(self._followers), "email", template_id="comment", variables=variables)
 
     async def _send_text_message(self) -> None:
         content = {"text": self._ledger.new_mark("sms")}
