@@ -160,7 +160,7 @@ def _describe_user(number: int) -> dict[str, object]:
         "external_id": f"user-{number:04}",
         "email": f"user-{number:04}@example.com",
         "attributes": {"plan": "news", "number": number},
-        **({"phone": f"+447911123{number:03}"} if number < len(CUSTOMERS) else {}),
+        **({"phone": f"+447400123{number:03}"} if number < len(CUSTOMERS) else {}),
     }
 
 
