@@ -171,7 +171,7 @@ class _ZoneLabel(tzinfo):
 
 
 def _find_lasting_summer_time(moment: datetime | time) -> timedelta:
-    """The distance of a time ahead of the standard time that Babel names; zero if it is not ahead.
+    """How far a time is ahead of the standard time that Babel names; zero if it is not ahead.
 
     Vancouver has stayed on its summer time since 2026. Newer rules call that its standard time, but Babel's
     "Pacific Standard Time" would be wrong by an hour.

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
+from tidings.rendering.lint.guards import find_guarded_fields
 from tidings.rendering.syntax.expressions import ITEM, MAX_DEPTH, VALUE, ExpressionReader, Path, VariableUse
 from tidings.rendering.syntax.tags import TAGS, tag_contents
 
@@ -14,7 +15,6 @@ Names = Mapping[str, Path | None]
 
 _DEFAULT = re.compile(r"""\|\s*+(?:default|d)\((?!\{\}|""|'')""")
 """A default that is not empty."""
-_MAY_HOLD_FOR_NULL: Final = frozenset({"!=", "ne", "not", "or", "none", "None", "undefined"})
 _ATTRIBUTE_VALUE: Final = r"""=\s*+(?:"[^"]*+|'[^']*+|[^\s>]*+)"""
 _ADDRESS: Final = re.compile(
     rf"""\b(?:src|background){_ATTRIBUTE_VALUE}|\bhref=["']?(?:mailto|tel):"""  # these are skipped
@@ -29,23 +29,26 @@ def find_variable_uses(source: str) -> list[VariableUse]:
     names = _NameBindings()
     found = list[VariableUse]()
     for begin, code in tag_contents(source):
-        tag = ExpressionReader(code.strip("-+"), names.known)
-        is_condition = tag.peek() in {"if", "elif"}
+        statement = code.strip("-+").strip()
+        tag = ExpressionReader(statement, names.known)
+        word = tag.peek()
         printed = None
         if source.startswith("{%", begin):
             names.read_statement(tag)
         else:
             printed = tag.read_expression().use
+            has_alternative = tag.has_any({"or", "if"})  # `a and b` alone prints a missing `a`
             for use in tag.uses:
                 use.printed_at = begin
+                use.is_tested &= has_alternative
             if printed and len(tag.uses) == 1:
                 printed.is_unconditional = not (names.may_skip or printed.is_tested or _DEFAULT.search(code))
         for use in tag.uses:
             use.always_printed &= use is printed and not names.in_block
             use.is_compared |= names.is_guarded(use.path)
             use.follows_test = names.is_tested(use.path[0])
-        if is_condition:  # only now, because a condition does not follow its own test
-            names.enter_branch(_find_tested_objects(tag))
+        if word in {"if", "elif"}:  # only now, because a condition does not follow its own test
+            names.enter_branch(statement.removeprefix(word), tag.uses)
         found += tag.uses
     return found
 
@@ -55,9 +58,9 @@ class _Block:
     """An open template block, such as `for` or `if`, for tracking the scope of the names defined in it.
 
     `before` has the outer bindings to restore when it ends. `after` has the names that every branch of an
-    `if` has defined so far. They stay defined after the block only if it has an `else`. `guarded`
-    has the fields, such as `person.plan`, that must exist because the comparisons of the current branch hold.
-    `tested` has the objects that must exist because its condition holds.
+    `if` has defined so far. They stay defined after the block only if it has an `else`. In the current
+    branch, the fields in `guarded` exist because they have passed a comparison, such as `person.plan`.
+    The objects in `tested` exist because the condition has found one of their fields.
     """
 
     is_condition: bool = False
@@ -90,8 +93,13 @@ class _NameBindings:
     def is_tested(self, name: str) -> bool:
         return any(name in block.tested for block in self._blocks[-MAX_DEPTH:])
 
-    def enter_branch(self, tested: set[str]) -> None:
-        self._blocks[-1].tested = tested
+    def enter_branch(self, condition: str, uses: Collection[VariableUse]) -> None:
+        fields = (
+            ExpressionReader(one, self.known).read_expression() for one in find_guarded_fields(condition)
+        )
+        paths = {one.path for one in fields if one.path}
+        self._blocks[-1].guarded = {use.path[:2] for use in uses if use.is_compared and use.path in paths}
+        self._blocks[-1].tested = {path[0] for path in paths}
 
     def read_statement(self, tag: ExpressionReader) -> None:
         word = tag.next()
@@ -117,8 +125,6 @@ class _NameBindings:
                 self._end_branch(word)
         if word in {"if", "elif", "call", "do"}:
             tag.read_expression(tested=True)
-        if word in {"if", "elif"} and not tag.has_any(_MAY_HOLD_FOR_NULL):
-            self._blocks[-1].guarded = {use.path[:2] for use in tag.uses if use.is_compared}
 
     def _read_for(self, tag: ExpressionReader) -> None:
         names = tag.read_names_until("in")
@@ -169,17 +175,9 @@ class _NameBindings:
 
 
 def find_optional_objects(uses: Collection[VariableUse]) -> set[str]:
-    """The variables whose fields a source tests, compares or gives a default, and only then uses further."""
+    """The objects that a request can leave out: each use tolerates that, or follows a test of a field."""
     needed = {use.path[0] for use in uses if not (_tolerates_missing_object(use) or use.follows_test)}
     return {use.path[0] for use in uses} - needed
-
-
-def _find_tested_objects(tag: ExpressionReader) -> set[str]:
-    """The variables that must exist if the condition in a tag holds, because it needs one of their fields."""
-    has_default = any(use.has_fallback for use in tag.uses) and not tag.has_any({"defined"})
-    if has_default or tag.has_any(_MAY_HOLD_FOR_NULL):
-        return set()
-    return {use.path[0] for use in tag.uses if _tolerates_missing_object(use)}
 
 
 def _tolerates_missing_object(use: VariableUse) -> bool:

@@ -50,6 +50,7 @@ async def test_attribute_in_a_condition_may_be_missing(caster, audience, world, 
     [
         ("{% if person.plan == 'pro' %}Thank you{% endif %}", False),
         ("{% if person.points > 9 %}{{ person.points }} points{% endif %}", False),
+        ("{% if person.plan == person.goal %}{{ person.plan }}{% endif %}", True),
         ("{% if person.plan == 'pro' %}Pro{% else %}{{ person.plan }}{% endif %}", True),
         ("{% if person.plan != 'pro' %}{{ person.plan }}{% endif %}", True),
         ("{% if person.plan|lower == 'pro' %}Thank you{% endif %}", True),
@@ -99,6 +100,7 @@ async def test_first_name_is_not_a_default_for_the_name(caster: Caster, audience
         ("{% if person.address %}{{ person.address.city }}{% endif %}", True),
         ("{% if person.address.city %}{{ person.address.city }}{% endif %}", False),
         ("{{ person.address.city|default('your town') }}", False),
+        ("{{ person.address.city|default('your town') }}{{ person.address.city }}", True),
     ],
 )
 async def test_field_inside_an_attribute(caster, audience, world, text, warns):
