@@ -19,7 +19,7 @@ EDGE_SECONDS = 5
 
 
 class Callers:
-    """Callers that send requests. They count accepted ones, and rejected ones by status."""
+    """Callers that send requests. They count accepted ones, unanswered ones, and rejected ones by status."""
 
     def __init__(self, world: Stack) -> None:
         self._world = world
@@ -27,6 +27,7 @@ class Callers:
         self._slowness = 1
         self.taken: list[str] = []
         self.refusals: Counter[int] = Counter()
+        self.unanswered = 0
 
     async def go_on(self) -> None:
         """Act as one of the callers until all are told to stop."""
@@ -51,6 +52,7 @@ class Callers:
             try:
                 answer = await self._world.http.post(f"{self._world.gateway}/v1/notifications", json=body)
             except httpx.TransportError:  # the only gateway restarts
+                self.unanswered += 1
                 await asyncio.sleep(AGAIN_SECONDS)
                 continue
             if answer.is_success:

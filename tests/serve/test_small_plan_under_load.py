@@ -86,15 +86,6 @@ async def assert_nothing_lost(stack, calls):
 
 async def test_deploys(stack):
     """The old copy stops when the new one is ready. No request fails, and each email arrives once."""
-    unanswered = set()
-
-    async def note_request(request):
-        unanswered.add(request)
-
-    async def note_response(response):
-        unanswered.remove(response.request)
-
-    stack.http.event_hooks = {"request": [note_request], "response": [note_response]}
     async with calling(stack, CALLERS) as calls:
         for _ in range(ROUNDS):
             await wait_for_more_requests(calls)
@@ -102,7 +93,7 @@ async def test_deploys(stack):
                 assert await earlier.end(signal.SIGTERM) == 0
         await wait_for_more_requests(calls)
     assert await assert_nothing_lost(stack, calls) == []
-    assert (calls.refusals, unanswered) == ({}, set())
+    assert (calls.refusals, calls.unanswered) == ({}, 0)
 
 
 async def test_kills(stack):

@@ -11,11 +11,12 @@ from upgrades.conftest import PREVIOUS, extract_release
 
 pytestmark = pytest.mark.long
 
-CONNECTIONS_OF_PREVIOUS, REDIS_CLIENTS_OF_PREVIOUS = 60, 80
+CONNECTIONS_OF_PREVIOUS = 60
+REDIS_CLIENTS_OF_PREVIOUS = 80
 
 
 async def test_upgrade_and_back(tmp_path_factory):
-    """Both releases work side by side on one database. No request is refused, and each email arrives once."""
+    """Both releases work side by side on one database. No request fails, and each email arrives once."""
     previous = str(extract_release(tmp_path_factory, PREVIOUS) / "src")
     variables = {"PYTHONPATH": previous, "TIDINGS_GATEWAY_LIMIT_RECIPIENT_PER_HOUR": "0"}
     async with served_stack(CONNECTIONS_OF_PREVIOUS, REDIS_CLIENTS_OF_PREVIOUS, **variables) as stack:
@@ -30,4 +31,4 @@ async def test_upgrade_and_back(tmp_path_factory):
                 assert ('"event":"migrated"' in stack.output) == (source != previous)
             await wait_for_more_requests(calls)
         assert await assert_nothing_lost(stack, calls) == []
-        assert calls.refusals == {}
+        assert (calls.refusals, calls.unanswered) == ({}, 0)
