@@ -1,6 +1,6 @@
 """Finds the fields that must exist if a condition holds, such as `gift.note` in `gift.note and not secret`.
 
-Only a few forms count. If one is overlooked, its object stays required, and a request without it gets 422.
+Only a few forms count. With any other form, the object stays required, and a request without it gets 422.
 A wrong guard would be worse, because the notification would fail after its 202.
 """
 
@@ -29,6 +29,6 @@ def find_guarded_fields(condition: str) -> list[str]:
     """The fields, as they are written, without which a condition is false."""
     if _OR.search(condition):
         return []
-    # After a bracket, a part may belong to a negated group.
+    # What follows an opening bracket may be negated, as in `not (vip and gift.note and paid)`.
     parts = takewhile(lambda part: "(" not in part, _AND.split(condition))
     return [found["field"] for part in parts if (found := _GUARD.fullmatch(part))]

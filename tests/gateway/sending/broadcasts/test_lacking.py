@@ -100,6 +100,7 @@ async def test_first_name_is_not_a_default_for_the_name(caster: Caster, audience
         ("{% if person.address %}{{ person.address.city }}{% endif %}", True),
         ("{% if person.address.city %}{{ person.address.city }}{% endif %}", False),
         ("{{ person.address.city|default('your town') }}", False),
+        ("{{ person.address.city|default('') }}.", False),
         ("{{ person.address.city|default('your town') }}{{ person.address.city }}", True),
     ],
 )

@@ -325,7 +325,7 @@ def find_person_fields(
 def _find_needed_nested_fields(uses: Collection[VariableUse]) -> list[str]:
     """Fields such as `person.address.city` that have no default and no test. Only `address` is counted."""
     optional = {use.path for use in uses if (use.has_fallback or use.is_tested) and not use.needs_value}
-    optional -= {use.path for use in uses if use.is_unconditional}
+    optional -= {use.path for use in uses if use.is_unconditional and not use.has_fallback}
     paths = (use.path for use in uses if use.path[2:] and use.path not in optional)
     return [".".join(path) for path in paths if not {ITEM, VALUE} & set(path)]
 
