@@ -65,7 +65,7 @@ MISTAKES = {
     "queue policy with a TTL": (("broker", "policy tidy"), "message-ttl on email.", "Change its pattern"),
     "full RabbitMQ disk": (("broker", "the node"), "disk is nearly full", "Free space"),
     "Redis that evicts": (("cache", "redis memory"), "allkeys-lru", "maxmemory-policy noeviction"),
-    "user service down": (("services", "users"), "not responding", "Start it"),
+    "user service down": (("services", "users"), "not responding", "restart its process or container"),
     "asynchronous PostgreSQL replica": (
         ("database", "postgresql replicas"),
         "asynchronous",
