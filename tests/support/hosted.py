@@ -90,9 +90,12 @@ class HostedStack(Stack):
         return super().client_variables | {"SSL_CERT_FILE": str(self.authority)}
 
     async def close_smtp_connections(self) -> None:
-        """End the connections to the mail server, so that the next rejection ends its attempt."""
+        """End the connections to the mail server, so that the next rejection ends its attempt.
+
+        A worker with waiting emails may have opened new connections before this method returns.
+        """
         self._smtp.cut()
-        await eventually(lambda: not self._smtp.is_in_use)
+        await eventually(lambda: not self._smtp.is_closing)
 
     async def prepare(self) -> None:
         """Wait until the public address responds. Then fill `ready`, and create its user and test key."""

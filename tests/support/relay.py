@@ -16,6 +16,7 @@ class Relay:
         self._port = port
         self._delay = delay
         self._writers: set[asyncio.StreamWriter] = set()
+        self._broken: set[asyncio.StreamWriter] = set()
         self._silenced: set[asyncio.StreamWriter] = set()
         self.connections = 0
         """The number of connections so far."""
@@ -24,8 +25,14 @@ class Relay:
     def is_in_use(self) -> bool:
         return bool(self._writers)
 
+    @property
+    def is_closing(self) -> bool:
+        """Whether a connection that was cut has not ended yet. Later connections do not count."""
+        return bool(self._broken & self._writers)
+
     def cut(self) -> None:
         """Break all connections, like a network failure. New ones are possible."""
+        self._broken = set(self._writers)
         for writer in self._writers:
             # Python 3.11.2, in Debian 12, fails if a TLS connection is closed twice.
             with suppress(AttributeError):
