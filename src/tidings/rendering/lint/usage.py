@@ -181,7 +181,8 @@ def find_optional_objects(uses: Collection[VariableUse]) -> set[str]:
 
 
 def _tolerates_missing_object(use: VariableUse) -> bool:
-    is_optional = use.is_compared or ((use.has_fallback or use.is_tested) and not use.needs_value)
+    is_replaced = use.has_fallback or (use.is_tested and not use.is_passed_on)
+    is_optional = use.is_compared or (is_replaced and not use.needs_value)
     return len(use.path) > 1 and is_optional
 
 

@@ -62,6 +62,7 @@ class VariableUse:
     unknown. `optional` means that the template renders without the variable, and `always_printed` that it
     prints the variable whatever its value. `has_fallback` means that this place tolerates a missing value, as
     with `default`. `is_tested` means that this place is a condition, and so tolerates null.
+    `is_passed_on` means that an `and` may return this missing value: in brackets, or outside a condition.
     `is_compared` means that it is compared, or only runs after a comparison that a missing value fails.
     `follows_test` means that this place only runs if a condition has found a field of the same variable.
     `needs_value` means that a filter, method or calculation gets the value before any `default` or `or`.
@@ -79,6 +80,7 @@ class VariableUse:
     always_printed: bool = False
     has_fallback: bool = False
     is_tested: bool = False
+    is_passed_on: bool = False
     is_compared: bool = False
     follows_test: bool = False
     needs_value: bool = False
@@ -193,6 +195,7 @@ class ExpressionReader:
                 elif right.use:
                     is_alone = self.peek() not in {*_OPERATORS, "not"}
                     right.use.is_tested |= is_alone and (is_test or self.peek() in {"and", "or"})
+                    right.use.is_passed_on = not is_test and self.peek() == "and"
                     if is_test and right.use.example is None:
                         right.use.example = True
                 left = right
