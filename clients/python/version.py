@@ -10,9 +10,9 @@ import sys
 import time
 from pathlib import Path
 
-RELEASE = "1.3.0"
+RELEASE = "1.4.0"
 """The newest release."""
-IS_RELEASE = False
+IS_RELEASE = True
 """True only in the commit of that release. A tag such as `v1.0.0` has the same effect."""
 
 _ARCHIVED = "$Format:%ct,%D$"

@@ -2,7 +2,7 @@ apiVersion: v2
 name: tidings
 description: Self-hosted notifications, with proof that none was lost.
 type: application
-version: 1.3.0
-appVersion: 1.3.0
+version: 1.4.0
+appVersion: 1.4.0
 # The pause before SIGTERM (`lifecycle.preStop.sleep`) is on by default from here on.
 kubeVersion: ">=1.30.0-0"
