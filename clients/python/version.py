@@ -12,7 +12,7 @@ from pathlib import Path
 
 RELEASE = "1.4.0"
 """The newest release."""
-IS_RELEASE = True
+IS_RELEASE = False
 """True only in the commit of that release. A tag such as `v1.0.0` has the same effect."""
 
 _ARCHIVED = "$Format:%ct,%D$"
