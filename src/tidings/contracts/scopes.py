@@ -14,6 +14,7 @@ class Scope(StrEnum):
     BROADCASTS_READ = "broadcasts:read"
     CALLBACKS_READ = "callbacks:read"
     CALLBACKS_WRITE = "callbacks:write"
+    CONTENT_READ = "content:read"
     DEAD_LETTERS_READ = "dead-letters:read"
     DEAD_LETTERS_WRITE = "dead-letters:write"
     METRICS_READ = "metrics:read"
