@@ -38,7 +38,9 @@ async def add_content(stack: Stack) -> None:
             )
         for name in (*TEMPLATES, "newsletter"):
             content = {"en": {"email": {"subject": "Your order", "html": "<p>Hello</p>"}}}
-            await tidings.authoring.create(msgspec.convert({"id": name, "content": content}, NewTemplate))
+            await tidings.authoring.create(
+                msgspec.convert({"id": name, "category": "marketing", "content": content}, NewTemplate)
+            )
         await tidings.audiences.put("readers", NewAudience(name="Readers"))
         await tidings.users.import_many([NewUser(email="reader@example.com")], audience="readers")
         for number in range(1, BROADCASTS + 1):

@@ -94,7 +94,13 @@ class Installation:
                     "/v1/notifications/batch", {"defaults": fields, "notifications": items}
                 )
             else:
-                event = {"request_id": key, "topic": "some", "actor": actor, **fields}
+                event = {
+                    "request_id": key,
+                    "topic": "some",
+                    "to": {"followers": True},
+                    "actor": actor,
+                    **fields,
+                }
                 sent = await self._call("/v1/notifications", event)
             if sent["accepted" if batch else "recipients"] != FOLLOWERS:
                 raise ValueError(f"The response was {sent}")

@@ -26,6 +26,7 @@ EMAIL = {
     "request_id": "1",
     "channel": "email",
     "to": "ada@example.com",
+    "category": "general",
     "content": {"email": {"subject": "Hello", "text": "Hello"}},
 }
 STATEMENT = re.compile(r"^(tidings[^|]*)\|LOG:  (?:statement|execute [^:]*): \s*(.{0,70})", re.MULTILINE)

@@ -79,6 +79,7 @@ async def measure(stack: Stack, streams: int) -> None:
                 "request_id": str(uuid4()),
                 "channel": "inbox",
                 "to": {"external_id": person},
+                "category": "general",
                 "content": {"inbox": {"title": "News"}},
             }
             for person in people

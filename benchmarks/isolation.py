@@ -81,12 +81,12 @@ async def _import(caller: Caller, ids: list[str]) -> None:
 async def _event(caller: Caller, ids: list[str]) -> None:
     for start in range(0, len(ids), BATCH):
         await caller.call("/v1/topics/everyone/followers", {"add": ids[start : start + BATCH]})
-    await caller.send(topic="everyone")
+    await caller.send(topic="everyone", to={"followers": True})
 
 
 async def _small_events(caller: Caller, ids: list[str]) -> None:
     await caller.call("/v1/topics/team/followers", {"add": ids[:3]})
-    await caller.send_batches([{"topic": "team"}] * (len(ids) // 10))
+    await caller.send_batches([{"topic": "team", "to": {"followers": True}}] * (len(ids) // 10))
 
 
 async def _batches(caller: Caller, ids: list[str]) -> None:

@@ -75,15 +75,15 @@ class Application:
 
     async def _send_push(self) -> None:
         content = {"title": "Your order has left", "body": self._ledger.new_mark("push")}
-        await self._send(next(self._customers), "push", content={"push": content})
+        await self._send(next(self._customers), "push", category="general", content={"push": content})
 
     async def _send_to_inbox(self) -> None:
         content = {"title": self._ledger.new_mark("inbox")}
-        await self._send(next(self._readers), "inbox", content={"inbox": content})
+        await self._send(next(self._readers), "inbox", category="general", content={"inbox": content})
 
     async def _send_chat_message(self) -> None:
         content = {"title": self._ledger.new_mark("chat")}
-        await self._send(next(self._customers), "chat", content={"chat": content})
+        await self._send(next(self._customers), "chat", category="general", content={"chat": content})
 
     async def _send_comment(self) -> None:
         variables = {"mark": self._ledger.new_mark("digest")}
@@ -91,16 +91,20 @@ class Application:
 
     async def _send_text_message(self) -> None:
         content = {"text": self._ledger.new_mark("sms")}
-        await self._send(next(self._phone_owners), "sms", content={"sms": content}, priority="critical")
+        await self._send(
+            next(self._phone_owners), "sms", category="general", content={"sms": content}, priority="critical"
+        )
 
     async def _send_later(self) -> None:
         content = {"email": {"subject": "Reminder", "text": self._ledger.new_mark("later")}}
         send_at = (datetime.now(UTC) + DELAY).isoformat()
-        await self._send(next(self._customers), "email", content=content, send_at=send_at)
+        await self._send(next(self._customers), "email", category="general", content=content, send_at=send_at)
 
     async def _send_and_withdraw(self) -> None:
         mark = self._ledger.new_mark("withdrawn", arrivals=0)
-        await self._send(READERS[0], "inbox", content={"inbox": {"title": mark}}, topic=mark)
+        await self._send(
+            READERS[0], "inbox", category="general", content={"inbox": {"title": mark}}, topic=mark
+        )
         body = {"withdraw": True, "filter": {"topic": mark}}
         await self._post("withdrawal", "/v1/notifications/cancel", body)
 
@@ -110,7 +114,12 @@ class Application:
             "rrule": f"{_EACH_MINUTE};COUNT=2",
             "time_zone": "UTC",
             "start_at_local": f"{datetime.now(UTC) + timedelta(minutes=1) + DELAY:%Y-%m-%dT%H:%M}:00",
-            "notification": {"channel": "email", "user_id": next(self._customers), "content": content},
+            "notification": {
+                "channel": "email",
+                "user_id": next(self._customers),
+                "category": "general",
+                "content": content,
+            },
         }
         await self._post("schedule", "/v1/schedules", schedule)
 

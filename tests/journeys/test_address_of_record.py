@@ -23,7 +23,14 @@ class Mover:
     def request(self, address=None, **fields):
         to = {"external_id": self.id} | ({self.field: address} if address else {})
         content = {self.channel: CONTENT[self.channel]}
-        return {"request_id": uuid4().hex, "channel": self.channel, "to": to, "content": content, **fields}
+        return {
+            "request_id": uuid4().hex,
+            "channel": self.channel,
+            "to": to,
+            "category": "general",
+            "content": content,
+            **fields,
+        }
 
     async def post(self, path, body):
         return await self.stack.http.post(f"{self.stack.gateway}/v1/{path}", json=body)

@@ -244,6 +244,7 @@ async def sign_up_neighbours(stack: Stack) -> None:
             "request_id": f"sign-up-{number}",
             "channel": "sms",
             "to": f"+447900900{number:03}",
+            "category": "general",
             "content": {"sms": {"text": "Your code is 417 302"}},
         }
         answer = await stack.http.post(f"{stack.gateway}/v1/notifications", json=request)

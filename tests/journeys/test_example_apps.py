@@ -114,7 +114,12 @@ async def _is_welcomed(stack: Stack, token: str) -> bool:
 
 async def _leave_private_message(stack: Stack, address: str) -> None:
     """Give the owner of an address a message, which a customer who only claims the address must not see."""
-    private = {"request_id": address, "channel": "inbox", "content": {"inbox": {"title": "Private"}}}
+    private = {
+        "request_id": address,
+        "channel": "inbox",
+        "category": "general",
+        "content": {"inbox": {"title": "Private"}},
+    }
     accepted = await stack.http.post(f"{stack.gateway}/v1/notifications", json=private | {"to": address})
     await stack.wait_settled(accepted.json()["id"])
 

@@ -99,6 +99,7 @@ async def send_unless_reached(stack: Stack, user_id: str, first: str, second: st
         "user_id": user_id,
         "channel": first,
         "fallback": {"channel": second, "after_seconds": 86_400, "unless": "reached"},
+        "category": "general",
         "content": {one: parts[one] for one in (first, second)},
     }
     answer = (await stack.http.post(f"{stack.gateway}/v1/notifications", json=request)).raise_for_status()

@@ -72,7 +72,13 @@ async def test_inbox_message_arrives(stack: Stack) -> None:
 
 async def _send(stack: Stack, channel: str, user_id: str, **content: str) -> None:
     """Send content without a template, and wait until it has left."""
-    request = {"request_id": user_id, "channel": channel, "user_id": user_id, "content": {channel: content}}
+    request = {
+        "request_id": user_id,
+        "channel": channel,
+        "user_id": user_id,
+        "category": "general",
+        "content": {channel: content},
+    }
     accepted = await stack.http.post(f"{stack.gateway}/v1/notifications", json=request)
     assert accepted.status_code == httpx.codes.ACCEPTED, accepted.text
     settled = await stack.wait_settled(accepted.json()["id"])
@@ -114,6 +120,7 @@ async def test_new_user_and_template(world: Stack) -> None:
     )
     template = {
         "id": "goodbye",
+        "category": "general",
         "content": {
             "en": {"email": {"subject": "Bye {{ name }}", "text": "So long"}},
             "pt": {"email": {"subject": "Tchau {{ name }}", "text": "Até logo"}},

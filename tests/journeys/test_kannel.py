@@ -51,6 +51,7 @@ async def test_kannel_as_printed(tmp_path):
                     "request_id": phone,
                     "channel": "sms",
                     "to": f"+{phone}",
+                    "category": "general",
                     "content": {"sms": {"text": text}},
                 }
                 sent = (await stack.http.post(f"{stack.gateway}/v1/notifications", json=request)).json()

@@ -116,6 +116,7 @@ def notification(account: str, channel: str) -> dict[str, object]:
         "request_id": f"{account}-{channel}",
         "user_id": account,
         "channel": channel,
+        "category": "general",
         "content": {channel: content},
     }
 

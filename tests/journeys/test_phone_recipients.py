@@ -13,7 +13,13 @@ pytestmark = pytest.mark.journey
 async def test_phone_number_and_a_second_channel(stack, more):
     """The recipient gets the text message, although the first channel needs an email address."""
     content = {"email": {"subject": "Hello", "text": "Hello"}, "sms": {"text": "Hello"}}
-    request = {"request_id": secrets.token_hex(8), "channel": "email", "to": british(), "content": content}
+    request = {
+        "request_id": secrets.token_hex(8),
+        "channel": "email",
+        "to": british(),
+        "category": "general",
+        "content": content,
+    }
     answer = await stack.http.post(f"{stack.gateway}/v1/notifications", json=request | more)
     (text,) = answer.raise_for_status().json()["others"]
     ended = await stack.wait_settled(text["id"])

@@ -38,7 +38,12 @@ async def bo(call):
 @pytest.fixture
 async def template_id(call):
     local = {"email": {"subject": SUBJECT, "text": "{{ mute_url }}"}, "push": {"title": SUBJECT}}
-    body = {"id": f"provided-{uuid4()}", "content": {"en": local}, "channels": ["push", "email"]}
+    body = {
+        "id": f"provided-{uuid4()}",
+        "category": "general",
+        "content": {"en": local},
+        "channels": ["push", "email"],
+    }
     return (await call("/templates", body))["id"]
 
 

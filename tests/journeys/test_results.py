@@ -100,7 +100,7 @@ async def test_results_after_kills_bounces_and_replays(shared_email_world: Email
 async def test_parts_by_country(stack: Stack) -> None:
     """A text message counts with its parts, in the country of its number."""
     template_id = f"template-{secrets.token_hex(4)}"
-    template = {"id": template_id, "content": {"en": {"sms": {"text": "a" * 200}}}}
+    template = {"id": template_id, "category": "general", "content": {"en": {"sms": {"text": "a" * 200}}}}
     (await stack.http.post(f"{stack.gateway}/v1/templates", json=template)).raise_for_status()
     phone = f"+44740012{secrets.randbelow(10_000):04}"
     sent = await stack.accept("sms", user_id=None, to=phone, template_id=template_id, variables={})

@@ -48,7 +48,13 @@ async def texts_to(stack, phone):
 async def test_dry_run_shows_the_parts(stack, confidential, words):
     """A dry run shows the number of parts and the reason, but no character of a secret text."""
     content = {"sms": {"text": "Bienvenue à la fête, " + "." * 80}}
-    request = {"request_id": secrets.token_hex(8), "channel": "sms", "to": british(), "content": content}
+    request = {
+        "request_id": secrets.token_hex(8),
+        "channel": "sms",
+        "to": british(),
+        "category": "general",
+        "content": content,
+    }
     answer = await stack.http.post(
         f"{stack.gateway}/v1/notifications",
         params={"dry_run": True},
@@ -312,7 +318,13 @@ async def test_sign_ups_with_numbers_of_one_prefix(stack):
 
     before, prefix = await neighbours(), f"+234803{secrets.randbelow(1000):03}"
     requests = [
-        {"request_id": number, "channel": "sms", "to": number, "content": {"sms": {"text": "417 302"}}}
+        {
+            "request_id": number,
+            "channel": "sms",
+            "to": number,
+            "category": "general",
+            "content": {"sms": {"text": "417 302"}},
+        }
         for number in (f"{prefix}{last:04}" for last in range(120))
     ]
     answer = await stack.http.post(
@@ -331,6 +343,7 @@ async def with_password(stack, text, password):
     name, phone = f"password-{secrets.token_hex(4)}", british()
     template = {
         "id": name,
+        "category": "general",
         "content": {"en": {"sms": {"text": text}}},
         "schema": {"type": "object", "properties": {"password": {"type": "string", "writeOnly": True}}},
         "sample": {"password": "x"},

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.journey
 
 ORDER = {
     "id": "order-shipped",
+    "category": "general",
     "content": {
         "en": {
             "push": {

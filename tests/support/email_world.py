@@ -100,7 +100,7 @@ class EmailWorld:
         """Create a template with a short text and the given fields. Returns its id."""
         name = f"template-{secrets.token_hex(4)}"
         content = {"en": {"email": {"subject": "News", "text": "News", "html": "<p>News</p>"}}}
-        body = {"id": name, "content": content, **fields}
+        body = {"id": name, "category": "general", "content": content, **fields}
         answer = await self.stack.http.post(f"{self.stack.gateway}/v1/templates", json=body)
         assert answer.is_success, answer.text
         return name

@@ -82,7 +82,9 @@ class World:
 
     async def add_template(self, template_id: str, content: dict[str, Any]) -> str:
         """Create a template in English. Returns the id."""
-        return await self.templates.add("/templates", {"id": template_id, "content": {"en": content}})
+        return await self.templates.add(
+            "/templates", {"id": template_id, "category": "general", "content": {"en": content}}
+        )
 
 
 @asynccontextmanager

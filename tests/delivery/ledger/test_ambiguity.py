@@ -29,7 +29,7 @@ from tidings.kit.redis.cache import open_redis
 async def message_with(world: World, new_message: NewMessage, policy: WhenAmbiguous) -> DeliveryMessage:
     """A message whose template has this policy."""
     template_id = f"welcome-{uuid4().hex[:8]}"
-    body = {"id": template_id, "content": {"en": WELCOME}, "when_ambiguous": policy}
+    body = {"id": template_id, "category": "general", "content": {"en": WELCOME}, "when_ambiguous": policy}
     await world.templates.add("/templates", body)
     return new_message(template_id=template_id)
 

@@ -26,7 +26,13 @@ EMAIL, PUSH, INBOX = Channel.EMAIL, Channel.PUSH, Channel.INBOX
 def template(world):
     async def add(subject, locale="en", **fields):
         content = {locale: {"email": {"subject": subject, "text": "Text"}}}
-        body = {"id": f"event-{uuid4()}", "default_locale": locale, "content": content, **fields}
+        body = {
+            "id": f"event-{uuid4()}",
+            "default_locale": locale,
+            "category": "general",
+            "content": content,
+            **fields,
+        }
         return await world.templates.add("/templates", body)
 
     return add

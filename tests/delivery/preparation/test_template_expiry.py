@@ -16,6 +16,7 @@ async def test_worker_applies_the_expiry(
     """The message is only sent if its time is known, and is not over."""
     template = {
         "id": f"code-{uuid4()}",
+        "category": "general",
         "content": {"en": {"email": {"subject": "Code", "text": "For {{ minutes }} minutes"}}},
         "expires_after": {"minutes": "minutes"},
     }

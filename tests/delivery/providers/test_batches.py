@@ -28,7 +28,12 @@ from tidings.kit.redis.cache import open_redis
 
 
 async def template_with(world: World, policy: WhenAmbiguous) -> str:
-    body = {"id": f"news-{uuid4().hex[:8]}", "content": {"en": WELCOME}, "when_ambiguous": policy}
+    body = {
+        "id": f"news-{uuid4().hex[:8]}",
+        "category": "general",
+        "content": {"en": WELCOME},
+        "when_ambiguous": policy,
+    }
     return await world.templates.add("/templates", body)
 
 

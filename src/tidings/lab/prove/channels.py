@@ -79,6 +79,7 @@ GIVE_UP_TEMPLATE = msgspec.convert(
     {
         "id": "proof-give-up",
         "when_ambiguous": "give_up",
+        "category": "general",
         "content": {
             "en": {
                 "email": {"subject": "Your payment", "text": "We have received your payment."},
@@ -98,9 +99,13 @@ def fields_of(channel: Channel, number: int) -> dict[str, Any]:
     if channel is Channel.SMS:
         # By default, a text message is not sent again if it may have arrived, so some would be missing.
         content = {"text": f"Your order {number} is here", "manner": {"when_ambiguous": "retry"}}
-        return {"channel": channel, "content": {channel: content}}
+        return {"channel": channel, "category": "general", "content": {channel: content}}
     if channel is Channel.CHAT:
-        return {"channel": channel, "content": {channel: {"title": f"Your order {number} is here"}}}
+        return {
+            "channel": channel,
+            "category": "general",
+            "content": {channel: {"title": f"Your order {number} is here"}},
+        }
     variables = {"name": "Ada", "link": f"https://example.com/{number}"}
     return {"channel": channel, "template_id": "welcome", "variables": variables}
 

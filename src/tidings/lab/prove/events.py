@@ -32,6 +32,7 @@ class Event:
         return {
             "template_id": EVENT_TEMPLATE,
             "topic": self.topic,
+            "to": {"followers": True},
             "actor": self.actor,
             "variables": {"number": self.number},
         }

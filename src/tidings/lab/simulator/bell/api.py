@@ -68,7 +68,9 @@ async def ring(data: JSONBody[Ring], settings: Settings) -> Response[bytes]:
     if data.email:
         content["email"] = {"subject": data.title, "text": text}
         request["fallback"] = {"channel": "email", "after_seconds": SECONDS}
-    return await _post_to_gateway(settings, "/v1/notifications", {**request, "content": content})
+    return await _post_to_gateway(
+        settings, "/v1/notifications", {**request, "category": "general", "content": content}
+    )
 
 
 async def _post_to_gateway(settings: SimulatorSettings, path: str, body: dict[str, Any]) -> Response[bytes]:
