@@ -16,7 +16,9 @@ NEWEST_SECONDS = 1.0
 """How long a service may use the newest version that it read. A change is only confirmed after this time, so
 that the next request finds the change everywhere."""
 
-DEFAULT_CATEGORY: Final = "general"
+GENERAL_CATEGORY: Final = "general"
+"""The optional category that exists without being stored."""
+DEFAULT_CATEGORY: Final = GENERAL_CATEGORY
 ALWAYS_REQUIRED: Final = frozenset({"security", "transactional"})
 """The built-in categories. Only the user service knows whether another category is required."""
 MUTE_URL: Final = "mute_url"
