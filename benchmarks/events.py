@@ -76,7 +76,7 @@ class Installation:
 
         await eventually(followed)
 
-    async def comment(self, **recipients: str) -> None:
+    async def comment(self, **recipients: object) -> None:
         """Send an event that waits for a digest."""
         event = {"channel": "email", "template_id": "comment", "variables": {"text": "Looks good to me"}}
         await self._call("/v1/notifications", {"request_id": str(uuid4()), **event, **recipients})
@@ -110,7 +110,7 @@ class Installation:
     async def close_digests(self) -> float:
         """The cost of a digest in the gateway and in PostgreSQL, from its due time until it is sent."""
         for _ in range(EVENTS_IN_DIGEST):
-            await self.comment(topic="all")
+            await self.comment(topic="all", to={"followers": True})
         async with self.database.acquire() as connection, connection.transaction():
             await connection.execute(MAKE_DUE)
             since, before = self._begin()
