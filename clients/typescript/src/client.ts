@@ -141,7 +141,7 @@ export class Tidings {
 
   /** Notify the followers of a topic, except the `actor` and those who have muted it. */
   async sendToFollowers(topic: string, ...what: What): Promise<Accepted> {
-    const item = { ...asItem(what), topic };
+    const item = { to: { followers: true } as const, ...asItem(what), topic };
     guardFollowers(item);
     return await this.#send(item);
   }
@@ -456,7 +456,6 @@ export class Tidings {
     externalId: UserName,
     options: { seconds?: number; preferences?: boolean } = {},
   ): Promise<Result<"POST /v1/tokens">> {
-    // Without a `recipient`, the token would have all scopes of the API key.
     const body = { ...options, recipient: asUser(externalId, "externalId") };
     return await this.#ask("POST /v1/tokens", { body });
   }

@@ -10,7 +10,7 @@ export interface Settings {
    * Use it only on a server: in a browser, every visitor can read it.
    */
   apiKey?: string | undefined;
-  /** Seconds for which calls are retried. The default is TIDINGS_PATIENCE, or 5. */
+  /** Seconds for which calls are retried. The default is TIDINGS_PATIENCE, or 20. */
   patience?: number | undefined;
   /** Replaces the global `fetch`, for example to use a proxy. */
   fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
@@ -29,7 +29,7 @@ interface Host {
   getBuiltinModule?(name: "fs"): { readFileSync(path: string, encoding: "utf8"): string };
 }
 
-const PATIENCE = 5;
+const PATIENCE = 20;
 
 /** The given settings, else those of the environment, else those of the `tidings up` in this folder. */
 export function findTarget(given: Settings): Target {

@@ -49,7 +49,7 @@ export function guardFollowers({ to, user_id }: { to?: unknown; user_id?: unknow
   }
 }
 
-/** The notifications of a batch. Any other value could become an empty notification, which reaches the followers. */
+/** The notifications of a batch. Any other value could become an empty notification, which gets the default recipient. */
 export function asNotifications(value: unknown): unknown[] {
   if (Array.isArray(value)) return [...value];
   // A generator may change an object after it has yielded it.
@@ -59,18 +59,12 @@ export function asNotifications(value: unknown): unknown[] {
   throw invalid(`\`notifications\` must be a list or another synchronous iterable, but its type is ${kindOf(value)}`);
 }
 
-/** Refuse a field without a value, if the request would reach further without it. `given` is from `asPlain`. */
-export function guardRequest(operation: string, query: Json, given: unknown): void {
-  const body: Json = Object(given);
-  if (/^POST \/v1\/notifications(\/dry-run)?$/.test(operation)) guardRecipient(body);
+/** Refuse a field without a value, if the request would reach further without it. `body` is from `asPlain`. */
+export function guardRequest(operation: string, query: Json, body: Json): void {
   if (operation === "POST /v1/schedules") guardOwnIds(Object(body.notification));
   for (const mute of operation.endsWith("/mutes") ? [body.add, body.remove].flat().map(Object) : []) {
     const name = ["category", "channel"].find((one) => one in mute && mute[one] === undefined);
     if (name) throw invalid(`\`${name}\` is undefined. For a mute that applies to all, leave it out or use \`null\``);
-  }
-  if (operation === "POST /v1/tokens" && body.recipient == null) {
-    const name = given == null ? "body" : lacking(body, Object.keys(body).filter(mayNarrowToken));
-    if (name) throw invalid(`\`${name}\` has no value. For a token with all scopes of the API key, leave it out`);
   }
   const isBulk = /^(?!GET ).*(cancel|dead-letters)/.test(operation);
   const isLeaving = /^DELETE .*\/topics$/.test(operation) && !query.topic && !query.prefix;
@@ -82,8 +76,8 @@ export function guardRequest(operation: string, query: Json, given: unknown): vo
   }
 }
 
-/** Refuse a notification whose recipient has no value, if the followers or the default recipient would get it. */
-export function guardRecipient(own: Json, defaults: Json = {}): void {
+/** A notification with `to: null` if it has no recipient. Throws if the default of its batch would stand in for one. */
+export function guardRecipient(own: Json, defaults: Json = {}): Json {
   const isNamed = RECIPIENTS.some((name) => own[name] != null);
   const given = Object.fromEntries(Object.entries(own).filter(([, value]) => value !== undefined));
   guardOwnIds({
@@ -92,12 +86,13 @@ export function guardRecipient(own: Json, defaults: Json = {}): void {
     ...(own.template_id != null && { content: null }),
     ...given,
   });
-  if (isNamed) return;
-  const hasDefault = RECIPIENTS.some((name) => defaults[name] != null);
-  const name = lackingRecipient(own) ?? (hasDefault ? undefined : lackingRecipient(defaults));
-  if (name && (hasDefault || (own.topic ?? defaults.topic))) {
-    throw invalid(`\`${name}\` has no value. For the followers of a topic, use \`to: { followers: true }\``);
-  }
+  if (isNamed) return own;
+  // Every gateway rejects null, but some releases take a request without `to` for one to the followers.
+  if (RECIPIENTS.every((name) => defaults[name] == null)) return { ...own, to: null };
+  // An unknown field may be a misspelt recipient. The gateway would reject it if it had a value.
+  const name = lacking(own, [...RECIPIENTS, ...Object.keys(own).filter((one) => !["signal", ...FIELDS].includes(one))]);
+  if (name) throw invalid(`\`${name}\` has no value. Name the recipient in \`to\`, or leave it out for the default`);
+  return own;
 }
 
 /** Refuse an own id without a value if no channel uses the given address. Another user may have the same address. */
@@ -111,12 +106,6 @@ function guardOwnIds({ to, channel, also, fallback, content }: Json): void {
   }
 }
 
-/** An unknown field may be a misspelt recipient. The gateway would reject it if it had a value. */
-function lackingRecipient(fields: Json): string | undefined {
-  const unknown = Object.keys(fields).filter((name) => name !== "signal" && !FIELDS.includes(name));
-  return lacking(fields, [...RECIPIENTS, ...unknown]);
-}
-
 /** A copy of dates, lists and plain objects. Other values, and one that contains itself, stay as they are. */
 function copied(value: unknown, parents: unknown[] = []): unknown {
   if (value instanceof Date) return new Date(value);
@@ -124,11 +113,6 @@ function copied(value: unknown, parents: unknown[] = []): unknown {
   if (!isPlain || parents.includes(value)) return value;
   const entries = Object.entries(value as object).map(([name, one]) => [name, copied(one, [...parents, value])]);
   return Object.assign(Array.isArray(value) ? [] : {}, Object.fromEntries(entries));
-}
-
-/** `recipient`, `scopes`, or a misspelling of one of them. */
-function mayNarrowToken(field: string): boolean {
-  return field !== "seconds" && field !== "preferences";
 }
 
 function isEmpty(value: unknown): boolean {

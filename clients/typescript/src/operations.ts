@@ -78,8 +78,9 @@ export function draftCall(operation: string, parts: Parts): Draft {
     const refused = new Map<number, Refused>();
     const file = asFile(name, fields);
     const isBatch = name.startsWith("POST /v1/notifications/batch");
-    const body = file ? undefined : isBatch ? asBatch(Object(fields), blobs, refused) : asPlain(fields, blobs);
-    guardRequest(name, query, "body" in parts ? file ?? body : {});
+    const plain = file ? undefined : isBatch ? asBatch(Object(fields), blobs, refused) : asPlain(fields, blobs);
+    const body = /^POST \/v1\/notifications(\/dry-run)?$/.test(name) ? guardRecipient(Object(plain)) : plain;
+    guardRequest(name, query, Object(body));
     const headers = new Headers(givenHeaders);
     if (body !== undefined && !headers.has("content-type")) headers.set("content-type", "application/json");
     return {
@@ -128,9 +129,7 @@ function asBatch({ notifications, ...rest }: Fields, blobs: Blob[], refused: Dra
   batch.notifications = asNotifications(notifications).map((one, index) => {
     try {
       if (kindOf(one) !== "Object") throw invalid(`A notification must be an object, but its type is ${kindOf(one)}`);
-      const item = asPlain(one, blobs);
-      guardRecipient(Object(item), Object(batch.defaults));
-      return item;
+      return guardRecipient(Object(asPlain(one, blobs)), Object(batch.defaults));
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       if (batch.all_or_nothing) throw invalid(`$.notifications[${index}]: ${error.problem.detail}`);

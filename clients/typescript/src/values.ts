@@ -60,7 +60,7 @@ export function asPlain(given: unknown, blobs: Blob[], path = "$", parents: unkn
   if (parents.includes(given)) throw invalid(`\`${path}\` cannot be sent: it contains itself`);
   const inner = (one: unknown, step: string) => asPlain(one, blobs, path + step, [...parents, given]);
   if (Array.isArray(value)) return value.map((one, index) => inner(one, `[${index}]`));
-  // JSON leaves out the getters of a class. Without its recipient, a notification would reach the followers.
+  // JSON leaves out the getters of a class. Without its recipient, a notification would get the default one.
   const names = new Set([...Object.keys(value), ...["to", "user_id"].filter((name) => path === "$" && name in value)]);
   return Object.fromEntries([...names].map((name) => [wellFormed(name), inner((value as Json)[name], `.${name}`)]));
 }

@@ -85,7 +85,7 @@ class AsyncTidings:
     """An installation of Tidings. One client serves a whole program: share it as you like.
 
     `url`, `api_key` and `patience` are those of TIDINGS_URL, TIDINGS_API_KEY and TIDINGS_PATIENCE unless
-    given. While the gateway does not answer, every call is repeated for up to `patience` seconds (5 by
+    given. While the gateway does not answer, every call is repeated for up to `patience` seconds (20 by
     default), and what it does is done once. Each raises `Refused` or `Unavailable`, and nothing else.
 
     Probable mistakes that do not stop a call are logged as warnings, with the logger `tidings_client`.

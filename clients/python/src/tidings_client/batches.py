@@ -106,7 +106,7 @@ def _build_item(own: object, defaults: Mapping[str, Any], shared: Mapping[str, A
     if not isinstance(own, Mapping):
         raise invalid(f"A notification must be a mapping, and not {type(own).__name__}")
     whole, given = as_notification(own, defaults), as_request(own)
-    item = {name: value for name, value in whole.items() if name in given or value != shared.get(name)}
+    item = {name: value for name, value in whole.items() if name in given or value != shared.get(name, ...)}
     item |= {name: given[name] for name in MERGED_BY_NAME if name in given}
     item |= {name: None for name in with_defaults(item, shared) if name not in whole}
     # A copy, because a generator may change its objects after it has yielded them.

@@ -8,8 +8,8 @@ import msgspec
 
 from tidings_client.errors import Problem, Refused
 
-PATIENCE = 5.0
-"""Seconds that a web request can wait. Other programs should wait longer, because a gateway may restart."""
+PATIENCE = 20.0
+"""Seconds that outlast a restart of the gateway. Calls share them, so an outage stalls a program once."""
 
 
 class Target(msgspec.Struct, frozen=True):

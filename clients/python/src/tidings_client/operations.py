@@ -3,7 +3,6 @@
 import re
 from collections.abc import Mapping
 from datetime import date
-from typing import Any
 from urllib.parse import quote, urlencode
 
 import msgspec
@@ -52,10 +51,8 @@ def build_request(
         url += ("&" if "?" in url else "?") + parameters
     if isinstance(body, bytes | str):
         body = _as_upload(body)
-    elif isinstance(body, Mapping):
-        _check_recipient(body)
-        if is_bulk_change and isinstance(body.get("filter"), Mapping):
-            body = {**body, "filter": as_filters(body["filter"], cancels=True)}
+    elif is_bulk_change and isinstance(body, Mapping) and isinstance(body.get("filter"), Mapping):
+        body = {**body, "filter": as_filters(body["filter"], cancels=True)}
     return OperationRequest(method, url, body, method != "GET" and _takes_key(route, body))
 
 
@@ -87,13 +84,6 @@ def _as_upload(file: bytes | str) -> Upload:
     if content.startswith(b"PK\x03"):
         return Upload(content, _WORKBOOK)
     return Upload(content, "application/x-ndjson" if re.match(rb"\s*\{", content) else "text/csv")
-
-
-def _check_recipient(body: Mapping[str, Any]) -> None:
-    """Refuse a recipient that is None. A token would get all scopes, and a topic's followers be notified."""
-    named = [name for name in ("to", "user_id", "recipient") if name in body]
-    if named and all(body[name] is None for name in named):
-        raise invalid(f"`{named[0]}` is None. Give it a value, or leave it out")
 
 
 def _takes_key(route: str, body: object) -> bool:

@@ -275,25 +275,25 @@ def for_followers(topic: str, options: Mapping[str, Any]) -> dict[str, Any]:
     for name, meant in (("to", {"followers": True}), ("user_id", None)):
         if options.get(name) not in (None, meant):
             raise invalid(f"`send_to_followers` has no option `{name}`")
-    return {**options, "topic": topic}
+    return {"to": {"followers": True}, **options, "topic": topic}
 
 
 def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
     """A whole notification as fields of the API, with its channel. `defaults` are those of its batch.
 
     Raises:
-        Refused: `invalid_request`: the recipient or its own id is None, so others could get it.
+        Refused: `invalid_request`: an own id or a misspelt recipient is None, so others could get it.
     """
     fields = with_defaults(own, _select_defaults(defaults, own))
     if fields.keys().isdisjoint(_TEMPLATE):  # a template decides these itself
         fields = _drop_missing_options({name: defaults.get(name) for name in PROTECTIONS}) | fields
-    if "topic" in fields and _NAMING.isdisjoint(fields) and not _NAMING.isdisjoint({*own, *defaults}):
-        raise invalid("`to` is None. For the followers of a topic, use `send_to_followers`")
-    _check_unknown(own, defaults)
+    if not _NAMING.isdisjoint(defaults):
+        _check_unknown(own)
     if "template" not in fields or "also" in fields or "fallback" in fields:
         fields.setdefault("channel", "email")
     _check_own_ids(fields)
-    return as_request(fields)
+    # Every gateway rejects null, but some releases take a request without `to` for one to the followers.
+    return as_request(fields) | ({"to": None} if _NAMING.isdisjoint(fields) else {})
 
 
 def with_defaults(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
@@ -339,12 +339,11 @@ def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
     return fields
 
 
-def _check_unknown(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
-    """Refuse an unknown option that is None and may be a misspelt recipient. The gateway would not see it."""
-    for options in (own, defaults):
-        if not _NAMING.isdisjoint(_drop_missing_options(options)):
-            return
-        for name in options.keys() - _KNOWN - _drop_missing_options(options).keys():
+def _check_unknown(own: Mapping[str, Any]) -> None:
+    """Refuse an unknown option that is None and may be a misspelt recipient. The default one would get it."""
+    given = _drop_missing_options(own)
+    if _NAMING.isdisjoint(given):
+        for name in own.keys() - _KNOWN - given.keys():
             raise invalid(f"`{name}` is not an option. Name the recipient in `to`")
 
 

@@ -72,11 +72,10 @@ async def send(
 
     \b
     Examples:
-      tidings send --to ada@example.com --subject Hello --text 'It works.' --wait
+      tidings send --to ada@example.com --category transactional \\
+        --subject Hello --text 'It works.' --wait
       tidings send --to ada@example.com --template welcome \\
         --var name=Ada --var link=https://example.com/start
-
-    With --followers, or without a recipient, the followers of the --topic get it.
 
     The ids of notifications on other channels go to standard error. So do the number of recipients, and the
     users who were left out.

@@ -12,7 +12,7 @@ from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE, inline_c
 from tidings.cli.options import EnumChoice, Option, user_option, wanted_options
 from tidings.contracts.codes import Channel, Priority, Reached
 from tidings.contracts.email import EmailOptions
-from tidings.contracts.notifications import Fallback, NewNotification
+from tidings.contracts.notifications import FOLLOWERS, Fallback, NewNotification
 from tidings.contracts.recipients import Recipient, To
 from tidings.contracts.schedules import NewSchedule, RecurringNotification
 
@@ -28,8 +28,8 @@ current_address_option = click.option(
     "--to-current-address/--to-original-address",
     default=None,
     callback=lambda _context, _option, chosen: msgspec.UNSET if chosen is None else chosen,
-    help="Send to the user's current address, or to the one in the request. The default is the one in the "
-    "request, with a warning if they differ.",
+    help="Send to the user's current address, or to the one in the request. If the two differ, you have "
+    "to choose.",
 )
 
 
@@ -98,15 +98,20 @@ def _build_notification(*, followers: bool, **asked: Any) -> NewNotification:  #
         raise click.UsageError("--dedupe-seconds also needs a --dedupe-key.")
     if followers and (asked["topic"] is None or asked["to"] or asked["external_ids"] or asked["user_id"]):
         raise click.UsageError("--followers needs a --topic, and no other recipient.")
-    # The followers are the recipients if `to` is left out, which every release of the gateway understands.
     fields = _addressed_fields(**asked)
+    if followers:
+        fields["to"] = FOLLOWERS
+    elif (fields["to"] is None) == (fields["user_id"] is None):
+        raise click.UsageError(
+            "Add the recipient: either --to ada@example.com or --user ID, or a --topic with --followers."
+        )
     return NewNotification(**{name: value for name, value in fields.items() if value is not None})
 
 
 def _build_schedule(**asked: Any) -> NewSchedule:  # noqa: ANN401 - click's options
     own = {name: asked.pop(name) for name in ("rrule", "start_at_local", "time_zone", "name")}
     fields = _addressed_fields(**asked)
-    if isinstance(fields["to"], list) or (fields["to"] is None and fields["user_id"] is None):
+    if isinstance(fields["to"], list) or (fields["to"] is None) == (fields["user_id"] is None):
         raise click.UsageError("A schedule has one recipient: --to, --external-id or --user.")
     return NewSchedule(notification=RecurringNotification(**fields), **own)
 
@@ -134,11 +139,6 @@ def _addressed_fields(
     fields["to"] = people[0] if len(people) == 1 else people or None
     if fields["content"] is not None and fill_unsubscribe_url:
         fields["content"] = msgspec.structs.replace(fields["content"], fill_unsubscribe_url=True)
-    has_user = fields["user_id"] is not None
-    if bool(people) == has_user and (has_user or fields["topic"] is None):
-        raise click.UsageError(
-            "Add the recipient: either --to ada@example.com or --user ID, or a --topic with --followers."
-        )
     return fields | {
         "also": list(also) or None,
         "fallback": _build_fallback(fallback, fallback_after, fallback_unless),
@@ -226,10 +226,10 @@ _PERSONAL_CONTENT = [
         help="Replace {{ unsubscribe_url }} in that content with the recipient's link.",
     ),
     click.option(
-        "--confidential",
-        is_flag=True,
+        "--confidential/--not-confidential",
         default=None,
-        help="Hide this text from all but the recipient, and delete it after sending.",
+        help="Hide this text from all but the recipient, and delete it after sending. [default: only in the "
+        "category security]",
     ),
 ]
 _DELIVERY = [
@@ -253,8 +253,7 @@ _DELIVERY = [
     click.option(
         "--fallback-unless",
         type=EnumChoice(Reached),
-        help="Skip the fallback if the first channel gets this far. reached fits every channel. "
-        "[default: displayed]",
+        help="Skip the fallback if the first channel gets this far. [default: reached]",
     ),
 ]
 _ONCE = [

@@ -44,7 +44,7 @@ class NotificationsClient(HttpClient):
     async def send(self, notification: NewNotification) -> Accepted:
         """Send a notification. When this returns, the notification is committed.
 
-        With a `topic`, `to=FOLLOWERS` sends to its followers, and `to=None` is rejected.
+        With a `topic`, `to=FOLLOWERS` sends to its followers.
 
         While the gateway is not responding, the call is made up to five times. An idempotency key makes that
         safe.
