@@ -19,7 +19,6 @@ from tidings.contracts.lookups import LookedUp, StateCount
 REQUEST_ID_PREFIX: Final = "outbox-"
 MAX_REQUEST_BYTES: Final = 16 * 1024 * 1024
 KEY_REUSED: Final = "idempotency_key_reused"
-OTHER_RECIPIENT: Final = "deduplicated_for_other_recipient"
 
 CLOCK_SECONDS: Final = 300.0
 """How far the clock of the application's database may be ahead of the gateway's."""
@@ -157,10 +156,6 @@ def attempt_result(claim: ClaimedRow, item: BatchItem) -> AttemptResult:
     missed = next((one.reason for one in left_out if one.reason in {"unknown_user", "rate_limited"}), None)
     given = {"code": missed, "left_out": left_out, "warnings": item.warnings}
     notes: dict[str, object] = {name: value for name, value in given.items() if value}
-    if any(one.code == OTHER_RECIPIENT for one in item.warnings):  # the id is another person's notification
-        return AttemptResult(
-            claim.id, claim.attempts, Status.SUPPRESSED, OTHER_RECIPIENT, notes, is_acceptance=True
-        )
     return accepted(claim, item.id, notes or None)
 
 

@@ -101,7 +101,7 @@ else '{{{{}}}}' end
 """
 _READ: Final = f"""
 select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} then written.body end as body,
-    jsonb_typeof(outbox.request) as kind, left(outbox.request ->> 'dedupe_key', 1000) as dedupe_key,
+    jsonb_typeof(outbox.request) as kind,
     array(select name from unnest(array['request_id', 'send_at']) as name
         where jsonb_typeof(outbox.request -> name) <> 'null') as own_fields,
     'null' <> any(array[jsonb_typeof(outbox.request -> 'to'), jsonb_typeof(outbox.request -> 'template_id')])
@@ -122,7 +122,7 @@ _REPLACED: Final = f"""
 select id from (
     select id, created_at < max(created_at) over (
         partition by request -> 'replace_key',
-            coalesce(request -> 'to', request -> 'user_id', request -> 'topic'),
+            coalesce(nullif(request -> 'to', 'null'), request -> 'user_id'),
             case when request -> 'to' -> 'followers' is not null then request -> 'topic' end
     ) as is_replaced
     from {{table}} where {UNSENT} and request ->> 'replace_key' = any($2::text[])
@@ -146,7 +146,7 @@ with answer as (
         notification_id = coalesce(free.notification_id, outbox.notification_id),
         check_at = now() + make_interval(secs => free.delay),
         accepted_at = case when free.is_acceptance then now() else outbox.accepted_at end,
-        finished_at = case when free.status in ('rejected', 'suppressed', 'cancelled') then now() end,
+        finished_at = case when free.status in ('rejected', 'cancelled') then now() end,
         request = case when $3 and free.is_acceptance and jsonb_typeof(request) = 'object'
             then request - $2::text[] || case jsonb_typeof(request -> 'to')
                 when 'object' then jsonb_build_object('to', (request -> 'to') - 'destinations')

@@ -1,12 +1,10 @@
 """Sends due rows, and writes their outcomes back. docs/design/outbox.md explains the steps."""
 
 import asyncio
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from http import HTTPStatus
-from itertools import zip_longest
 from typing import Final, NamedTuple
 
 import structlog
@@ -39,7 +37,6 @@ class Request(NamedTuple):
 
     claim: ClaimedRow
     body: bytes
-    dedupe_key: str | None
     written_at: str | None
 
     @property
@@ -121,9 +118,8 @@ class _Attempt:
             await self._record_results([rules.rejected(claim, rules.already_accepted()) for claim in reset])
             unsure = [claim for claim in self._unanswered.values() if claim.may_be_known]
             await self._record_results(await self._look_up(unsure, rules.CLOCK_SECONDS))
-            for requests in _split_into_rounds(await self._read_requests(list(self._unanswered.values()))):
-                for batch in _split_into_batches(requests):
-                    await self._send_batch(batch)
+            for batch in _split_into_batches(await self._read_requests(list(self._unanswered.values()))):
+                await self._send_batch(batch)
         except CALL_FAILED as error:
             problem = problem_in(error)
             left = self._unanswered.values()
@@ -174,7 +170,7 @@ class _Attempt:
                 if (row["age_matters"] or has_key) and not written_at:
                     written_at = f'"{self._client.on_gateway_clock(claim.written_at).isoformat()}"'
                 body = row["body"].encode()
-                requests.append(Request(claim, body, row["dedupe_key"], written_at))
+                requests.append(Request(claim, body, written_at))
         await self._record_results(results)
         return requests
 
@@ -216,14 +212,6 @@ class _Attempt:
         if accepted := sum(result.is_acceptance for result in results):
             ACCEPTED.inc(accepted)
             _ROWS.succeeded()
-
-
-def _split_into_rounds(requests: Sequence[Request]) -> list[list[Request]]:
-    """The requests in rounds that have each `dedupe_key` once. A batch would apply it to each recipient."""
-    by_key: defaultdict[object, list[Request]] = defaultdict(list)
-    for request in requests:
-        by_key[request.dedupe_key or request.claim.id].append(request)
-    return [[one for one in column if one] for column in zip_longest(*by_key.values())]
 
 
 def _split_into_batches(requests: Sequence[Request]) -> Iterator[list[Request]]:
