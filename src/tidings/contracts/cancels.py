@@ -3,7 +3,7 @@
 from typing import Annotated, ClassVar
 from uuid import UUID
 
-from msgspec import UNSET, Meta, UnsetType
+from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Status
@@ -64,7 +64,7 @@ class NewCancels(Incoming, frozen=True, kw_only=True):
     reason: CancelReason | None = None
     filter: NotificationFilter | None = None
     before: UUID | None = None
-    withdraw: bool | UnsetType = UNSET  # Gateways of release 1.3 would reject `false` too.
+    withdraw: bool = False
     dry_run: bool = False
 
 

@@ -99,7 +99,7 @@ async def cancel_notifications(
     if sum(getattr(data, way) is not None for way in _SELECTORS) != 1:
         raise invalid_field("$", "Give exactly one of `group_id`, `schedule_id`, `request_ids` and `filter`")
     if data.filter is not None:
-        await refuse_null_filters(request, strict=bool(data.withdraw))
+        await refuse_null_filters(request)
         data = msgspec.structs.replace(
             data, filter=await user_ids.in_filter(_validate_filter(data.filter, request.user))
         )
