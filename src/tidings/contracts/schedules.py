@@ -62,7 +62,8 @@ class RecurringNotification(AddressedFields, frozen=True, kw_only=True):
 class NewSchedule(Incoming, frozen=True, kw_only=True):
     """A request to send a notification repeatedly.
 
-    Without a `time_zone`, the recipient's time zone applies, even if it changes later.
+    Without a `time_zone`, the recipient's time zone applies, even if it changes later. If neither
+    the recipient nor the installation has one, it is required.
     """
 
     name: ScheduleName | None = None

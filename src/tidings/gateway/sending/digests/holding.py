@@ -20,7 +20,7 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.kept_contacts import LEASE_SECONDS
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.templates import DEFAULT_CATEGORY, CompiledTemplate
+from tidings.contracts.templates import GENERAL_CATEGORY, CompiledTemplate
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
 from tidings.gateway.sending.digests.templates import is_stricter_about_duplicates
@@ -135,7 +135,7 @@ class DigestScheduler:
                 self._fresh_until = monotonic() + LEASE_SECONDS
 
     async def _fetch_uncached_category(self, category_id: str) -> Category | None:
-        if category_id != DEFAULT_CATEGORY:
+        if category_id != GENERAL_CATEGORY:
             with suppress(RemoteUnavailable, RemoteProblem):
                 return await self._users.category(category_id)
         return None

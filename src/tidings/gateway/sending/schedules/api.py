@@ -3,7 +3,6 @@
 import asyncio
 from http import HTTPStatus
 from typing import Annotated
-from uuid import UUID
 
 import msgspec
 from litestar import Response
@@ -19,13 +18,12 @@ from tidings.contracts.schedules import (
     ScheduleStatus,
 )
 from tidings.contracts.scopes import Scope
-from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.schedules import examples
 from tidings.gateway.sending.schedules.planner import SchedulePlanner
 from tidings.gateway.sending.schedules.rule import normalize_schedule
-from tidings.gateway.sending.schedules.store import MAX_SCHEDULES, ScheduleStore, StoredSchedule
+from tidings.gateway.sending.schedules.store import MAX_SCHEDULES, Duplicate, ScheduleStore, StoredSchedule
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
@@ -44,6 +42,8 @@ SERVICE_DOWN = (
 INVALID = (
     "`invalid_request`, `invalid_rule`, `no_occurrence`, `too_far_ahead`, `unknown_user`, `unknown_sender`, "
     "`unknown_template`, `template_lacks_channel`, `archived_template`, `missing_variable`, "
+    "`missing_recipient`, `missing_category`, `unknown_category`, `missing_time_zone`, "
+    "`time_without_offset`, "
     "`invalid_variables` or `repeated_channel`: `errors` lists each invalid field"
 )
 
@@ -71,7 +71,7 @@ routes = Routes(
     operation_class=example_of(request=examples.NEW, response_body=examples.SCHEDULE),
     errors={
         403: SENDER_NOT_ALLOWED,
-        409: "`too_many_schedules`",
+        409: "`too_many_schedules`, or `duplicate_schedule`: `Location` names the schedule that exists",
         413: "`body_too_large`",
         422: INVALID,
         503: SERVICE_DOWN,
@@ -82,10 +82,9 @@ async def add_schedule(
 ) -> Response[Schedule]:
     """Sends a notification at each occurrence of a rule, in the schedule's time zone."""
     new, zone, first, warnings = await planner.plan_new(normalize_schedule(data), request.user)
-    owner = owner_filter_for(request.user)
-    if same := await schedules.find_same(owner, new, first, sandbox=request.user.sandbox):
-        warnings.append(_duplicate_warning(same))
     added = await schedules.add(request.user, new, zone.key, first)
+    if isinstance(added, Duplicate):
+        raise _duplicate_error(added)
     if added is None:
         message = f"This API key has {MAX_SCHEDULES:,} schedules, which is the limit. End one first"
         raise Conflict(message, code="too_many_schedules")
@@ -173,12 +172,12 @@ async def end_schedule(schedule_id: IdInPath, request: AuthenticatedRequest, sch
     await schedules.end(found.schedule.id, actor=request.user.owner)
 
 
-def _duplicate_warning(same: UUID) -> RequestWarning:
+def _duplicate_error(same: Duplicate) -> Conflict:
     message = (
-        f"The schedule {same} already sends this notification to this user at the same times, so the user "
-        "gets it twice. End one of the two. To make the request safe to repeat, add an Idempotency-Key header"
+        f"The {same.status} schedule {same.id} has this notification for this user at the same times. Use "
+        "that schedule, or end it first. If the user should get the notification twice, choose another `name`"
     )
-    return RequestWarning(code="duplicate_schedule", field="$", message=message)
+    return Conflict(message, code="duplicate_schedule", headers={"Location": f"{routes.path}/{same.id}"})
 
 
 async def _read_ongoing_schedule(

@@ -1,4 +1,4 @@
-"""Examples in the API description: a reminder on Monday morning, in the recipient's time zone."""
+"""Examples in the API description: a reminder on Monday morning."""
 
 from datetime import UTC, datetime, timedelta
 from uuid import UUID
@@ -26,9 +26,11 @@ NEW = NewSchedule(
     rrule="FREQ=WEEKLY;BYDAY=MO",
     # Today, so that the request works when it is copied. A start more than a year ago is rejected.
     start_at_local=datetime.combine(now().date(), NEXT.time()),
+    time_zone="Europe/London",
     notification=RecurringNotification(
         channel=Channel.EMAIL,
         to="ada@example.com",
+        category="general",
         content=InlineContent(email=InlineEmail(subject="Your week", text="What is the plan for this week?")),
     ),
 )
@@ -37,6 +39,7 @@ SCHEDULE = Schedule(
     name=NEW.name,
     rrule=NEW.rrule,
     start_at_local=NEXT.replace(tzinfo=None),
+    time_zone=NEW.time_zone,
     notification=msgspec.structs.replace(NEW.notification, to=None, user_id=USER_ID),
     status=ScheduleStatus.ACTIVE,
     next_at=[NEXT + weeks * timedelta(days=7) for weeks in range(5)],

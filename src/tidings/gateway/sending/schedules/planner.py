@@ -1,5 +1,6 @@
 """Validates new schedules, and finds their next occurrences."""
 
+from datetime import datetime
 from itertools import islice
 from zoneinfo import ZoneInfo
 
@@ -9,6 +10,7 @@ from tidings.contracts.contents import INLINE, InlineContent
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.schedules import NewSchedule, Schedule
 from tidings.contracts.secrets import HIDDEN, hidden_variables
+from tidings.contracts.time_zones import missing_time_zone_error
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRequest
 from tidings.gateway.sending.accept.fingerprints import encode_storable
@@ -18,10 +20,10 @@ from tidings.gateway.sending.accept.timing import LONGEST_AHEAD, too_far_ahead_e
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.schedules.due import first_after
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence
-from tidings.gateway.sending.schedules.rule import RuleFrequency, parse_rule
+from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.gateway.sending.schedules.store import StoredSchedule
 from tidings.gateway.sending.schedules.worker import as_request
-from tidings.gateway.sending.time_zones import SCHEDULE_IN_UTC, is_assumed
+from tidings.gateway.sending.time_zones import is_assumed
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.formats.wall_clock import zone_named
 from tidings.kit.ids import new_id, now
@@ -43,8 +45,8 @@ class SchedulePlanner:
         """Validate a schedule; returns it with its `user_id`, its time zone, first occurrence and warnings.
 
         Raises:
-            Unprocessable: the rule is not valid or has no occurrence, or its notifications could never be
-                delivered.
+            Unprocessable: the rule is not valid or has no occurrence, no time zone is known, or its
+                notifications could never be delivered.
             ContentTooLarge: the notification is too large.
             Forbidden: the caller may not store the recipient.
             Unavailable: only the user service has the data, and it is not responding.
@@ -68,9 +70,10 @@ class SchedulePlanner:
         channel = None if resolved.first.template_channels else resolved.first.channel
         new = replace(new, notification=replace(notification, user_id=user_id, to=None, channel=channel))
         zone = await self._resolve_time_zone(new.time_zone, user_id)
+        if is_assumed(zone):
+            problem = "The recipient has no time zone. Give the schedule or the user a `time_zone`"
+            raise missing_time_zone_error("$.time_zone", problem)
         warnings = [replace(one, field=nested_field_path(one.field)) for one in resolved.warnings]
-        if is_assumed(zone) and (rule.frequency is not RuleFrequency.HOURLY or rule.hours):
-            warnings.append(SCHEDULE_IN_UTC)
         return new, zone, _require_next_occurrence(Recurrence(rule, new.start_at_local), zone), warnings
 
     async def find_next_occurrence(self, stored: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
@@ -94,7 +97,8 @@ class SchedulePlanner:
         """
         if caller.senders:
             owner = replace(caller, senders=tuple(stored.senders))
-            resolved = await self._resolve_request(as_request(stored.schedule.notification), owner)
+            request = as_request(stored.schedule.notification)
+            resolved = await self._resolve_request(request, owner, occurs_at=now())
             await revalidate_message(self._resolver, resolved.first, version=None, key_senders=caller.senders)
 
     async def build_response(self, stored: StoredSchedule) -> Schedule:
@@ -112,12 +116,16 @@ class SchedulePlanner:
             notification = replace(notification, variables=hidden_variables(variables, paths))
         return replace(schedule, notification=notification)
 
-    async def _resolve_request(self, request: NewNotification, caller: Principal) -> ResolvedRequest:
-        """Validate and resolve a schedule's request, as each occurrence will. It must have one recipient."""
-        if request.is_for_several:
+    async def _resolve_request(
+        self, request: NewNotification, caller: Principal, *, occurs_at: datetime | None = None
+    ) -> ResolvedRequest:
+        """Validate and resolve a schedule's request: as a new one, or with `occurs_at` as an occurrence."""
+        if request.to is None and request.user_id is None:
             message = "A schedule has one recipient, and cannot send to followers. Give `to` or `user_id`"
-            raise invalid_field("$.to", message)
-        return await self._resolver.resolve(request, "", b"", caller, schedule_id=new_id())
+            raise invalid_field("$.to", message, code="missing_recipient")
+        return await self._resolver.resolve(
+            request, "", b"", caller, schedule_id=new_id(), occurs_at=occurs_at
+        )
 
     async def _resolve_time_zone(self, time_zone: str | None, user_id: str) -> ZoneInfo:
         if time_zone is None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -14,7 +14,9 @@ from tidings.contracts.base import given
 from tidings.contracts.contents import INLINE_ID
 from tidings.contracts.key_order import in_order, key_order_of
 from tidings.contracts.schedules import NewSchedule, Schedule, ScheduleStatus
+from tidings.gateway.access.credentials.visibility import owner_filter_for
 from tidings.gateway.access.merges.store import read_other_ids
+from tidings.gateway.sending.schedules.due import first_after
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, start_in_utc
 from tidings.gateway.sending.schedules.rule import parse_rule
 from tidings.kit.audit.entries import AuditedAction
@@ -54,19 +56,27 @@ class StoredSchedule:
         return Recurrence(parse_rule(self.schedule.rrule), start, began_at=began_at)
 
 
+@dataclass(frozen=True, slots=True)
+class Duplicate:
+    """The stored schedule that a new one would repeat."""
+
+    id: UUID
+    status: ScheduleStatus
+
+
 class ScheduleStore(SqlStore):
     """Schedules by owner. If `owner` is None, methods include the schedules of all owners."""
 
     async def add(
         self, caller: Principal, new: NewSchedule, zone: str, first: Occurrence
-    ) -> StoredSchedule | None:
-        """Store a new schedule; None if its owner has reached the limit."""
+    ) -> StoredSchedule | Duplicate | None:
+        """Store a new schedule, unless the caller has the same one; None if they have reached the limit."""
         began_at = start_in_utc(new.start_at_local, ZoneInfo(zone))
-        # Fields that were not given are left out, because older gateways reject fields that they do not know.
         notification = msgspec.to_builtins(given(new.notification))
-        created_at = now()
         key_order = key_order_of(new.notification.variables, with_names=True)
         async with self._database.transaction() as connection:
+            if duplicate := await _find_duplicate(connection, caller, new, first):
+                return duplicate
             bound = _INSERT.bind(
                 id=new_id(),
                 owner=caller.owner,
@@ -79,7 +89,7 @@ class ScheduleStore(SqlStore):
                 zone=zone,
                 next_local=first.wall,
                 next_at=first.at,
-                created_at=created_at,
+                created_at=now(),
                 max_schedules=MAX_SCHEDULES,
                 began_at=began_at,
                 key_order=key_order,
@@ -90,16 +100,6 @@ class ScheduleStore(SqlStore):
             detail = {"name": new.name, "rrule": new.rrule}
             await record_audit(connection, caller.owner, "schedule.created", str(row["id"]), detail)
         return _schedule_from_row(row)
-
-    async def find_same(
-        self, owner: str | None, new: NewSchedule, first: Occurrence, *, sandbox: bool
-    ) -> UUID | None:
-        """An active schedule with the same name that sends the same notification at the same times."""
-        notification = msgspec.to_builtins(given(new.notification))
-        same: UUID | None = await self._database.fetchval(
-            _SAME, owner, sandbox, new.notification.user_id, notification, new.name, new.rrule, first.at
-        )
-        return same
 
     async def page(
         self,
@@ -144,6 +144,28 @@ class ScheduleStore(SqlStore):
         async with self._database.transaction() as connection:
             rows = await connection.fetch(_END + "and id = $2" + _ENDED, now(), schedule_id)
             await _audit_ended_schedules(connection, rows, actor)
+
+
+async def _find_duplicate(
+    connection: Connection, caller: Principal, new: NewSchedule, first: Occurrence
+) -> Duplicate | None:
+    """An active or paused schedule with the name, the rule and the notification of `new`, and its next time.
+
+    Other new schedules for the recipient wait until the transaction of `connection` ends.
+    """
+    user_id = new.notification.user_id
+    notification = msgspec.to_builtins(given(new.notification))
+    await connection.execute(_LOCK_RECIPIENT, user_id)
+    rows = await connection.fetch(
+        _SIMILAR, owner_filter_for(caller), caller.sandbox, user_id, notification, new.name, new.rrule
+    )
+    # The stored next time will not do: a paused schedule has none, and that of a due one has passed.
+    just_before = first.at - timedelta(seconds=1)
+    for stored in map(_schedule_from_row, rows):
+        following = first_after(stored.recurrence, ZoneInfo(stored.zone), just_before)
+        if following is not None and following.at == first.at:
+            return Duplicate(stored.schedule.id, stored.schedule.status)
+    return None
 
 
 async def pause_overdue(connection: Connection, because: str, *, actor: str) -> None:
@@ -226,11 +248,13 @@ where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and
 order by id desc limit $4
 """
 _READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"
-_SAME = """
-select id from schedules
+_LOCK_RECIPIENT = "select pg_advisory_xact_lock(hashtext(current_schema || '.schedules'), hashtext($1))"
+_SIMILAR = f"""
+select {_SHOWN} from schedules
 where notification ->> 'user_id' = $3 and ($1::text is null or owner = $1) and sandbox = $2
-    and notification = $4 and name is not distinct from $5 and rrule = $6 and next_at = $7
-order by id limit 1
+    and notification - 'confidential' = $4::jsonb - 'confidential'
+    and name is not distinct from $5 and rrule = $6 and status <> 'ended'
+order by id
 """
 _READ_OF_USER = f"""
 select {_SHOWN} from schedules
