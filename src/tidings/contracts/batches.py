@@ -4,18 +4,16 @@ from datetime import datetime
 from typing import Annotated, Any
 from uuid import UUID
 
-from msgspec import UNSET, Meta, UnsetType
+from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Priority, Status
 from tidings.contracts.explaining import DryRun
 from tidings.contracts.notifications import (
     AcceptedBeside,
-    Addressees,
     LeftOut,
     Metadata,
     TimedFields,
-    UserId,
     Variables,
 )
 from tidings.contracts.warnings import RequestWarning
@@ -42,9 +40,6 @@ class BatchDefaults(TimedFields, frozen=True, kw_only=True, omit_defaults=True):
     priority: Priority | None = None  # type: ignore[assignment] # each notification may have its own
     variables: Variables | None = {}  # type: ignore[assignment] # null in a notification removes the default
     metadata: Metadata | None = {}  # type: ignore[assignment] # see above
-    # A null recipient has to reach the notifications, which would otherwise go to the followers of a topic.
-    to: Addressees | UnsetType = UNSET  # type: ignore[assignment] # see above
-    user_id: UserId | UnsetType | None = UNSET  # type: ignore[assignment] # see above
 
 
 class NewBatch(Incoming, frozen=True, kw_only=True):

@@ -13,6 +13,7 @@ from tidings.contracts.email import EmailOptions
 from tidings.contracts.messages import RecordedRecipient
 from tidings.contracts.recipients import Recipient, To
 from tidings.contracts.topics import Topic, TopicOrPrefix
+from tidings.contracts.users.consent import SECURITY
 from tidings.contracts.users.fields import OR_NUMBER, EitherId
 from tidings.contracts.warnings import RequestWarning
 from tidings.kit.ids import may_be_ours
@@ -82,8 +83,8 @@ Addressees = Annotated[
         title="Addressees",
         description="Recipient, or a list of up to 1,000: an email address, your own id of a user, or a"
         " device. New recipients are stored as users. Other strings and whole numbers are the `id` or"
-        " `external_id` of a stored user. You can give a `user_id` instead. With `followers`, or without"
-        " either field, the followers of the `topic` get the notification",
+        " `external_id` of a stored user. You can give a `user_id` instead. With `followers`, the"
+        " followers of the `topic` get the notification",
     ),
 ]
 WrittenAt = Annotated[
@@ -122,15 +123,17 @@ RequestId = Annotated[
 ContentCategory = Annotated[
     Slug,
     Meta(
-        description="Category of the `content`. Recipients can turn off the default, `general`. Use"
-        " `transactional` for receipts, and `security` for password resets and codes"
+        description="Category of the `content`, which requires it. Users always get `security` (password"
+        " resets, sign-in codes) and `transactional` (receipts). They can turn off `general` (comments,"
+        " reminders) and `marketing`. You can also name a category of your own",
+        examples=["transactional"],
     ),
 ]
 Confidential = Annotated[
     bool,
     Meta(
-        description="Only the recipient can read the `content`. It is deleted after sending. Set it for"
-        " sign-in links and codes"
+        description="Only the recipient can read the `content`. It is deleted after sending. The default is"
+        " true in the category `security`, and otherwise false"
     ),
 ]
 DedupeKey = Annotated[
@@ -138,8 +141,7 @@ DedupeKey = Annotated[
     Meta(
         min_length=1,
         max_length=255,
-        description="Of several requests with the same key, only the first within `dedupe_seconds` is sent."
-        " In a batch, or with a list in `to`, a `topic` or an `actor`, it applies to each recipient",
+        description="Each recipient only gets the first notification with this key within `dedupe_seconds`",
         examples=["order-17-shipped"],
     ),
 ]
@@ -215,11 +217,12 @@ class Fallback(Incoming, frozen=True, kw_only=True):
             description="Time that the first channel has, counted from the acceptance, or from `send_at`",
         ),
     ] = 600
-    unless: Reached = Reached.DISPLAYED
+    unless: Reached = Reached.REACHED
 
 
 OwnFallback = Annotated[
-    Fallback, Meta(description="Another channel, used if the first one fails or is not seen in time")
+    Fallback,
+    Meta(description="Another channel, used if the first one fails or does not arrive in time"),
 ]
 
 
@@ -248,6 +251,11 @@ class AddressedFields(NotificationFields, frozen=True, kw_only=True):
     fallback: OwnFallback | None = None
     confidential: Confidential | None = None
 
+    @property
+    def is_confidential(self) -> bool:
+        """Whether only the recipient may read its `content`."""
+        return self.category == SECURITY.id if self.confidential is None else self.confidential
+
 
 class TimedFields(AddressedFields, frozen=True, kw_only=True):
     """The fields of a notification that is sent once. The defaults of batches have these."""
@@ -270,10 +278,10 @@ class NewNotification(TimedFields, frozen=True, kw_only=True):
     """A request to send a notification to one recipient or several.
 
     Name them with either `to` or `user_id`. Give either a `template_id` with its `variables`, or your own
-    `content`.
+    `content` with its `category`.
     """
 
-    needs_one_of: ClassVar = (("to", "user_id", "topic"), ("template_id", "content"))
+    needs_one_of: ClassVar = (("to", "user_id"), ("template_id", "content"))
 
     request_id: RequestId | None = None
     dedupe_key: DedupeKey | None = None
@@ -311,9 +319,7 @@ class NewNotification(TimedFields, frozen=True, kw_only=True):
     @property
     def is_for_several(self) -> bool:
         """Whether it goes to a list, or to the followers of its topic."""
-        return isinstance(self.to, list) or (
-            self.topic is not None and self.to is None and self.user_id is None
-        )
+        return isinstance(self.to, list | AllFollowers)
 
 
 class AcceptedBeside(Outgoing, frozen=True, kw_only=True):
@@ -336,9 +342,9 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The response to an accepted request. The notification is committed and will not be lost.
 
     `others` lists the notifications on further channels; a fallback waits as `scheduled`. `deduplicated`: an
-    earlier request had the same `dedupe_key`, or was the same and had the same `replace_key`; `id` is its
-    notification. `replaced` lists the notifications that the `replace_key` has cancelled. `warnings` names
-    probable mistakes in the request.
+    earlier request to this recipient had the same `dedupe_key`, or was the same and had the same
+    `replace_key`; `id` is its notification. `replaced` lists the notifications that the `replace_key` has
+    cancelled. `warnings` names probable mistakes in the request.
 
     A request with a list in `to`, a `topic` or an `actor` also gets the number of `recipients`, and the
     `group_id` of their notifications. `id`, `status` and `others` are those of the first recipient.

@@ -146,7 +146,8 @@ class Verification:
         if bounced is None:
             return skipped_after("bounce")
         address = self._plan.bounce_to
-        request = NewNotification(to=address, content=content_of_test(Channel.EMAIL, self._setup.name))
+        content = content_of_test(Channel.EMAIL, self._setup.name)
+        request = NewNotification(to=address, content=content, category="general")
         # Workers store a suppression before they report the bounce, so there is no need to wait.
         dry_run = await self._client.notifications.dry_run(request)
         if dry_run.reason is Reason.ADDRESS_SUPPRESSED:

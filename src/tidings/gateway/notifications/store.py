@@ -19,11 +19,7 @@ from tidings.gateway.notifications.replacing.rules import ReplaceDecision, Repla
 from tidings.gateway.notifications.replacing.store import Replacer, find_renewable, lock_keys, read_plan
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import add_files
-from tidings.gateway.notifications.storage.business_keys import (
-    DedupeHolder,
-    claim_business_keys,
-    find_holders,
-)
+from tidings.gateway.notifications.storage.business_keys import claim_business_keys, find_holders
 from tidings.gateway.notifications.storage.resolved import (
     NewRow,
     ResolvedRequest,
@@ -135,7 +131,7 @@ class NotificationStore:
         """
         return self._look_ups.add((owner, key))
 
-    async def holders(self, request: ResolvedRequest) -> dict[str, DedupeHolder]:
+    async def holders(self, request: ResolvedRequest) -> dict[str, UUID]:
         """Find the recipients of a request who already have a notification with the same `dedupe_key`.
 
         Returns those earlier notifications by user id.
@@ -382,7 +378,6 @@ def _receipt_from_row(row: asyncpg.Record) -> StoredResult:
         fresh=False,
         scheduled=row["scheduled"],
         deduplicated=row["deduplicated"],
-        other_recipient=row["other_recipient"],
         response=row["response"] and msgspec.json.decode(row["response"], type=Accepted),
         cancelled=row["cancelled"],
     )

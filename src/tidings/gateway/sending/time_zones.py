@@ -13,12 +13,6 @@ DEFAULT_ZONE = ZoneInfo.no_cache("UTC")
 """UTC where no time zone is known. It is not the cached object, so that it differs from a chosen UTC."""
 
 _SETTING: Final = "or set TIDINGS_DEFAULT_TIME_ZONE for all users without one"
-LOCAL_TIME_IN_UTC: Final = RequestWarning(
-    code="time_zone_assumed",
-    field="$.send_at_local",
-    message="A recipient has no time zone, so `send_at_local` counts as UTC for them. Store the user's "
-    f"`time_zone`, {_SETTING}",
-)
 SCHEDULE_IN_UTC: Final = RequestWarning(
     code="time_zone_assumed",
     field="$.time_zone",

@@ -186,7 +186,7 @@ with lost as (
 )
 update notifications n set dispatch_at = $3, expected_at = $3 from lost where n.id = lost.id returning n.id
 """
-_EXPIRING = ("dedupe_keys", "dedupe_recipients", "dedupe_warnings", "stored_responses", "idempotency_keys")
+_EXPIRING = ("dedupe_keys", "stored_responses", "idempotency_keys")
 # Keys that are being claimed again are skipped, because waiting for them could deadlock.
 _DROP_EXPIRED = [
     f"""

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from tidings.contracts.codes import Status
 from tidings.contracts.notifications import MAX_IN_LIST
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.notifications.storage.business_keys import DedupeHolder
 from tidings.gateway.notifications.storage.resolved import (
     NewRow,
     Replacement,
@@ -114,7 +113,7 @@ class ReplaceDecision:
     """
 
     to_store: ResolvedRequest
-    duplicates: dict[str, DedupeHolder] = field(default_factory=dict)
+    duplicates: dict[str, UUID] = field(default_factory=dict)
     outdated: list[UUID] = field(default_factory=list)
     replaced: list[UUID] = field(default_factory=list)
     other_key_waits: bool = False
@@ -224,7 +223,7 @@ class ReplacePlan:
                 others, written_at = [], max(own_time, *(one.written_at for one in history.latest))
             same.written_at = written_at
             self.confirmed |= dict.fromkeys(same.ids, written_at)
-            decision.duplicates[recipient.user_id] = DedupeHolder(same.ids[0], other_recipient=False)
+            decision.duplicates[recipient.user_id] = same.ids[0]
             decision.replaced += self._keep_only(same, history) + self._cancel_waiting(others, same)
             return recipient.rows
         if newer or history.was_cancelled_after(wanted.written_at):

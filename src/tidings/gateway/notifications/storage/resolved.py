@@ -16,7 +16,7 @@ from tidings.contracts.notifications import MAX_IN_LIST, Accepted, AcceptedBesid
 from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.attachments import AttachmentFile
-from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim, DedupeHolder
+from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
 
 LeftOutReason = Literal["actor", "muted", "repeated", "deduplicated", "unknown_user", "rate_limited"]
 
@@ -202,7 +202,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
         parts = (f"{count:,} {_LEFT_OUT[reason][count > 1]}" for reason, count in counts.items())
         return ", ".join(parts) or None
 
-    def holders_in(self, found: Mapping[UUID, DedupeHolder]) -> dict[str, DedupeHolder]:
+    def holders_in(self, found: Mapping[UUID, UUID]) -> dict[str, UUID]:
         """Map each duplicate recipient to the earlier notification that has the same `dedupe_key`."""
         return {
             one.user_id: found[one.notification_id] for one in self.claims if one.notification_id in found
@@ -219,10 +219,9 @@ class StoredResult(msgspec.Struct, frozen=True):
     """The result of committing a request: its new notification, or the earlier one for its idempotency key.
 
     `fresh`: no earlier request had this idempotency key. `deduplicated`: another request had the same
-    `dedupe_key`, and the notification is that request's. `other_recipient`: it went to another user or
-    address. `response` is the API response that is stored for retries. `stored` is set for a new request with
-    a recipient list, topic or actor: the request as committed, without deduplicated recipients. `cancelled`:
-    the notification has been cancelled since.
+    `dedupe_key`, and the notification is that request's. `response` is the API response that is stored for
+    retries. `stored` is set for a new request with a recipient list, topic or actor: the request as
+    committed, without deduplicated recipients. `cancelled`: the notification has been cancelled since.
     """
 
     notification_id: UUID
@@ -232,7 +231,6 @@ class StoredResult(msgspec.Struct, frozen=True):
     fresh: bool
     scheduled: bool = False
     deduplicated: bool = False
-    other_recipient: bool = False
     response: Accepted | None = None
     stored: ResolvedRequest | None = None
     cancelled: bool = False
@@ -258,7 +256,7 @@ def fresh_receipt(one: ResolvedRequest) -> StoredResult:
 
 
 def receipt_with_response(
-    wanted: ResolvedRequest, stored: ResolvedRequest, holders: Mapping[str, DedupeHolder]
+    wanted: ResolvedRequest, stored: ResolvedRequest, holders: Mapping[str, UUID]
 ) -> StoredResult:
     """The result of a commit, with the API response to store for repeated requests.
 
@@ -279,7 +277,7 @@ def receipt_with_response(
         first_id = others[0].id
         status = others[0].status
     elif holders:
-        first_id = holders[message.user_id].notification_id
+        first_id = holders[message.user_id]
         status = Status.ACCEPTED
     else:
         first_id = message.notification_id

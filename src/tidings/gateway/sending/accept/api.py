@@ -49,9 +49,10 @@ IdempotencyKey = Annotated[
 ]
 
 UNPROCESSABLE = (
-    "`invalid_request`, `missing_request_id`, `unknown_user`, `unknown_sender`, `unknown_template`, "
-    "`template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`, "
-    "`naive_time`, `already_expired`, `expires_before_sending`, `too_far_ahead`, "
+    "`invalid_request`, `missing_request_id`, `missing_recipient`, `unknown_user`, `missing_category`, "
+    "`unknown_category`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, "
+    "`archived_template`, `missing_variable`, `invalid_variables`, `time_without_offset`, `naive_time`, "
+    "`missing_time_zone`, `already_expired`, `expires_before_sending`, `too_far_ahead`, "
     "`repeated_channel`, `expires_before_fallback` or `idempotency_key_reused`: `errors` lists "
     "each invalid field"
 )

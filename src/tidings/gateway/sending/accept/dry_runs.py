@@ -30,7 +30,6 @@ from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
 from tidings.kit.errors import (
     ContentTooLarge,
     Forbidden,
@@ -57,8 +56,10 @@ _STEPS = {
     "template_lacks_channel": Step.TEMPLATE,
     "missing_variable": Step.TEMPLATE,
     "invalid_variables": Step.TEMPLATE,
+    "time_without_offset": Step.TEMPLATE,
     "already_expired": Step.EXPIRY,
     "expires_before_sending": Step.SCHEDULE,
+    "missing_time_zone": Step.SCHEDULE,
     "too_far_ahead": Step.SCHEDULE,
     "expires_before_fallback": Step.FALLBACK,
 }
@@ -208,7 +209,7 @@ class DryRunner:
             warnings = [*resolved.warnings, NOT_REPLACED_FOR_OTHER_KEY]
             resolved = msgspec.structs.replace(resolved, warnings=warnings)
         if not resolved.recipients:
-            same = next(iter(decision.duplicates.values())).notification_id
+            same = next(iter(decision.duplicates.values()))
             detail = f"The latest request with this `replace_key` is the same: {same}"
             stopped = _stopped_dry_run(steps, Step.DEDUPE, detail, replay_of=same)
             return _with_warnings_and_recipients(stopped, resolved)
@@ -236,13 +237,10 @@ class DryRunner:
             holders = await self.keys.holders(resolved)
             resolved = resolved.without(holders, "deduplicated")
             if not resolved.recipients:
-                earlier, is_other = next(iter(holders.values()))
+                earlier = next(iter(holders.values()))
                 message = f"An earlier notification has this `dedupe_key`: {earlier}"
                 stopped = _stopped_dry_run(steps, Step.DEDUPE, message, replay_of=earlier)
-                warnings = [OTHER_RECIPIENT] if is_other and not resolved.is_fan_out else []
-                return _with_warnings_and_recipients(
-                    msgspec.structs.replace(stopped, warnings=warnings), resolved
-                )
+                return _with_warnings_and_recipients(stopped, resolved)
             steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
         if not resolved.is_fan_out:
             return _with_warnings_and_recipients(
@@ -400,7 +398,7 @@ def _within_limits_step(usage: RateLimitUsage) -> ExplainedStep:
 
 def _with_warnings_and_recipients(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
     """Add the request's warnings to a dry run's result, and for a fan-out, who is included or left out."""
-    outcome = msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
+    outcome = msgspec.structs.replace(outcome, warnings=list(resolved.warnings))
     if not resolved.is_fan_out:
         return outcome
     return msgspec.structs.replace(

@@ -35,9 +35,10 @@ PUSH: dict[str, Any] = {
     "to": "ada@example.com",
     "channel": "push",
     "content": {"push": {"title": "Your order is on its way", "body": "It arrives on Friday."}},
+    "category": "transactional",
     "request_id": "order-17",
 }
-LATER = REQUEST | {"send_at_local": "2027-01-31T09:00:00"}
+LATER = TO_CUSTOMER | {"send_at_local": "2027-01-31T09:00:00"}
 WITH_FILES = REQUEST | {
     "email": {
         "reply_to": "support@example.com",
@@ -57,7 +58,7 @@ WITH_FILES = REQUEST | {
 ACCEPTED = {"id": ID, "request_id": "order-17", "status": "accepted", "accepted_at": AT}
 WITH_FALLBACK = REQUEST | {
     "channel": "push",
-    "fallback": {"channel": "email", "after_seconds": 600, "unless": "reached"},
+    "fallback": {"channel": "email", "after_seconds": 600},
     "dedupe_key": "order-17-shipped",
     "dedupe_seconds": 86_400,
 }

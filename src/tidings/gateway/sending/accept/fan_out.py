@@ -18,7 +18,7 @@ from tidings.gateway.sending.accept.ids import group_id_of, sibling_id
 from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.recipients import FanOutParticipants, RecipientFinder
 from tidings.gateway.sending.accept.timing import resolve_send_time
-from tidings.gateway.sending.time_zones import DEFAULT_ZONE, is_assumed, zone_in
+from tidings.gateway.sending.time_zones import DEFAULT_ZONE
 
 
 class RecipientCopy(NamedTuple):
@@ -33,8 +33,7 @@ class FanOut:
     """Copies the `common` messages of a fan-out (a request with a list, topic or actor) for each recipient.
 
     `everyone` lists the recipients. It excludes the actor (the user who caused the event), duplicates and
-    unknown users, who become the first entries of `left_out`. `assumes_utc` says whether a local time was
-    read as UTC for a recipient without a time zone.
+    unknown users, who become the first entries of `left_out`.
     """
 
     def __init__(
@@ -51,7 +50,6 @@ class FanOut:
         self._common = [replace(one, actor_id=next(iter(people.actor_ids), None)) for one in common]
         self._may_have_muted = people.may_have_muted
         self._numbers = count()
-        self.assumes_utc = False
         self.group_id = group_id_of(common[0].notification_id)
         firsts: dict[str, ResolvedRecipient] = {}
 
@@ -145,8 +143,6 @@ class FanOut:
         async def find_zone() -> ZoneInfo:
             if user_id is None:
                 return DEFAULT_ZONE
-            zone = zone_in(contacts[user_id]) if user_id in contacts else await self._finder.zone_of(user_id)
-            self.assumes_utc |= is_assumed(zone)
-            return zone
+            return await self._finder.require_zone(user_id, contacts.get(user_id))
 
         return await resolve_send_time(self._request, find_zone)

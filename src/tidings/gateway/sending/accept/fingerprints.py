@@ -12,7 +12,7 @@ import msgspec
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import NEVER_HELD
 from tidings.contracts.email import EmailOptions
-from tidings.contracts.notifications import ORDERED_FIELDS, NewNotification
+from tidings.contracts.notifications import FOLLOWERS, ORDERED_FIELDS, NewNotification
 from tidings.kit.errors import ContentTooLarge, Unprocessable, invalid_field
 from tidings.kit.http.service import MAX_BODY_BYTES
 
@@ -62,6 +62,9 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     if request.send_at == NEVER_HELD:
         # Relays before 1.0 send the same row without it.
         request = msgspec.structs.replace(request, send_at=None)
+    if request.to == FOLLOWERS:
+        # Stored fingerprints name followers by the `topic` alone.
+        request = msgspec.structs.replace(request, to=None)
     if request.email is not None:
         request = msgspec.structs.replace(request, email=digests or encode_with_file_digests(request.email))
     others = {

@@ -7,7 +7,6 @@ import msgspec
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent, MessageContent
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.unsubscribe_tag import part_with_link
 from tidings.kit.errors import FieldFault, invalid_fields
 
@@ -19,12 +18,12 @@ _SHORT_LINK = "https://example.com/unsubscribe/token"
 """A placeholder for the recipient's link in checks. Only the worker knows the real one, and checks again."""
 
 
-def content_for(content: InlineContent, category: str | None, channel: Channel) -> MessageContent:
+def content_for(content: InlineContent, category: str, channel: Channel) -> MessageContent:
     """The content that the message on one channel carries."""
     on_channel = content.on(channel)
     rendered = {} if on_channel is None else {channel: on_channel.rendered()}
     return MessageContent(
-        category=category or DEFAULT_CATEGORY,
+        category=category,
         fill_unsubscribe_url=bool(content.fill_unsubscribe_url),
         **rendered,
     )

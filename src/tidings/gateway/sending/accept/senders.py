@@ -9,7 +9,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
-from tidings.kit.errors import Forbidden, invalid_field
+from tidings.kit.errors import Forbidden, Unprocessable, invalid_field
 from tidings.kit.telemetry.outages import log_outage
 
 SENDER_NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
@@ -67,22 +67,24 @@ class SenderChecks:
         limited = msgspec.structs.replace(first, key_senders=list(dict.fromkeys([chosen, *both])))
         return msgspec.structs.replace(message, email=limited)
 
-    def likely_sender(self, requested: str | None, category_id: str, key_senders: Sequence[str]) -> str:
-        """The id of a notification's sender, from the cached categories. It calls no service."""
-        category = self._users.categories.get(category_id)
-        return choose_sender(requested, category.sender if category else None, key_senders).id
-
-    async def lacks_category(self, category_id: str, *, cached: bool) -> bool:
-        """Whether the user service says that a notification category does not exist. False if it is down.
+    async def check_category(self, category_id: str, template_id: str | None, *, cached: bool) -> None:
+        """Check that a category exists, unless the user service is down. `template_id` is what names it.
 
         With `cached`, a category in the local cache is assumed to exist, which saves the call.
+
+        Raises:
+            Unprocessable: `unknown_category`.
         """
         if cached and category_id in self._users.categories:
-            return False
+            return
         try:
-            return await self._users.category(category_id) is None
-        except (RemoteUnavailable, RemoteProblem):
-            return False
+            # The cache may not know yet that the category was created a moment ago.
+            found = await self._users.category(category_id) or await self._users.stored_category(category_id)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            log_outage("accepted_unchecked", what="category", error=str(error))
+            return
+        if found is None:
+            raise unknown_category_error(category_id, template_id)
 
     async def _find_category_sender(self, category_id: str) -> str | None:
         try:
@@ -98,6 +100,18 @@ class SenderChecks:
         except (RemoteUnavailable, RemoteProblem) as error:
             log_outage("accepted_unchecked", what="sender", error=str(error))
             return True
+
+
+def unknown_category_error(category_id: str, template_id: str | None) -> Unprocessable:
+    """The error for a category that does not exist, which the request or its template names."""
+    missing = f"There is no category {category_id}"
+    if template_id is not None:
+        missing += f", which the template {template_id} names"
+    message = (
+        f"{missing}. Choose one from GET /v1/categories, such as `security`, `transactional`, `general` or "
+        f"`marketing`, or add it with PUT /v1/categories/{category_id}"
+    )
+    return invalid_field("$.template_id" if template_id else "$.category", message, code="unknown_category")
 
 
 def _raise_if_forbidden(refusal: str | None) -> None:

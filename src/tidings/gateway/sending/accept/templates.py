@@ -1,7 +1,7 @@
 """Checks a notification against its template: does the template exist, and do the variables fit?"""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,9 +17,10 @@ from tidings.contracts.templates import CompiledTemplate
 from tidings.kit.errors import FieldFault, Unavailable, Unprocessable, invalid_field, invalid_fields
 from tidings.kit.telemetry.outages import log_outage
 from tidings.rendering.faults import advice_for_missing
-from tidings.rendering.lint.source import ShownTimes, TemplateReader
+from tidings.rendering.lint.source import TemplateReader
 from tidings.rendering.schemas.secrets import all_paths, secret_paths
 from tidings.rendering.schemas.variables import check_variables
+from tidings.rendering.syntax.expressions import Path
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +36,8 @@ class CheckedTemplate:
     compiled: CompiledTemplate | None = None
     lifetime: float | UnsetType = UNSET
     """The seconds after which the template lets the notification expire."""
-    shown_times: ShownTimes | None = None
+    zoned_times: Sequence[Path] = ()
+    """The variables that the template converts to a time zone."""
     leaves_expiry_to_worker: bool = False
 
 
@@ -45,7 +47,7 @@ class TemplateChecks:
     def __init__(self, templates: TemplatesClient) -> None:
         self._templates = templates
         self._unfit_for_null: LRUCache[tuple[str, int], Mapping[Channel, set[str]]] = LRUCache(10_000)
-        self._shown_times: LRUCache[tuple[str, int], ShownTimes | None] = LRUCache(10_000)
+        self._zoned_times: LRUCache[tuple[str, int], Sequence[Path]] = LRUCache(10_000)
         self._reading = asyncio.Lock()
 
     async def check(
@@ -92,8 +94,8 @@ class TemplateChecks:
         _check_variables(template, variables, channels, nulls)
         secrets = _find_secret_paths(template, variables)
         lifetime = _find_lifetime(template, variables) if needs_expiry else UNSET
-        shown_times = await self._find_shown_times(template)
-        return CheckedTemplate(template.version, secrets, template.category, template, lifetime, shown_times)
+        zoned_times = await self._find_zoned_times(template)
+        return CheckedTemplate(template.version, secrets, template.category, template, lifetime, zoned_times)
 
     async def require_newest(self, template_id: str) -> CompiledTemplate:
         """Fetch the newest version of a template, for a request that leaves the choice of channels to it.
@@ -140,18 +142,18 @@ class TemplateChecks:
         except (RemoteUnavailable, RemoteProblem):
             return None
 
-    async def _find_shown_times(self, template: CompiledTemplate) -> ShownTimes | None:
-        """The variables that a template shows as times, if any. Each version is read once."""
+    async def _find_zoned_times(self, template: CompiledTemplate) -> Sequence[Path]:
+        """The variables that a template converts to a time zone. Each version is read once."""
         version = (template.id, template.version)
-        if version in self._shown_times:
-            return self._shown_times[version]
+        if version in self._zoned_times:
+            return self._zoned_times[version]
         reader = TemplateReader(template.forms, template.partials)
         if not reader.formats_times():
-            return self._shown_times.setdefault(version, None)
+            return self._zoned_times.setdefault(version, ())
         async with self._reading:
-            if version not in self._shown_times:
-                self._shown_times[version] = await asyncio.to_thread(reader.shown_times)
-            return self._shown_times[version]
+            if version not in self._zoned_times:
+                self._zoned_times[version] = (await asyncio.to_thread(reader.shown_times)).zoned
+            return self._zoned_times[version]
 
     async def _fetch_template(
         self, template_id: str, version: int | None, *, fresh: bool

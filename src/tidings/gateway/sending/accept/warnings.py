@@ -14,19 +14,10 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.accept.exposure_warnings import exposed_address_warnings
 from tidings.gateway.sending.accept.recipients import RecipientFinder
-from tidings.gateway.sending.accept.sensitive_content import sensitive_content_warnings
 
 MAX_CHECKED: Final = 100
 """How many entries of a list are checked for an address or a browser."""
 _ALWAYS_REPORTED: Final = (Reached.SENT, Reached.REACHED)
-
-OTHER_RECIPIENT: Final = RequestWarning(
-    code="deduplicated_for_other_recipient",
-    field="$.dedupe_key",
-    message="This recipient gets nothing, because a notification to another user or address has the "
-    "`dedupe_key`. Add your id of the user, or a hash of the address, to the key. Different users can share "
-    "a key in one batch",
-)
 
 UNKNOWN_ACTOR: Final = RequestWarning(
     code="unknown_actor",
@@ -42,14 +33,11 @@ SKIPS_DIGEST: Final = RequestWarning(
 )
 
 
-def content_warnings(request: NewNotification, unknown: str | None) -> list[RequestWarning]:
-    """The warnings that follow from a request alone, and about its category if that is `unknown`."""
+def content_warnings(request: NewNotification) -> list[RequestWarning]:
+    """The warnings that follow from a request alone. A retry gets them again, so they are not stored."""
     warnings = list(exposed_address_warnings(request))
     if request.content:
-        warnings += [*tag_warnings(request.content), *sensitive_content_warnings(request)]
-    if unknown is not None:
-        field = "$.category" if request.content else "$.template_id"
-        warnings.append(unknown_category_warning(unknown, field))
+        warnings += tag_warnings(request.content)
     return warnings
 
 

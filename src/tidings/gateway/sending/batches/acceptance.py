@@ -180,7 +180,7 @@ async def accept_all_or_nothing(
                 _raise_first_error(acceptor, submissions)
                 await acceptor.commit(new, all_or_nothing=True)
             _raise_first_error(acceptor, submissions)
-    return await asyncio.gather(*map(acceptor.build_outcome, submissions))
+    return list(map(acceptor.build_outcome, submissions))
 
 
 def _read_submissions(batch: Batch, caller: Principal, usage: RateLimitUsage) -> list[Submission]:

@@ -15,9 +15,9 @@ from tidings.contracts.notifications import CONTENT_OPTIONS, NewNotification
 from tidings.gateway.sending.accept.acceptance import RANKS
 from tidings.gateway.sending.accept.reading import (
     decode_files,
-    drop_redundant_fields,
     names_followers,
     read_notification,
+    readable_fields,
 )
 from tidings.kit.concurrency.fair_queuing import TrafficClass
 from tidings.kit.errors import ContentTooLarge, invalid_field
@@ -133,7 +133,7 @@ async def read_batch(fields: object, idempotency_key: str | None) -> Batch:
     if isinstance(fields, dict) and isinstance(fields.get("defaults"), dict):
         defaults = fields["defaults"]
         await decode_files([defaults])
-        fields = {**fields, "defaults": drop_redundant_fields(defaults, "$.defaults")}
+        fields = {**fields, "defaults": readable_fields(defaults, "$.defaults")}
     batch = read_as(NewBatch, fields)
     typed = batch.defaults or BatchDefaults()
     items = batch.notifications
