@@ -9,7 +9,6 @@ import tidings
 from tidings.client.http import UNLIMITED, open_session
 from tidings.intake.certificates import open_certificates
 from tidings.intake.diagnosis import CertificateCheck
-from tidings.intake.readable_secrets import ReadableSecrets
 from tidings.intake.sending import EmailSubmitter
 from tidings.intake.server import serve_smtp
 from tidings.intake.settings import IntakeSettings
@@ -31,16 +30,14 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
     """
     certificates = open_certificates(settings)
     check = None if certificates is None else CertificateCheck(certificates)
-    secrets = ReadableSecrets()
-    diagnostic_checks = [one.diagnostic_check for one in (check, secrets) if one is not None]
     async with open_session(connections=UNLIMITED) as session:
-        sending = EmailSubmitter(session, settings.gateway_url, secrets)
+        sending = EmailSubmitter(session, settings.gateway_url)
         async with serve_smtp(settings, sending, certificates):
             yield build_app(
                 API,
                 authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),
                 checks={},
-                provides=[CheckRunner("intake", diagnostic_checks)],
+                provides=[CheckRunner("intake", [check.diagnostic_check] if check else [])],
                 optional_checks={"gateway": sending.ping, **({"certificate": check.ping} if check else {})},
             )
 

@@ -114,12 +114,12 @@ def category_of(email: Part) -> str | None:
     return value
 
 
-def is_confidential(email: Part) -> bool:
-    """Whether a header asks for it. Another header of the same name cannot take that back."""
+def confidential_of(email: Part) -> bool | None:
+    """None leaves it to the category. If one header is `true`, no other header takes that back."""
     values = {value.strip().lower() for value in email.headers.get_all(CONFIDENTIAL_HEADER, [])}
     if not values <= {"true", "false"}:
         raise UnreadableEmail(f"{CONFIDENTIAL_HEADER} must be true or false")
-    return "true" in values
+    return "true" in values if values else None
 
 
 def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:

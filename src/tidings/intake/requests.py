@@ -23,12 +23,11 @@ from tidings.contracts.email import (
 from tidings.contracts.keys import ApiKey
 from tidings.intake.earlier_forms import earlier_form
 from tidings.intake.headers import (
-    CONFIDENTIAL_HEADER,
     DEFAULT_CATEGORY,
     FROM_HEADER,
     addresses_in,
     category_of,
-    is_confidential,
+    confidential_of,
     options_of,
     priority_of,
     shortened,
@@ -50,7 +49,7 @@ class ReadEmail:
     """An email, ready to be sent. `sender` is its From, and `identity` what a repetition has in common.
 
     `has_key`: the program has chosen an idempotency key. Otherwise, only the same email has this `digest`.
-    `with_crlf` is for `earlier_form`. `has_confidential_header` is true for the value `false` too.
+    `with_crlf` is for `earlier_form`.
     """
 
     sender: Mailbox | None
@@ -61,7 +60,6 @@ class ReadEmail:
     with_crlf: Mapping[int, bytes]
     has_key: bool
     warnings: Sequence[str]
-    has_confidential_header: bool
 
     def batch(self, recipients: Sequence[str], sender: str | None, key: ApiKey | None = None) -> NewBatch:
         """The request to send it to `recipients`. If `sender` is None, its From only gets the replies.
@@ -85,7 +83,8 @@ class ReadEmail:
         return NewBatch(
             all_or_nothing=True,
             defaults=msgspec.structs.replace(
-                _mark_confidential(self.defaults) if key and key.smtp_confidential else self.defaults,
+                self.defaults,
+                confidential=(key and key.smtp_confidential) or self.defaults.confidential,
                 email=email,
                 category=self.defaults.category or (key and key.smtp_category) or DEFAULT_CATEGORY,
                 priority=self.defaults.priority or (key and key.smtp_priority),
@@ -119,19 +118,13 @@ def read_email(raw: bytes) -> ReadEmail:
         channel=Channel.EMAIL,
         priority=priority_of(email),
         category=category_of(email),
+        confidential=confidential_of(email),
         content=InlineContent(email=InlineEmail(subject=subject, text=text, html=content.html or None)),
         email=options,
     )
-    if is_confidential(email):
-        defaults = _mark_confidential(defaults)
     names = {one.address.casefold(): one.name for one in [*options.shown_cc, *options.shown_to]}
     with_crlf = {number: file.with_crlf for number, file in enumerate(files) if file.with_crlf}
     return _identify_email(email, defaults, names, with_crlf)
-
-
-def _mark_confidential(defaults: BatchDefaults) -> BatchDefaults:
-    # Other emails leave the field out, so that their digests and fingerprints match the stored ones.
-    return msgspec.structs.replace(defaults, confidential=True)
 
 
 def _identify_email(
@@ -162,8 +155,7 @@ def _identify_email(
             defaults = _referring_to(message_id, defaults)
     identity = identity[:_MAX_KEY_CHARS]
     warnings = warnings_about(email, defaults.email or EmailOptions())
-    has_header = CONFIDENTIAL_HEADER in email.headers
-    return ReadEmail(sender, defaults, names, identity, digest, with_crlf, bool(key), warnings, has_header)
+    return ReadEmail(sender, defaults, names, identity, digest, with_crlf, bool(key), warnings)
 
 
 def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:
@@ -181,10 +173,11 @@ def _with_digests(defaults: BatchDefaults, with_crlf: Mapping[int, bytes]) -> Ba
         msgspec.structs.replace(file, content=sha256(file.content or b"").digest())
         for file in email.attachments
     ]
-    # Builds before 1.0 included the default category, and programs may repeat emails that those accepted.
+    # A repeated email must keep its digest in every release: with the default category, and without `false`.
     return msgspec.structs.replace(
         defaults,
         category=defaults.category or DEFAULT_CATEGORY,
+        confidential=defaults.confidential or None,
         email=msgspec.structs.replace(email, attachments=files),
     )
 

@@ -14,7 +14,6 @@ from tidings.contracts.batches import BatchItem
 from tidings.contracts.keys import ApiKey
 from tidings.intake.earlier_forms import REUSED, send_in_either_form
 from tidings.intake.mime.parts import UnreadableEmail
-from tidings.intake.readable_secrets import ReadableSecrets
 from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
 from tidings.kit.concurrency.fair_queuing import FairSemaphore, TrafficClass, current_traffic_class
@@ -35,10 +34,9 @@ log = structlog.get_logger(__name__)
 class EmailSubmitter:
     """Sends emails with the API keys of their programs."""
 
-    def __init__(self, session: aiohttp.ClientSession, gateway_url: str, secrets: ReadableSecrets) -> None:
+    def __init__(self, session: aiohttp.ClientSession, gateway_url: str) -> None:
         self._session = session
         self._url = gateway_url
-        self._secrets = secrets
         self._reading = FairSemaphore(READ_AT_ONCE)
         self._keys: TTLCache[str, ApiKey] = TTLCache(1_000, KEY_SECONDS)
 
@@ -61,7 +59,7 @@ class EmailSubmitter:
             correlation_id, _ = continue_trace({})
             add_log_ids(recipients=len(recipients), size=len(raw))
             try:
-                email, own_key, items = await self._read_and_send_email(key, recipients, raw)
+                email, items = await self._read_and_send_email(key, recipients, raw)
             except Rejected as rejected:
                 EMAILS.labels("rejected" if rejected.code >= 500 else "later").inc()  # noqa: PLR2004 - SMTP's classes
                 log.info("email_not_accepted", code=rejected.code, reason=str(rejected.__cause__ or rejected))
@@ -69,7 +67,6 @@ class EmailSubmitter:
             EMAILS.labels("accepted").inc()
             log.info("email_accepted", notifications=[str(item.id) for item in items])
             found = [one for item in items for one in item.warnings]
-            found = self._secrets.review(found, own_key, is_chosen=email.has_confidential_header)
             for warning in found:
                 log_request_warning(warning.code, warning.message)
         accepted = f"as {items[0].id}" if items else "before"
@@ -79,14 +76,13 @@ class EmailSubmitter:
 
     async def _read_and_send_email(
         self, key: str, recipients: Sequence[str], raw: bytes
-    ) -> tuple[ReadEmail, ApiKey, list[BatchItem]]:
+    ) -> tuple[ReadEmail, list[BatchItem]]:
         # API keys are served round robin. The priority is not known yet.
         current_traffic_class.set(TrafficClass(source=str(hash(key))))
         try:
             async with self._reading:
                 email = await asyncio.to_thread(read_email, raw)
-            own_key = await self._own_key(key)
-            return email, own_key, await self._send_once(email, key, own_key, recipients)
+            return email, await self._send_once(email, key, recipients)
         except UnreadableEmail as error:
             raise unreadable(error) from error
         except RemoteProblem as error:
@@ -94,10 +90,9 @@ class EmailSubmitter:
         except RemoteUnavailable as error:
             raise later(error) from error
 
-    async def _send_once(
-        self, email: ReadEmail, key: str, own_key: ApiKey, recipients: Sequence[str]
-    ) -> list[BatchItem]:
-        """Send an email. Returns the results, except for those that were sent before from another sender."""
+    async def _send_once(self, email: ReadEmail, key: str, recipients: Sequence[str]) -> list[BatchItem]:
+        """Send an email. Returns the results, except for those that were sent before in another form."""
+        own_key = await self._own_key(key)
         sender = await self._sender_of(email, key)
         while recipients:
             batch = email.batch(recipients, sender, own_key)
@@ -108,7 +103,7 @@ class EmailSubmitter:
             except RemoteProblem as error:
                 if email.has_key or error.code != REUSED or not error.errors:
                     raise
-                # An earlier attempt was accepted with another sender, because the senders have changed since.
+                # An earlier attempt was accepted in another form, such as with another sender.
                 repeated = {fault.field for fault in error.errors}
                 recipients = [
                     one for n, one in enumerate(recipients) if f"$.notifications[{n}]" not in repeated

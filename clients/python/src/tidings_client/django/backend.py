@@ -13,7 +13,6 @@ from django.core.mail.backends.base import BaseEmailBackend
 
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
-from tidings_client.django.checks import warn_if_readable
 from tidings_client.django.messages import BACKEND_OPTIONS, earlier_form, email_of, options_of, read_setting
 from tidings_client.errors import TidingsError
 from tidings_client.options import NewNotification, Options
@@ -49,11 +48,6 @@ class TidingsBackend(BaseEmailBackend):
         """The client for the mailer's gateway, optionally with another `patience`."""
         return _get_client(self._url, self._api_key, self._patience if patience is None else patience)
 
-    def _email_of(self, message: EmailMessage) -> NewNotification:
-        email = email_of(message, self.options)
-        warn_if_readable(email, getattr(self, "alias", None))
-        return email
-
     @contextmanager
     def _one_message(self) -> Iterator[None]:
         """Log the error of a message instead of raising it, if the backend should `fail_silently`."""
@@ -85,7 +79,7 @@ class EmailBackend(TidingsBackend):
 
     def _send_message(self, message: EmailMessage, accepted: list[UUID | None]) -> bool:
         """Send a message, and add an id for each of its parts to `accepted`."""
-        email = self._email_of(message)
+        email = email_of(message, self.options)
         waiting, is_sent = parts.parts_of(email), False
         key = str(options_of(message, self.options).get("request_id") or email["request_id"])
         if key != email["request_id"] and parts.is_used(key, self.client()):

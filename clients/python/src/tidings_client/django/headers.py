@@ -38,7 +38,7 @@ _log = logging.getLogger("tidings_client")
 
 
 def options_in(headers: Mapping[str, object], options: NewNotification) -> NewNotification:
-    """The options, with those that headers set. `X-Tidings-Confidential: false` takes nothing back.
+    """The options, with those that headers set. No header undoes the option `confidential`.
 
     Raises:
         Refused: `invalid_request`: a header for Tidings is misspelt, or its value is not valid.
@@ -68,10 +68,7 @@ def options_in(headers: Mapping[str, object], options: NewNotification) -> NewNo
                     "(true, false)"
                 )
     options = options | cast("NewNotification", found)
-    # `False` silences the warnings about secrets. But an email with a key may repeat one that was sent
-    # without the field, and the gateway would take it for another request.
-    has_key = options.get("request_id") or options.get("replace_key")
-    if is_readable and not has_key and options.get("confidential") is None:
+    if is_readable and options.get("confidential") is None:
         options["confidential"] = False
     return options
 

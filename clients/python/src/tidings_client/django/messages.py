@@ -1,8 +1,6 @@
 """Django's messages as notifications."""
 
-import logging
 from email.utils import getaddresses, quote
-from functools import cache
 from typing import Any, cast
 from uuid import uuid4
 
@@ -40,15 +38,11 @@ MAX_FILE_BYTES = 10 * 1024 * 1024
 MAX_REPLY_TO = 20
 SEPARATE = "separate_emails"
 """The option that hides several recipients in `to` from each other."""
-KEEP_HEADERS = "keep_headers"
-"""The option that keeps names in From, `List-Unsubscribe`, `Message-ID` and the type of attached emails."""
-BACKEND_OPTIONS = (SEPARATE, KEEP_HEADERS)
+IGNORED = "keep_headers"
+"""An option without an effect, because headers are always kept."""
+BACKEND_OPTIONS = (SEPARATE, IGNORED)
 """These options are not sent to the API."""
-REQUIRED_CATEGORIES = frozenset({DEFAULT_CATEGORY, "security"})
-"""The built-in categories without a link to unsubscribe. Only the gateway knows an application's own."""
 _CLIENT_ARGUMENTS = frozenset({"url", "api_key", "patience"})
-
-_log = logging.getLogger("tidings_client")
 
 
 def read_setting() -> dict[str, Any]:
@@ -79,8 +73,7 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
     # The first address that the email shows comes first. A set of blind copies gives the same batches again.
     everyone = sorted([*to, *cc, *sorted(bcc, key=lambda one: one.key)], key=lambda one: not one.shown())
     email = options_of(message, of_mailer)
-    keeps_headers = bool(cast("dict[str, Any]", email).pop(KEEP_HEADERS, None))
-    text, files = _read_content(message, keep_types=keeps_headers)
+    text, files = _read_content(message, keep_types=True)
     shown: EmailOptions = {
         "shown_to": _list_shown_addresses(message, "to", to),
         "shown_cc": _list_shown_addresses(message, "cc", cc),
@@ -92,13 +85,10 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
         if len(everyone) == 1 and any(map(has_reset_link, (text.get("text") or "", text.get("html") or ""))):
             email["category"] = "security"
             email["metadata"] = {**(email.get("metadata") or {}), RECOGNISED: "yes"}
-    is_separate = cast("dict[str, Any]", email).pop(SEPARATE, None)
-    if len(to) > 1:
-        if is_separate:
-            shown = {"shown_to": [], "shown_cc": []}
-        elif is_separate is None and len(shown["shown_to"]) > 1:
-            _warn_once_of_shown_recipients()
-    email["email"] = _build_email_options(message, email, files, keep_headers=keeps_headers) | shown
+    of_backend = {name: cast("dict[str, Any]", email).pop(name, None) for name in BACKEND_OPTIONS}
+    if of_backend[SEPARATE] and len(to) > 1:
+        shown = {"shown_to": [], "shown_cc": []}
+    email["email"] = _build_email_options(message, email, files) | shown
     email["to"] = str(everyone[0]) if len(everyone) == 1 else list(map(str, everyone))
     key = str(email.get("request_id") or uuid4())
     email["request_id"] = first_key(email, key) if everyone else key
@@ -138,28 +128,6 @@ def can_arrive(email: NewNotification) -> bool:
 def as_row(request: object) -> str:
     """The JSON for a table. Values that JSON does not have, such as lazy translations, become text."""
     return as_json(msgspec.to_builtins(request, enc_hook=lambda value: str.__str__(str(value)))).decode()
-
-
-@cache
-def _warn_once_of_shown_recipients() -> None:
-    _log.warning(
-        "An email has several addresses in `to`, so its recipients see each other. To hide them, set "
-        "`separate_emails` to True in TIDINGS_EMAIL or the mailer's OPTIONS. False turns this warning off"
-    )
-
-
-def _loses_unsubscribe_header(message: EmailMessage, options: EmailOptions) -> bool:
-    name = "list-unsubscribe"
-    return bool(_read_own_header(message, name, "")) and name not in map(str.lower, options["headers"])
-
-
-@cache
-def _warn_once_of_unsubscribe_header() -> None:
-    _log.warning(
-        "The header List-Unsubscribe of an email is left out, and its category is required, so recipients "
-        "cannot unsubscribe with it. To keep the header, set `keep_headers` to True in TIDINGS_EMAIL or the "
-        "mailer's OPTIONS"
-    )
 
 
 def _list_recipients(message: EmailMessage) -> list[list[Mailbox]]:
@@ -203,17 +171,11 @@ def _read_content(message: EmailMessage, *, keep_types: bool) -> tuple[NewNotifi
 
 
 def _build_email_options(
-    message: EmailMessage, email: NewNotification, files: list[Attachment], *, keep_headers: bool
+    message: EmailMessage, email: NewNotification, files: list[Attachment]
 ) -> EmailOptions:
     """The option `email`, together with the message's own headers and files."""
-    headers = _read_own_headers(message)
-    if not keep_headers:
-        headers = without_unsubscribe(headers)
-    options = _merge_email_options(email.get("email") or {}, _read_email_options(message, headers, files))
-    if not keep_headers:
-        if email["category"] in REQUIRED_CATEGORIES and _loses_unsubscribe_header(message, options):
-            _warn_once_of_unsubscribe_header()
-        return options
+    own = _read_email_options(message, _read_own_headers(message), files)
+    options = _merge_email_options(email.get("email") or {}, own)
     if not email.get("request_id"):  # a retry with the same key may have another Message-ID
         options["headers"] = with_reference(options["headers"], _read_own_header(message, "message-id", ""))
     return options if "from_name" in options else options | _read_from_name(message)

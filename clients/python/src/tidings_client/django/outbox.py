@@ -23,7 +23,7 @@ from django.utils.asyncio import async_unsafe
 from tidings_client.answers import SentCount
 from tidings_client.django import parts
 from tidings_client.django.backend import TidingsBackend, find_backend, get_default_client
-from tidings_client.django.messages import as_row, can_arrive, options_of
+from tidings_client.django.messages import as_row, can_arrive, email_of, options_of
 from tidings_client.django.senders import MAILER
 from tidings_client.errors import Refused, TidingsError
 from tidings_client.options import NewNotification
@@ -51,7 +51,7 @@ class OutboxEmailBackend(TidingsBackend):
         rows, count = [], 0
         for message in email_messages:
             with self._one_message():
-                email = self._email_of(message)
+                email = email_of(message, self.options)
                 rows += self._build_rows(message, email)
                 count += can_arrive(email)
         _import_model().objects.bulk_create(rows)

@@ -8,7 +8,6 @@ other key is the XOR of the message's key and a hash of the address. So a part c
 With the header `Idempotency-Key`, the first key has that hash too, so that it applies to each recipient.
 """
 
-import logging
 import re
 from contextlib import suppress
 from typing import Any, cast
@@ -25,13 +24,10 @@ from tidings_client.sync import Tidings
 MAX_LOGGED = 3
 MAX_TOGETHER = 100
 """The limit of a batch with `all_or_nothing`, which stores the attachments once."""
-OTHER_RECIPIENT = "deduplicated_for_other_recipient"
 REUSED = "idempotency_key_reused"
 DEFAULT_CATEGORY = "transactional"
 
 _RECIPIENT = re.compile(r"\$(?:\.notifications\[(\d+)\])?\.(?:to|user_id)\b")
-
-_log = logging.getLogger("tidings_client")
 
 
 def recipients_of(part: NewNotification) -> list[str]:
@@ -66,7 +62,7 @@ def split(part: NewNotification, error: TidingsError) -> list[NewNotification]:
 def notifications_of(part: NewNotification) -> list[NewNotification]:
     """The fields that the notification of each recipient has for itself."""
     own: NewNotification = {"dedupe_key": key} if (key := part.get("dedupe_key")) else {}
-    # With a list, a `dedupe_key` applies to each recipient, whichever request they are in.
+    # With a list, gateways of every release apply a `dedupe_key` to each recipient.
     as_list = bool(own) and not isinstance(part["to"], str)
     return [
         own | {"to": [one] if as_list else one, "request_id": _key_of(part, one)}
@@ -85,25 +81,24 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
     try:
         return _send_part(part, tidings)
     except Refused as refused:
-        # Release 1.0 may have sent this reset already. Or `security` has a sender that the key cannot use.
+        # `security` has a sender that the key cannot use, or had one at the first attempt.
         if RECOGNISED not in part.get("metadata", {}) or refused.code not in {REUSED, "sender_not_allowed"}:
             raise
-    return _send_part(part | {"category": DEFAULT_CATEGORY}, tidings)
+    return _send_part(as_transactional(part), tidings)
+
+
+def as_transactional(reset: NewNotification) -> NewNotification:
+    """A recognised reset outside the category `security`. It is as confidential as it would be there."""
+    return reset | {"category": DEFAULT_CATEGORY, "confidential": reset.get("confidential") is not False}
 
 
 def _send_part(part: NewNotification, tidings: Tidings) -> UUID | None:
     common, notifications = selection.apply(part, tidings), notifications_of(part)
     if len(notifications) == 1:
         try:
-            accepted = tidings.send(**(common | notifications[0]))
+            return tidings.send(**(common | notifications[0])).id
         except Refused as refused:
             raise _reword_error(refused, recipients_of(part)[0]) from None
-        if any(warning.code == OTHER_RECIPIENT for warning in accepted.warnings):
-            _log.warning(
-                "An email is not sent to %s, because an email to another recipient has its dedupe_key",
-                masked_recipients(part),
-            )
-        return accepted.id
     defaults = {name: value for name, value in common.items() if name not in notifications[0]}
     batch = tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
     return next((item.id for item in batch.items), None)

@@ -10,8 +10,8 @@ from django.db import connection
 
 from tidings_client.answers import SentCount
 from tidings_client.django.backend import TidingsBackend
-from tidings_client.django.messages import as_row, can_arrive, options_of
-from tidings_client.django.parts import DEFAULT_CATEGORY, notifications_of, parts_of
+from tidings_client.django.messages import as_row, can_arrive, email_of, options_of
+from tidings_client.django.parts import as_transactional, notifications_of, parts_of
 from tidings_client.django.senders import KEY_FOR_EACH, RECOGNISED, as_sent
 from tidings_client.options import NewNotification, as_notification
 from tidings_client.values import without_nul
@@ -25,7 +25,7 @@ class RelayEmailBackend(TidingsBackend):
         requests, count = [], 0
         for message in email_messages:
             with self._one_message():
-                email = self._email_of(message)
+                email = email_of(message, self.options)
                 # The relay creates the idempotency keys, and rejects a row that has its own.
                 key = (
                     None
@@ -54,7 +54,7 @@ def _build_requests(email: NewNotification, key: str | None) -> list[str]:
         email.setdefault("written_at", datetime.now(UTC))
     # The relay would not try again if `security` had a sender that its API key cannot use.
     if RECOGNISED in email["metadata"] and not (email.get("sender") or email["email"].get("sender")):
-        email["category"] = DEFAULT_CATEGORY
+        email = as_transactional(email)
     requests = []
     for part in parts_of(email):
         for own in notifications_of(part):
