@@ -88,7 +88,7 @@ async def add_schedule(
     if added is None:
         message = f"This API key has {MAX_SCHEDULES:,} schedules, which is the limit. End one first"
         raise Conflict(message, code="too_many_schedules")
-    schedule = msgspec.structs.replace(await planner.build_response(added), warnings=warnings)
+    schedule = msgspec.structs.replace(await planner.build_response(added, request.user), warnings=warnings)
     return Response(schedule, headers={"Location": f"{routes.path}/{schedule.id}"})
 
 
@@ -114,7 +114,7 @@ async def list_schedules(
         owner, status=status, template_id=template_id, before=before, limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
-    shown = await asyncio.gather(*map(planner.without_secrets, page))
+    shown = await asyncio.gather(*(planner.without_secrets(one, request.user) for one in page))
     return Schedules(schedules=shown, next_cursor=next_cursor)
 
 
@@ -127,7 +127,8 @@ async def read_schedule(
     schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store, planner: Planning
 ) -> Schedule:
     """Shows a schedule with its next five times. Dots stand for secret values."""
-    return await planner.build_response(await _require_schedule(request.user, schedules, schedule_id))
+    found = await _require_schedule(request.user, schedules, schedule_id)
+    return await planner.build_response(found, request.user)
 
 
 @routes.post(
@@ -142,7 +143,7 @@ async def pause_schedule(
 ) -> Schedule:
     """Nothing is sent until you resume the schedule. Pausing it twice is not an error."""
     found = await _require_schedule(request.user, schedules, schedule_id)
-    await schedules.pause(found.schedule.id, actor=request.user.owner)
+    await schedules.pause(found.id, actor=request.user.owner)
     return await _read_ongoing_schedule(schedule_id, request.user, schedules, planner)
 
 
@@ -161,7 +162,7 @@ async def resume_schedule(
     if found.schedule.status is ScheduleStatus.PAUSED:
         await planner.check_sender(found, request.user)
         zone, first = await planner.find_next_occurrence(found)
-        await schedules.resume(found.schedule.id, zone.key, first, actor=request.user.owner)
+        await schedules.resume(found.id, zone.key, first, actor=request.user.owner)
     return await _read_ongoing_schedule(schedule_id, request.user, schedules, planner)
 
 
@@ -169,7 +170,7 @@ async def resume_schedule(
 async def end_schedule(schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store) -> None:
     """Ends a schedule permanently. Notifications that it has created do not change."""
     found = await _require_schedule(request.user, schedules, schedule_id)
-    await schedules.end(found.schedule.id, actor=request.user.owner)
+    await schedules.end(found.id, actor=request.user.owner)
 
 
 def _duplicate_error(same: Duplicate) -> Conflict:
@@ -188,7 +189,8 @@ async def _read_ongoing_schedule(
     Raises:
         Conflict: the schedule has ended.
     """
-    schedule = await planner.build_response(await _require_schedule(principal, schedules, schedule_id))
+    found = await _require_schedule(principal, schedules, schedule_id)
+    schedule = await planner.build_response(found, principal)
     if schedule.status is ScheduleStatus.ENDED:
         message = f"The schedule {schedule_id} has ended. Create another one"
         raise Conflict(message, code="schedule_ended")

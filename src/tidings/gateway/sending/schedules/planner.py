@@ -8,8 +8,9 @@ from msgspec.structs import replace
 
 from tidings.contracts.contents import INLINE, InlineContent
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.schedules import NewSchedule, Schedule
+from tidings.contracts.schedules import NewSchedule, RecurringNotification, Schedule
 from tidings.contracts.secrets import HIDDEN, hidden_variables
+from tidings.contracts.texts import content_without_text, may_read_text, variables_without_text
 from tidings.contracts.time_zones import missing_time_zone_error
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRequest
@@ -101,20 +102,25 @@ class SchedulePlanner:
             resolved = await self._resolve_request(request, owner, occurs_at=now())
             await revalidate_message(self._resolver, resolved.first, version=None, key_senders=caller.senders)
 
-    async def build_response(self, stored: StoredSchedule) -> Schedule:
-        """The schedule with its next five times, and dots for its secrets."""
-        return await self.without_secrets(_with_next_times(stored))
+    async def build_response(self, stored: StoredSchedule, caller: Principal) -> Schedule:
+        """The schedule as the caller may see it, with its next five times."""
+        return replace(await self.without_secrets(stored, caller), next_at=_next_times(stored))
 
-    async def without_secrets(self, schedule: Schedule) -> Schedule:
-        """The schedule with dots for the values that the newest version of its template marks as secret."""
-        notification = schedule.notification
-        if notification.content is not None and notification.confidential:
+    async def without_secrets(self, stored: StoredSchedule, caller: Principal) -> Schedule:
+        """The schedule with dots for its secret values, and for its text unless the caller may read that.
+
+        The newest version of its template decides which variables are secret.
+        """
+        notification = stored.schedule.notification
+        if not may_read_text(caller, stored.owner):
+            notification = _without_text(notification)
+        if notification.content is not None and notification.is_confidential:
             notification = replace(notification, content=_mask_content(notification.content))
         if notification.template_id is not None and notification.variables:
             variables = notification.variables
             paths = await self._resolver.templates.current_secret_paths(notification.template_id, variables)
             notification = replace(notification, variables=hidden_variables(variables, paths))
-        return replace(schedule, notification=notification)
+        return replace(stored.schedule, notification=notification)
 
     async def _resolve_request(
         self, request: NewNotification, caller: Principal, *, occurs_at: datetime | None = None
@@ -136,11 +142,22 @@ class SchedulePlanner:
             raise invalid_field("$.time_zone", str(error)) from error
 
 
-def _with_next_times(stored: StoredSchedule) -> Schedule:
+def _next_times(stored: StoredSchedule) -> list[datetime]:
     if stored.planned is None:
-        return stored.schedule
+        return []
     found = stored.recurrence.occurrences(ZoneInfo(stored.zone), since=stored.planned)
-    return replace(stored.schedule, next_at=[one.at for one in islice(found, SHOWN_MOMENTS)])
+    return [one.at for one in islice(found, SHOWN_MOMENTS)]
+
+
+def _without_text(notification: RecurringNotification) -> RecurringNotification:
+    email = notification.email and replace(
+        notification.email,
+        headers=dict.fromkeys(notification.email.headers, HIDDEN),
+        attachments=[replace(one, url=HIDDEN) for one in notification.email.attachments],
+    )
+    content = notification.content and content_without_text(notification.content)
+    variables = variables_without_text(notification.variables)
+    return replace(notification, variables=variables, content=content, email=email)
 
 
 def _mask_content(content: InlineContent) -> InlineContent:

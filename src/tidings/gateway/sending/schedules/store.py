@@ -42,11 +42,16 @@ class StoredSchedule:
     """
 
     schedule: Schedule
+    owner: str
     user_id: str
     zone: str
     planned: Occurrence | None
     began_at: datetime | None
     senders: Sequence[str] = ()
+
+    @property
+    def id(self) -> UUID:
+        return self.schedule.id
 
     @property
     def recurrence(self) -> Recurrence:
@@ -109,17 +114,17 @@ class ScheduleStore(SqlStore):
         template_id: str | None,
         before: UUID | None,
         limit: int,
-    ) -> list[Schedule]:
+    ) -> list[StoredSchedule]:
         """A page of schedules, newest first, starting after `before`."""
         rows = await self._database.fetch(_PAGE, owner, status, before, limit, template_id)
-        return [_schedule_from_row(row).schedule for row in rows]
+        return [_schedule_from_row(row) for row in rows]
 
-    async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[Schedule]:
+    async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[StoredSchedule]:
         """The schedules of all owners for one recipient, oldest first."""
         user_ids = [user_id, *map(UUID, await read_other_ids(self._database, str(user_id)))]
         names = [name for one in user_ids for name in spellings_of(one)]
         rows = await self._database.fetch(_READ_OF_USER, names, only_tests)
-        return [_schedule_from_row(row).schedule for row in rows]
+        return [_schedule_from_row(row) for row in rows]
 
     async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:
         """A schedule, if it exists."""
@@ -164,7 +169,7 @@ async def _find_duplicate(
     for stored in map(_schedule_from_row, rows):
         following = first_after(stored.recurrence, ZoneInfo(stored.zone), just_before)
         if following is not None and following.at == first.at:
-            return Duplicate(stored.schedule.id, stored.schedule.status)
+            return Duplicate(stored.id, stored.schedule.status)
     return None
 
 
@@ -223,14 +228,15 @@ def _schedule_from_row(row: asyncpg.Record) -> StoredSchedule:
     fields["next_at"] = [] if next_at is None else [next_at]
     planned = None if next_at is None else Occurrence(next_local, next_at)
     user_id = str(fields["notification"]["user_id"])
-    return StoredSchedule(msgspec.convert(fields, Schedule), user_id, zone, planned, began_at, row["senders"])
+    schedule = msgspec.convert(fields, Schedule)
+    return StoredSchedule(schedule, row["owner"], user_id, zone, planned, began_at, row["senders"])
 
 
 _PLANNED = ("zone", "next_local", "next_at", "began_at")
 _SHOWN = """
 id, name, rrule, start_at_local, time_zone, notification, status, paused_because, zone, next_local, next_at,
 began_at, made, skipped, last_problem, sandbox, created_at, updated_at, senders_of(owner) as senders,
-key_order
+key_order, owner
 """
 _INSERT = NamedStatement(f"""
 insert into schedules
