@@ -29,11 +29,10 @@ async def test_migrating_the_schemas(environ: dict[str, str], home: Path) -> Non
     code, shown = await run_process(home, "migrate", "--check", env=environ)
     assert (code, shown.count("missing")) == (1, 3)
     assert "users: missing 0005_baseline" in shown
-    for options in ([], ["--prepare-rollback"]):
-        code, shown = await run_process(home, "migrate", *options, env=environ)
+    for _ in range(2):
+        code, shown = await run_process(home, "migrate", env=environ)
         assert (code, shown.count("up to date")) == (0, 3), shown
     assert "migrated" not in shown
-    assert "gateway: up to date, and ready for the previous release" in shown
     assert (await run_process(home, "migrate", "--check", env=environ))[0] == 0
 
 

@@ -3,9 +3,10 @@
 import msgspec
 import pytest
 
+from tidings.kit.data_format import DATA_FORMAT
 from tidings.kit.diagnosis.findings import Area, Severity, Subject
 from tidings.kit.diagnosis.processes import check_processes
-from tidings.kit.diagnosis.reports import DATA_FORMAT, PREVIOUS_FORMAT, ProcessReport, url_without_login
+from tidings.kit.diagnosis.reports import ProcessReport, url_without_login
 from tidings.kit.ids import now
 
 
@@ -62,9 +63,10 @@ def test_other_release_with_the_same_version_is_reported():
 
 
 def test_outdated_process_is_not_an_unfinished_upgrade():
-    """A process from before the previous release gets no advice here, because it has to be stopped."""
-    outdated = report("email", "b:1", release="1", data_format=PREVIOUS_FORMAT - 1)
-    assert problems(report("email", "a:1"), outdated) == {}
+    """A process with an older data format is an error, because it has to be stopped."""
+    outdated = report("email", "b:1", release="1", data_format=DATA_FORMAT - 1)
+    ((subject, finding),) = problems(report("email", "a:1"), outdated).items()
+    assert (subject, finding.severity, finding.processes) == ("outdated release", "error", [outdated.name])
 
 
 @pytest.mark.parametrize(

@@ -66,7 +66,7 @@ async def test_simultaneous_starts_migrate_once(url: str) -> None:
     )
     connection = await asyncpg.connect(url)
     try:
-        assert await connection.fetchval("select max(number) from bookshop.migrations") == "0002"
+        assert await connection.fetchval("select max(number) from bookshop.applied_migrations") == "0002"
         assert await connection.fetchval("select count(*) from bookshop.books") == 2
     finally:
         await connection.close()

@@ -74,7 +74,7 @@ where datname = current_database() and application_name = 'tidings-bookshop'
 
 APPLICATION = """
 create table books (id) as values (7);
-create table migrations (number) as values ('0001');
+create table applied_migrations (number) as values ('0001');
 create table alembic_version (version_num) as values ('0001');
 create type cover as enum ('soft')
 """

@@ -26,7 +26,7 @@ WAITING = (
 STRICT = ("statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout", "transaction_timeout")
 # The second migration inserts a book, and this makes it need a lock on a whole table.
 BEFORE_UPGRADE = """
-delete from migrations where number = '0002'; delete from books where id = 2;
+delete from applied_migrations where number = '0002'; delete from books where id = 2;
 create table shelves as select generate_series(1, 100000) as id;
 create function lock_shelves() returns trigger language plpgsql
     as 'begin lock table shelves; return null; end';

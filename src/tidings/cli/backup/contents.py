@@ -4,6 +4,7 @@ import hmac
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
+from importlib.metadata import version
 
 import asyncpg
 import msgspec
@@ -12,6 +13,7 @@ from tidings.cli.ports import STORING
 from tidings.cli.serve.stored_keys import PURPOSE
 from tidings.contracts.codes import Status
 from tidings.contracts.users.destinations import SealedDestination, unseal_destination
+from tidings.kit.postgres.ledger import LEDGER, find_ledger
 from tidings.kit.security.encryption import Unsealable, unseal
 
 REQUIRED_SCHEMAS = ("gateway", "users", "templates")
@@ -29,7 +31,7 @@ _SCHEMAS_WITH_TABLES = """
 select nspname from pg_namespace
 where nspname = any($1::text[]) and exists (
     select from pg_class where relnamespace = pg_namespace.oid
-        and relname in ('migrations', 'alembic_version')
+        and relname in ('applied_migrations', 'migrations', 'alembic_version')
 )
 """
 _OWNERS = "select distinct nspowner from pg_namespace where nspname in ('gateway', 'users', 'templates')"
@@ -37,7 +39,7 @@ _NEWEST_CHANGE = """
 select greatest(
     (select max(at) from gateway.audit_log), (select max(at) from users.audit_log),
     (select max(accepted_at) from gateway.notifications), (select max(created_at) from users.users),
-    (select min(run_at) from gateway.migrations)
+    (select min(run_at) from gateway.{ledger})
 )
 """
 
@@ -84,15 +86,23 @@ async def read_origin(connection: asyncpg.Connection) -> str:
 
 async def read_newest_migrations(connection: asyncpg.Connection, schemas: Sequence[str]) -> Mapping[str, str]:
     """The number of the newest migration in each schema."""
-    return {
-        schema: await connection.fetchval(f"select max(number) from {schema}.migrations")  # noqa: S608 - our names
-        for schema in schemas
-    }
+    newest = {}
+    for schema in schemas:
+        ledger = await find_ledger(connection, schema)
+        newest[schema] = await connection.fetchval(f"select max(number) from {schema}.{ledger}")  # noqa: S608 - our names
+    return newest
+
+
+async def read_release(connection: asyncpg.Connection, schemas: Sequence[str]) -> str:
+    """The release that a backup needs. One from before the upgrade from 1.x is the way back to that."""
+    ledgers = {await find_ledger(connection, schema) for schema in schemas}
+    return version("tidings") if LEDGER in ledgers else "1.x"
 
 
 async def find_newest_change(connection: asyncpg.Connection) -> datetime:
     """The last time at which the data is known to be complete. A file of `pg_dump` has no time zone."""
-    found: datetime = await connection.fetchval(_NEWEST_CHANGE)
+    ledger = await find_ledger(connection, "gateway")
+    found: datetime = await connection.fetchval(_NEWEST_CHANGE.format(ledger=ledger))
     return found
 
 

@@ -18,6 +18,7 @@ from tidings.cli.backup.archive import CHUNK_BYTES, Backup
 from tidings.cli.backup.programs import find_program, running
 from tidings.cli.backup.progress import Advance, step
 from tidings.cli.ports import STORING
+from tidings.kit.postgres.ledger import LEDGER, LEDGER_OF_1_X
 
 _MIN_VERSIONS = {b"\x01\x0f": 16, b"\x01\x10": 17}
 """The first `pg_restore` that reads each version of the format (`pg_backup_archiver.h` in PostgreSQL)."""
@@ -68,7 +69,7 @@ class Dump:
                     if not (copy := _COPY.fullmatch(line)):
                         continue
                     async for rows in _read_rows(script):
-                        if copy[2] == b"migrations" and copy[1].decode() in STORING:
+                        if copy[2].decode() in {LEDGER, LEDGER_OF_1_X} and copy[1].decode() in STORING:
                             numbers = [row.partition("\t")[0] for row in rows.decode().splitlines()]
                             newest[copy[1].decode()] = max(numbers)
         return newest

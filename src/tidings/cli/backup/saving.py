@@ -3,7 +3,6 @@
 import os
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
-from importlib.metadata import version
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -116,7 +115,7 @@ class _Saver:
         connection = self._connection
         return archive.Manifest(
             format=archive.FORMAT,
-            release=version("tidings"),
+            release=await contents.read_release(connection, self._schemas),
             taken_at=await connection.fetchval(_TIME),
             postgresql=await connection.fetchval("show server_version"),
             origin=await contents.read_origin(connection),

@@ -41,7 +41,7 @@ _GIVE = """
     select format('alter %s %s owner to %I', case relkind when 'S' then 'sequence' else 'table' end,
         pg_class.oid::regclass, $2::text)
     from pg_class join pg_namespace on pg_namespace.oid = relnamespace
-    where nspname = $1::text and relkind in ('r', 'p', 'S') and not exists (
+    where nspname = $1::text and relkind in ('r', 'p', 'S', 'v') and not exists (
         select from pg_depend where objid = pg_class.oid and classid = 'pg_class'::regclass
             and refclassid = 'pg_class'::regclass and relkind = 'S' and deptype in ('a', 'i')
     )

@@ -30,7 +30,6 @@ AWAY = {
     "templates_unavailable": "The template service is not responding.",
     "inbox_unavailable": "The inbox service is not responding.",
     "database_unavailable": "The database is not responding.",
-    "upgrade_in_progress": "Tidings is being upgraded, and can only do this afterwards.",
 }
 AGAIN_SECONDS = "5"
 NO_PERMISSION = "You do not have permission for this"

@@ -15,7 +15,6 @@ Kinds = Collection[str | HTTPStatus]
 """Kinds of problems: their codes, their statuses, or `INVALID_FIELDS`."""
 
 INVALID_FIELDS: Final = "any problem that lists fields"
-UPGRADING: Final = "upgrade_in_progress"
 NOT_ALLOWED: Final = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 
 OPTIONAL_SECONDS: Final = 5.0
@@ -57,10 +56,6 @@ async def submit(call: Awaitable[T], *, only: Kinds = (), unless: Kinds = ()) ->
     """
     try:
         return await call
-    except RemoteUnavailable as error:
-        if only or error.problem is None or error.problem.code != UPGRADING:
-            raise
-        return Rejection(UPGRADING, "Tidings is being upgraded. Try again when the upgrade has finished", [])
     except RemoteProblem as error:
         problem = error.problem
         if _is_one_of(problem, unless) or (only and not _is_one_of(problem, only)):

@@ -6,8 +6,9 @@ from urllib.parse import urlsplit
 
 from msgspec.structs import replace
 
+from tidings.kit.data_format import STOP_OUTDATED
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
-from tidings.kit.diagnosis.reports import STOP_OUTDATED, ProcessReport
+from tidings.kit.diagnosis.reports import ProcessReport
 
 _SHARED = {"broker_url": Area.BROKER, "public_url": Area.SETTINGS}
 """Settings that are the same for all services."""
@@ -31,7 +32,7 @@ def check_processes(
     message = ", ".join(f"{count} {service}" for service, count in sorted(counts.items()))
     yield Subject(Area.SERVICES, "processes").ok(f"Running: {message or 'none has reported yet'}")
     yield from _check_missing_reports(running, responders)
-    # `check_outdated_processes` has the only advice for outdated processes.
+    yield from _check_outdated_processes(sorted(one.name for one in running if one.is_outdated))
     yield from _check_mixed_releases([one for one in running if not one.is_outdated])
     yield from _check_missing_settings(running)
     for setting, area in _SHARED.items():
@@ -45,11 +46,10 @@ def check_processes(
                 yield replace(problem, services=[report.service], processes=[report.name])
 
 
-def check_outdated_processes(names: Sequence[str]) -> Iterable[Finding]:
-    """The finding about processes that are older than the previous release, if there are any."""
+def _check_outdated_processes(names: Sequence[str]) -> Iterable[Finding]:
     if names:
         listed = _summarize_names(names)
-        message = f"A release before the previous one is running, and can lose notifications: {listed}"
+        message = f"A release with an older data format is running, and can lose notifications: {listed}"
         finding = Subject(Area.SERVICES, "outdated release").error(message, STOP_OUTDATED)
         yield replace(finding, processes=list(names))
 
@@ -97,8 +97,6 @@ def _check_mixed_releases(running: Sequence[ProcessReport]) -> Iterable[Finding]
         message = "; ".join(
             f"{release}: {_summarize_names(names)}" for (_, release), names in sorted(releases.items())
         )
-        if any(one.is_of_earlier_release for one in running):
-            message += ". New features wait until the older one has stopped"
         remedy = "Finish the upgrade: restart the processes of the older release"
         yield Subject(Area.SERVICES, "releases").warning(f"Several releases are running. {message}", remedy)
 

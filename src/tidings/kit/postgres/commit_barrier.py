@@ -18,7 +18,7 @@ from tidings.kit.postgres.connection import PRIMARY_ID
 # blocks no other barrier, leaves no dead row, and needs no privilege outside of the service's schema.
 EMPTY_COMMIT: Final = f"""
 select ({PRIMARY_ID}), (
-    select number from migrations where current_setting('synchronous_standby_names') <> ''
+    select number from applied_migrations where current_setting('synchronous_standby_names') <> ''
     limit 1 for key share
 )
 """  # noqa: S608 - our own query

@@ -13,10 +13,12 @@ from urllib.parse import urlsplit
 import asyncpg
 import structlog
 
+from tidings.kit.data_format import DATA_FORMAT, OutdatedLogger
 from tidings.kit.formats.logins import address_without_login
 from tidings.kit.formats.pasted_values import find_paste_mistake, unwrap_value
 from tidings.kit.postgres.connection_limit import CONNECTIONS_NEEDED
 from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_indexes
+from tidings.kit.postgres.ledger import LEDGER_OF_1_X, find_ledger, find_sessions_of_1_x, lock_out_1_x
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
 from tidings.kit.postgres.session_limits import (
     TABLE_WAIT,
@@ -193,8 +195,10 @@ async def migrate(url: str, schema: str, package: str, min_timeout: float = CONN
 
     Many processes may call this at the same time. If there is no `schema`, it is created. Returns the indexes
     on large tables, which have to be built in the background. If a table is in use for long, as during a
-    backup, this gives way to the requests behind it, and tries again until it succeeds.
+    backup, this gives way to the requests behind it, and tries again until it succeeds. It also waits while
+    processes of 1.x use the schema.
     """
+    outdated = OutdatedLogger()
     outage = OutageLogger("migration_waits_for_lock")
     wait = TABLE_WAIT
     before = None
@@ -205,6 +209,10 @@ async def migrate(url: str, schema: str, package: str, min_timeout: float = CONN
                 async with connection.transaction():
                     await connection.execute(f"{migration_limits_sql(local=True)}; {keepalives_sql('local')}")
                     await connection.execute(_LOCK_MIGRATIONS, f"tidings-migrate-{schema}")
+                    if sessions := await find_sessions_of_1_x(connection, schema):
+                        outdated.log_processes(sessions)
+                        await asyncio.sleep(PAUSE)
+                        continue
                     if before is not None:
                         # The pause holds the lock, so that many processes delay requests as one does.
                         await asyncio.sleep(PAUSE)
@@ -220,16 +228,19 @@ async def migrate(url: str, schema: str, package: str, min_timeout: float = CONN
 async def _run_missing_migrations(
     connection: asyncpg.Connection, schema: str, package: str, wait: float
 ) -> list[Index]:
-    done = await _read_applied_migrations(connection, schema)
+    ledger = await _open_ledger(connection, schema)
+    done = await _read_numbers(connection, ledger)
     scripts = {number: script for number, script in _migration_scripts(package).items() if number not in done}
     if scripts:
         await connection.execute(_STOP_AUTOVACUUM)
     await connection.execute(lock_timeout_sql(wait))
     for number, script in scripts.items():
         await connection.execute(script.read_text())
-        await connection.execute("insert into migrations (number) values ($1)", number)
+        await connection.execute(f"insert into {ledger} (number) values ($1)", number)  # noqa: S608 - our name
     if scripts:
         await connection.execute(_LOG_NEW_SEQUENCES)
+    if ledger == LEDGER_OF_1_X:  # last, because a migration of 1.x reads the table by that name
+        await lock_out_1_x(connection)
     large = await build_small_indexes(connection, package)
     for script in scripts.values():
         log.info("migrated", schema=schema, migration=script.stem)
@@ -243,15 +254,13 @@ async def _find_missing_migrations(
     timeout = max(CONNECT_TIMEOUT, min_timeout)
     async with connected_in_turn(url, timeout=timeout, statement_cache_size=0) as connection:
         await connection.execute(f'begin; set local search_path to "{schema}"')
-        for table, column in (("migrations", "number"), ("alembic_version", "version_num")):
-            if await connection.fetchval("select to_regclass($1) is not null", table):
-                done = {row[column] for row in await connection.fetch(f"select {column} from {table}")}  # noqa: S608 - our names
-                break
-        else:
-            done = set()
+        ledger = await find_ledger(connection, schema)
+        done = await _read_numbers(connection, ledger) if ledger else await _read_first_release(connection)
         lacking = [
             script.stem for number, script in _migration_scripts(package).items() if number not in done
         ]
+        if ledger == LEDGER_OF_1_X:
+            lacking.append(f"data format {DATA_FORMAT}")
         indexes = [] if lacking else await missing_indexes(connection, package)
         await connection.execute("commit")
     return MissingMigrations(lacking, [index.name for index in indexes])
@@ -268,17 +277,29 @@ def _migration_scripts(package: str) -> dict[str, Path]:
     return {script.name.partition("_")[0]: script for script in scripts}
 
 
-async def _read_applied_migrations(connection: asyncpg.Connection, schema: str) -> set[str]:
-    """The numbers of the migrations that have run. Afterwards, `schema` is the search path."""
+async def _open_ledger(connection: asyncpg.Connection, schema: str) -> str:
+    """Find or create the table of the migrations that have run. Afterwards, `schema` is the search path."""
     # `if not exists` alone would need the permission to create schemas, even if the schema exists.
     if await connection.fetchval("select to_regnamespace($1) is null", schema):
         await connection.execute(f'create schema "{schema}"')
     await connection.execute(f'set local search_path to "{schema}"')
-    if await connection.fetchval("select to_regclass('migrations') is null"):
-        await connection.execute(
-            "create table migrations (number text primary key, run_at timestamptz not null default now())"
-        )
-        # The first release has its own table for this.
-        if await connection.fetchval("select to_regclass('alembic_version') is not null"):
-            await connection.execute("insert into migrations select version_num from alembic_version")
-    return {row["number"] for row in await connection.fetch("select number from migrations")}
+    if ledger := await find_ledger(connection, schema):
+        return ledger
+    await connection.execute(
+        "create table migrations (number text primary key, run_at timestamptz not null default now())"
+    )
+    await connection.execute(
+        "insert into migrations select unnest($1::text[])", await _read_first_release(connection)
+    )
+    return LEDGER_OF_1_X
+
+
+async def _read_numbers(connection: asyncpg.Connection, ledger: str) -> list[str]:
+    return [row["number"] for row in await connection.fetch(f"select number from {ledger}")]  # noqa: S608 - our name
+
+
+async def _read_first_release(connection: asyncpg.Connection) -> list[str]:
+    """The number of the migration that the first release has stored in its own table, if there is one."""
+    if await connection.fetchval("select to_regclass('alembic_version') is null"):
+        return []
+    return [row["version_num"] for row in await connection.fetch("select version_num from alembic_version")]

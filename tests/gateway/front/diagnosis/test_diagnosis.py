@@ -132,12 +132,12 @@ async def test_secrets_without_an_expiry(open_gateway, world):
 async def test_schema_without_a_migration(open_gateway, admin):
     """After a restore from an older backup, the diagnosis names the command that updates the schema."""
     async with open_gateway() as gateway:
-        last = await admin.fetchval("select max(number) from migrations")
-        await admin.execute("delete from migrations where number = $1", last)
+        last = await admin.fetchval("select max(number) from applied_migrations")
+        await admin.execute("delete from applied_migrations where number = $1", last)
         try:
             found = await finding(gateway, "schema gateway")
         finally:
-            await admin.execute("insert into migrations (number) values ($1)", last)
+            await admin.execute("insert into applied_migrations (number) values ($1)", last)
     assert (found.severity, last in found.detail) == ("error", True)
     assert "tidings migrate gateway" in found.remedy
 

@@ -15,12 +15,13 @@ from prometheus_client import Gauge
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.channels import ENABLED_BY
+from tidings.kit.data_format import STOP_OUTDATED
 from tidings.kit.diagnosis.api import PROCESS
 from tidings.kit.diagnosis.check_runner import CHECK_TIMEOUT, CheckRunner
 from tidings.kit.diagnosis.configuration import fault_and_remedy
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Severity, Subject, merge_findings, worst
-from tidings.kit.diagnosis.processes import check_outdated_processes, check_processes, failed_start
-from tidings.kit.diagnosis.reports import STOP_OUTDATED, ProcessReport, find_outdated, process_reports
+from tidings.kit.diagnosis.processes import check_processes, failed_start
+from tidings.kit.diagnosis.reports import ProcessReport, process_reports
 from tidings.kit.http.monitoring import Health
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
@@ -75,7 +76,7 @@ class DiagnosisCollector:
             return self.last
 
     async def _run_diagnosis(self) -> Diagnosis:
-        reports, outdated = await self._read_process_reports()
+        reports = await self._read_process_reports()
         own, others = await asyncio.gather(
             self.own.findings(),
             asyncio.gather(
@@ -89,22 +90,19 @@ class DiagnosisCollector:
             every.append(_missing_reports_finding(configured=self._cache_url is not None))
         else:
             every.extend(check_processes(reports, responded, many_databases={"outbox"}))
-        findings = merge_findings([*every, *check_outdated_processes(outdated)])
+        findings = merge_findings(every)
         return Diagnosis(severity=worst(findings), checked_at=now(), findings=findings)
 
-    async def _read_process_reports(self) -> tuple[list[ProcessReport] | None, list[str]]:
-        """Read the reports that the services' processes store in Redis; None without Redis.
-
-        Also returns the names of the processes whose release is too old to run beside this one.
-        """
+    async def _read_process_reports(self) -> list[ProcessReport] | None:
+        """Read the reports that the services' processes store in Redis; None without Redis."""
         if self._cache_url is None:
-            return None, []
+            return None
         try:
             async with open_redis(self._cache_url) as redis:
                 await check_writes(redis)  # a full Redis lacks the reports of running processes
-                return await process_reports(redis).read(), await find_outdated(redis)
+                return await process_reports(redis).read()
         except UNREACHABLE:
-            return None, []
+            return None
 
 
 async def _collect_findings(
