@@ -62,7 +62,9 @@ class KeyOwner(Outgoing, frozen=True, kw_only=True):
 
 
 class NewApiKey(Incoming, frozen=True, kw_only=True):
-    """A new API key with either `scopes` or a `role`. Test keys reach no real provider.
+    """A new API key with either `scopes` or a `role`. Beside a role, `scopes` can add `content:read`.
+
+    Test keys reach no real provider. Outside development, they never get `users:write` or `templates:write`.
 
     With `senders`, its emails can only come from these. The first one is used if neither the request nor the
     category names a sender. The fields that begin with `smtp_` apply to emails over SMTP, not to requests to
@@ -83,8 +85,8 @@ class NewApiKey(Incoming, frozen=True, kw_only=True):
 class ApiKeyPatch(Incoming, frozen=True, kw_only=True):
     """Changes to an API key (RFC 7396). Fields that you leave out do not change, and a list is replaced.
 
-    Either `scopes` or a `role` replaces all permissions. Null in `senders` allows all senders, and null in
-    `expires_at` removes the expiry.
+    `scopes` and `role` replace all permissions, as for a new key. Null in `senders` allows all senders, and
+    null in `expires_at` removes the expiry.
     """
 
     name: KeyName | UnsetType = UNSET
@@ -168,7 +170,7 @@ class TokenRecipient(Incoming, frozen=True, kw_only=True):
 
 
 class NewAccessToken(Incoming, frozen=True, kw_only=True):
-    """The scopes and lifetime of a token. Without `scopes`, it gets all scopes of the API key.
+    """The lifetime of a token, and either its `scopes` or its `recipient`.
 
     With a `recipient`, the token has no scopes. It opens the inbox of this user alone, and with
     `preferences` also their preferences. If `recipient` is a text, it is the user's `external_id`.
@@ -176,7 +178,7 @@ class NewAccessToken(Incoming, frozen=True, kw_only=True):
 
     scopes: Scopes | None = None
     seconds: Annotated[int, Meta(ge=1, le=MAX_TOKEN_SECONDS)] = 900
-    # Null is an error: an application that does not know who is signed in must not get a token for all.
+    # Null is an error, also beside `scopes`: the application may have lost who is signed in.
     recipient: ExternalId | TokenRecipient | UnsetType = UNSET
     preferences: bool = False
 

@@ -68,7 +68,7 @@ ROLE_SCOPES: Mapping[Role, frozenset[Scope]] = {
     | {Scope.CALLBACKS_WRITE, Scope.NOTIFICATIONS_WRITE, Scope.TEMPLATES_WRITE, Scope.USERS_WRITE},
     Role.VIEWER: _VIEWER,
 }
-CHANGING_LIVE_DATA = frozenset({Scope.EVERYTHING, Scope.TEMPLATES_WRITE, Scope.USERS_WRITE})
-"""Scopes with which a test key changes the users or templates that live keys use."""
+CHANGING_LIVE_DATA = frozenset({Scope.TEMPLATES_WRITE, Scope.USERS_WRITE})
+"""Scopes that a test key only has in development, because all keys share users and templates."""
 ONLY_FOR_NEW_KEYS = frozenset({Scope.BROADCASTS_READ})
 """Scopes that open the data of other keys. A key with a role only has them if it got the role since 1.0."""

@@ -44,7 +44,7 @@ class Session(Outgoing, frozen=True, kw_only=True):
 
     After signing in with an API key, `person` is the name of the key. The session has the key's permissions,
     and ends with it. After signing in with the OpenID provider, `person` is the name of the person, and the
-    session has their `role`.
+    session has their `role`, and `content:read` if the provider grants it.
     """
 
     id: UUID

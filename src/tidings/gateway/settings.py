@@ -7,7 +7,7 @@ from msgspec import Meta
 from tidings.contracts.channels import OptionalChannelSettings
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import RETRY_DELAYS, RetryDelays
-from tidings.contracts.scopes import Role
+from tidings.contracts.scopes import Role, Scope
 from tidings.kit.security.openid import OpenIdClientId, OpenIdIssuer, check_openid
 from tidings.kit.settings import CACHE_SCHEME, SECRET, BrokerUrl, Port, TemplatesUrl, UsersUrl, about
 
@@ -117,12 +117,13 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
         ),
     ] = "roles"
     openid_roles: Annotated[
-        tuple[Annotated[str, Meta(pattern=rf"^.+=({'|'.join(Role)})$")], ...],
+        tuple[Annotated[str, Meta(pattern=rf"^.+=({'|'.join((*Role, Scope.CONTENT_READ))})$")], ...],
         about(
-            "values of that claim and their roles; colleagues without a role cannot sign in",
+            "values of that claim and their roles, or `content:read`; colleagues without a role cannot "
+            "sign in",
             "notify-admins=admin,support=operator",
         ),
-    ] = tuple(f"{role}={role}" for role in Role)
+    ] = tuple(f"{one}={one}" for one in (*Role, Scope.CONTENT_READ))
     cache_url: GatewayCacheUrl | None = None
     limit_requests_per_second: Annotated[
         int, about("requests per second for each API key; 0: no limit", "5000", ge=0)

@@ -36,6 +36,14 @@ IS_TEST_ONLY: Final = f"(users.origin is not distinct from '{Origin.TEST_SEND}' 
 _MARK_LIVE = f"""
     update users set origin = '{Origin.SEND}' where id = any($1::uuid[]) and origin = '{Origin.TEST_SEND}'
 """  # noqa: S608 - constants of ours
+_LIVE_AMONG = f"""
+    select id from users where id = any($1::uuid[]) and origin is distinct from '{Origin.TEST_SEND}'
+"""  # noqa: S608 - the same
+
+
+async def live_users_among(connection: Connection, user_ids: Collection[UUID]) -> set[UUID]:
+    """The users whom a live key has stored or named."""
+    return {row["id"] for row in await connection.fetch(_LIVE_AMONG, list(user_ids))}
 
 
 async def mark_live(connection: Connection, user_ids: Collection[UUID]) -> None:

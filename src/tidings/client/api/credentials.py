@@ -106,12 +106,12 @@ class SessionsClient(HttpClient):
 class TokensClient(HttpClient):
     """Access tokens. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
 
-    async def exchange(self, token: NewAccessToken | None = None) -> AccessToken:
-        """Create an access token, by default for 15 minutes and with all permissions of the API key.
+    async def exchange(self, token: NewAccessToken) -> AccessToken:
+        """Create an access token, by default for 15 minutes.
 
         Use it in places where the API key should not be. For the inbox of a user, use `for_inbox`.
         """
-        return await self._http.repeatable(AccessToken, "POST", TOKENS, body=token or NewAccessToken())
+        return await self._http.repeatable(AccessToken, "POST", TOKENS, body=token)
 
     async def for_inbox(self, token: NewInboxToken) -> AccessToken:
         """Create a token that opens the inbox of one user and nothing else."""

@@ -12,7 +12,6 @@ from litestar.response import Redirect
 
 from tidings.console.access.forms import (
     SMTP_FIELDS,
-    changes_live_data,
     form_of_key,
     new_key_in,
     patch_in,
@@ -182,10 +181,7 @@ async def _shared_choices(context: RequestContext, form: Form) -> dict[str, Any]
     # Only offer scopes that the person has, because others cannot be granted.
     roles = {one: ROLES[one] for one in ROLES if all(map(context.may, ROLE_SCOPES[one] - ONLY_FOR_NEW_KEYS))}
     return {
-        "typed": {
-            name: form.text(name)
-            for name in ("name", "may", "mode", "until", "sender", "live_data", *SMTP_FIELDS)
-        },
+        "typed": {name: form.text(name) for name in ("name", "may", "mode", "until", "sender", *SMTP_FIELDS)},
         "roles": roles,
         "scopes": {scope: text for scope, text in SCOPES.items() if context.may(scope)},
         "chosen": form.texts("scope"),
@@ -220,5 +216,4 @@ async def _render_key_page(
         last=last,
         stop_work=stop_work,
         work=work and describe_work(work),
-        changes_live_data=changes_live_data(key),
     )

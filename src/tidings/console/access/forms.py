@@ -9,9 +9,11 @@ import msgspec
 from tidings.console.layout import datetimes
 from tidings.console.layout.forms import Form, state_of
 from tidings.contracts.keys import ApiKey, ApiKeyPatch, NewApiKey
-from tidings.contracts.scopes import CHANGING_LIVE_DATA, ROLE_SCOPES, Role, Scope
+from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
 
 SMTP_FIELDS: Final = ("smtp_category", "smtp_priority", "smtp_confidential")
+_ADDABLE: Final = frozenset({Scope.CONTENT_READ})
+"""Scopes that a key can have besides those of its role."""
 
 
 def new_key_in(form: Form, zone: ZoneInfo) -> NewApiKey:
@@ -23,10 +25,7 @@ def new_key_in(form: Form, zone: ZoneInfo) -> NewApiKey:
     fields = _shared_fields(form, zone, shown_scopes=()) | {"mode": form.text("mode") or "live"}
     fields |= {name: form.text(name) for name in SMTP_FIELDS if form.text(name)}
     fields["smtp_confidential"] = "smtp_confidential" in fields
-    wanted = msgspec.convert(fields, NewApiKey)
-    if wanted.mode == "test":
-        _check_live_data(form, fields)
-    return wanted
+    return msgspec.convert(fields, NewApiKey)
 
 
 def patch_in(form: Form, key: ApiKey, zone: ZoneInfo) -> ApiKeyPatch:
@@ -40,8 +39,6 @@ def patch_in(form: Form, key: ApiKey, zone: ZoneInfo) -> ApiKeyPatch:
     if form.text("until") == datetimes.minutes(key.expires_at, zone):
         del fields["expires_at"]
     fields["smtp_confidential"] = bool(form.text("smtp_confidential"))
-    if key.mode == "test":
-        _check_live_data(form, fields)
     return msgspec.convert(fields, ApiKeyPatch)
 
 
@@ -57,15 +54,9 @@ def form_of_key(key: ApiKey, zone: ZoneInfo) -> Form:
             "senders": senders[1:],
             "until": [datetimes.minutes(key.expires_at, zone)],
             "smtp_confidential": ["yes"] if key.smtp_confidential else [],
-            "live_data": ["yes"] if changes_live_data(key) else [],
             "seen": [state_of(without_use(key))],
         }
     )
-
-
-def changes_live_data(key: ApiKey) -> bool:
-    """Whether this is a test key that can change the users or templates of live keys."""
-    return key.mode == "test" and not CHANGING_LIVE_DATA.isdisjoint(key.scopes)
 
 
 def without_use(key: ApiKey) -> ApiKey:
@@ -83,23 +74,14 @@ def _shared_fields(form: Form, zone: ZoneInfo, *, shown_scopes: Collection[str])
             raise ValueError("Select at least one scope")
     else:
         fields["role"] = Role(form.text("may"))
-        _check_scopes_fit_role(fields["role"], set(form.texts("scope")), set(shown_scopes))
+        selected = set(form.texts("scope"))
+        _check_scopes_fit_role(fields["role"], selected - _ADDABLE, set(shown_scopes) - _ADDABLE)
+        if selected & _ADDABLE and fields["role"] is not Role.ADMIN:
+            fields["scopes"] = sorted(_ADDABLE)
     senders = [*filter(None, [form.text("sender")]), *form.texts("senders")]
     fields["senders"] = list(dict.fromkeys(senders)) or None
     fields["expires_at"] = datetimes.typed(form.text("until"), zone) if form.text("until") else None
     return fields
-
-
-def _check_live_data(form: Form, fields: dict[str, Any]) -> None:
-    """Reject permissions with which a test key changes live data, unless the form allows that."""
-    granted = ROLE_SCOPES[fields["role"]] if "role" in fields else fields["scopes"]
-    scopes = sorted(CHANGING_LIVE_DATA.intersection(granted))
-    if scopes and not form.text("live_data"):
-        source = f"the role {fields['role']}" if "role" in fields else " and ".join(scopes)
-        raise ValueError(
-            f"With {source}, this test key could change real users or templates. Choose other permissions, "
-            "or select “Let this test key change real users and templates”"
-        )
 
 
 def _check_scopes_fit_role(role: Role, selected: set[str], shown: set[str]) -> None:

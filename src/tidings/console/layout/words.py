@@ -18,7 +18,8 @@ from tidings.contracts.users import SuppressionReason, User
 from tidings.contracts.users.destinations import BUILT_IN_PROVIDERS
 
 ROLES: Final[Mapping[Role, str]] = {
-    Role.VIEWER: "Sees notifications, users, templates, dead letters and callbacks. Changes nothing.",
+    Role.VIEWER: "Sees notifications without their texts, users, templates, dead letters and callbacks. "
+    "Changes nothing.",
     Role.DEVELOPER: "Writes and publishes templates, sends notifications, changes users and callbacks. "
     "Cannot see the audit log.",
     Role.OPERATOR: "Sends, cancels and replays notifications, changes users and callbacks, sees keys and "
@@ -27,7 +28,8 @@ ROLES: Final[Mapping[Role, str]] = {
 }
 SCOPES: Final[Mapping[Scope, str]] = {
     Scope.NOTIFICATIONS_WRITE: "send notifications and test emails, and cancel notifications",
-    Scope.NOTIFICATIONS_READ: "read notifications, their timelines and in-app inboxes",
+    Scope.NOTIFICATIONS_READ: "read the recipients, subjects and timelines of notifications",
+    Scope.CONTENT_READ: "read the texts and variables that others have sent, such as password reset links",
     Scope.BROADCASTS_READ: "read the broadcasts of colleagues, if it can read notifications",
     Scope.USERS_WRITE: "change users, their devices, preferences, categories and suppressions",
     Scope.USERS_READ: "read users, their devices, preferences, categories and suppressions",

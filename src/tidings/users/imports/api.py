@@ -155,7 +155,6 @@ routes = Routes(
     responses=RESPONSES,
     operation_class=upload_of({NDJSON: examples.NDJSON, CSV: examples.CSV}),
     errors={
-        403: "`missing_scope` or `live_key_required`",
         422: "`unreadable_import`, `unknown_audience` or `audience_has_filter`",
     },
     opt=CONFIRMS_ITSELF,

@@ -10,7 +10,6 @@ from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import ConfirmationResult, NewConfirmation, NewUser
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
-from tidings.kit.errors import Forbidden
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
@@ -41,7 +40,7 @@ routes = Routes("/users/confirm", guards=[requires("users:write")], tags=["users
     operation_class=example_of(
         request=NewConfirmation(), response_body=ConfirmationResult(confirmed=120, merged=3)
     ),
-    errors={403: "`missing_scope` or `live_key_required`", 422: "`invalid_request`"},
+    errors={422: "`invalid_request`"},
 )
 async def confirm_users(
     data: JSONBody[NewConfirmation],
@@ -55,15 +54,11 @@ async def confirm_users(
     """
     actor = request.user.owner
     dry_run = is_dry_run(request)
-    if request.user.sandbox and not dry_run:
-        message = "A test key cannot confirm all accounts, because that merges users. Use a live key"
-        raise Forbidden(message, code="live_key_required")
     async with database.transaction(timeout=CONFIRMING_SECONDS, by_key=True) as connection:
         page = [row["id"] for row in await connection.fetch(_PAGE, data.cursor or UUID(int=0), data.limit)]
         accounts = await (_read_unstated if dry_run else _lock_unstated)(connection, page)
         statements = {
-            user_id: statements_of(one, actor=actor, sandbox=False, is_past=True)
-            for user_id, one in accounts.items()
+            user_id: statements_of(one, actor=actor, is_past=True) for user_id, one in accounts.items()
         }
         if dry_run:
             matches = await match_guests(connection, statements)

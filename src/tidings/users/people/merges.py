@@ -11,7 +11,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.users import UserPatch
 from tidings.contracts.users.merges import Merge, MergeResult, Merges, NewMerge
 from tidings.contracts.warnings import warning_headers
-from tidings.kit.errors import Forbidden, invalid_field
+from tidings.kit.errors import invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
@@ -49,7 +49,6 @@ routes = Routes("/users/{user_id:str}/merge", guards=[requires("users:write")], 
         ),
     ),
     errors={
-        403: "`missing_scope` or `live_key_required`",
         404: UNKNOWN_USER,
         409: "`erasure_pending`",
         410: ERASED_USER,
@@ -72,9 +71,6 @@ async def merge_user(
     safe to repeat, and cannot be undone. Without `users:read`, the response only contains ids and times.
     """
     caller = request.user
-    if caller.sandbox and not is_dry_run(request):
-        message = "A test key cannot merge users, because that affects live notifications. Use a live key"
-        raise Forbidden(message, code="live_key_required")
     begin = database.dry_run if is_dry_run(request) else database.transaction
     async with begin(timeout=MERGE_SECONDS, by_key=True) as connection:
         into_id, from_id = await _find_pair(connection, user_id, data.from_user)

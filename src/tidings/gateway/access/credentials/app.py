@@ -50,7 +50,8 @@ async def build_credentials(connections: Connections, merged_users: MergedUsers)
     settings = connections.settings
     database = connections.database
     tokens = connections.tokens
-    store = KeyStore(database)
+    is_development = settings.environment == "development"
+    store = KeyStore(database, is_development=is_development)
     api_keys = ApiKeyVerifier(store)
     for key in (settings.bootstrap_api_key, settings.bootstrap_test_api_key):
         if key is not None:
@@ -59,7 +60,7 @@ async def build_credentials(connections: Connections, merged_users: MergedUsers)
         log.warning("earlier_first_key_is_valid", remedy="Revoke the older key `bootstrap` under Access")
     secrets = DigestSealer(settings.service_secrets)
     signing_keys = SigningKeys(SigningStore(database), settings.service_secrets)
-    session_store = SessionStore(database)
+    session_store = SessionStore(database, is_development=is_development)
     lifetime = timedelta(hours=settings.session_hours)
     people = PeopleStore(database)
     sessions = SessionManager(session_store, people, store, api_keys, lifetime=lifetime)

@@ -35,6 +35,7 @@ class ApiKeyManager:
         self._store = store
         self._api_keys = api_keys
         self._users = users
+        self._is_development = store.is_development
 
     async def create(self, wanted: NewApiKey, caller: Principal) -> IssuedApiKey:
         """Create a key and return it with its secret. It expires no later than the caller's credential.
@@ -47,7 +48,9 @@ class ApiKeyManager:
             Unavailable: the user service, which knows senders and categories, is not responding.
         """
         caller = await _read_current_rights(caller, self._store)
-        scopes = resolve_scopes(wanted.scopes, wanted.role, caller)
+        scopes = resolve_scopes(
+            wanted.scopes, wanted.role, wanted.mode, caller, is_development=self._is_development
+        )
         check_expiry(wanted.expires_at)
         senders = list(dict.fromkeys(wanted.senders or caller.senders))
         secret = new_key(wanted.mode)
@@ -86,14 +89,14 @@ class ApiKeyManager:
         """
         if patch.senders:
             # The user service is asked first, so that the keys are not locked while it responds.
-            planned = apply_patch(await self.find(key_id), patch, caller)
+            planned = apply_patch(await self.find(key_id), patch, caller, is_development=self._is_development)
             await self._check_senders(patch.senders)
             if planned.smtp_category is not None:
                 await self._check_category(planned.smtp_category, patch.senders)
         async with self._store.locked() as keys:
             caller = await _read_current_rights(caller, keys)
             key = await keys.read(key_id)
-            changed = apply_patch(key, patch, caller)
+            changed = apply_patch(key, patch, caller, is_development=self._is_development)
             if not force and loses_access(key, changed) and await keys.is_last_managing_key(key):
                 message = (
                     "No other live key can create keys, so none could undo this change. Create one first, or "

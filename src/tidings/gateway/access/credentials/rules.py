@@ -2,26 +2,16 @@
 
 from collections.abc import Iterable, Sequence
 from datetime import datetime
-from typing import Final
 
 from msgspec import UNSET, structs
 
-from tidings.contracts.keys import ApiKey, ApiKeyPatch
-from tidings.contracts.scopes import CHANGING_LIVE_DATA, ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
-from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.access.credentials.store import ApiKeyRecord
+from tidings.contracts.keys import ApiKey, ApiKeyPatch, Mode
+from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
+from tidings.gateway.access.credentials.store import ApiKeyRecord, effective_scopes
 from tidings.kit.errors import Conflict, Forbidden, Unauthenticated, invalid_field
 from tidings.kit.formats.datetimes import format_time, storable_time
 from tidings.kit.ids import now
 from tidings.kit.security.auth import Principal
-
-NAME_IN_USE: Final = RequestWarning(
-    code="key_name_in_use",
-    field="$.name",
-    message="An active API key already has this name. The new key does not take over its request ids or "
-    "callback endpoints, and needs the scope notifications:read to replace its reminders. To keep all those "
-    "and get a new secret, send POST /v1/api-keys/{id}/rotate for the old key, and revoke the new one",
-)
 
 
 def check_grantable_scopes(caller: Principal, scopes: Iterable[str]) -> None:
@@ -62,17 +52,24 @@ def check_expiry(expires_at: datetime | None) -> None:
         raise invalid_field("$.expires_at", "This time has passed")
 
 
-def resolve_scopes(scopes: Sequence[Scope] | None, role: Role | None, caller: Principal) -> list[str]:
-    """The scopes that a request gives to a key: those that it lists, or those of its role."""
-    if role is not None and scopes is None:
+def resolve_scopes(
+    scopes: Sequence[Scope] | None, role: Role | None, mode: Mode, caller: Principal, *, is_development: bool
+) -> list[str]:
+    """The scopes that a request gives to a key: those that it lists, and those of its role."""
+    granted = set(scopes or ())
+    if role is None and not granted:
+        raise invalid_field("$", "Give either `scopes` or a `role`")
+    if role is not None:
+        # A caller could expect other scopes to narrow the role.
+        if granted - {Scope.CONTENT_READ}:
+            message = f"Give either `scopes` or a `role`. You can only add {Scope.CONTENT_READ} to a role"
+            raise invalid_field("$.scopes", message)
         # A caller who lacks one of these scopes can still grant the role, without that scope.
-        return sorted(ROLE_SCOPES[role] - {one for one in ONLY_FOR_NEW_KEYS if not caller.may(one)})
-    if scopes is not None and role is None:
-        return sorted(set(scopes))
-    raise invalid_field("$.scopes" if role else "$", "Give either `scopes` or a `role`")
+        granted |= ROLE_SCOPES[role] - {one for one in ONLY_FOR_NEW_KEYS if not caller.may(one)}
+    return effective_scopes(granted, sandbox=mode == "test", is_development=is_development)
 
 
-def apply_patch(key: ApiKey, patch: ApiKeyPatch, caller: Principal) -> ApiKey:
+def apply_patch(key: ApiKey, patch: ApiKeyPatch, caller: Principal, *, is_development: bool) -> ApiKey:
     """The key as the patch leaves it.
 
     Raises:
@@ -87,7 +84,7 @@ def apply_patch(key: ApiKey, patch: ApiKeyPatch, caller: Principal) -> ApiKey:
         changed = structs.replace(changed, name=patch.name)
     if patch.scopes or patch.role:
         role = patch.role or None
-        scopes = resolve_scopes(patch.scopes or None, role, caller)
+        scopes = resolve_scopes(patch.scopes or None, role, key.mode, caller, is_development=is_development)
         changed = structs.replace(changed, scopes=scopes, role=role)
     if patch.senders is not UNSET:
         changed = structs.replace(changed, senders=patch.senders and list(dict.fromkeys(patch.senders)))
@@ -102,20 +99,6 @@ def apply_patch(key: ApiKey, patch: ApiKeyPatch, caller: Principal) -> ApiKey:
         raise ended_key_error()
     check_no_escalation(caller, changed)
     return changed
-
-
-def warn_of_live_data(key: ApiKey) -> list[RequestWarning]:
-    """Warn if a test key can change the users or templates of live keys."""
-    scopes = sorted(CHANGING_LIVE_DATA.intersection(key.scopes))
-    if key.mode != "test" or not scopes:
-        return []
-    message = (
-        f"Test keys share users and templates with live keys, so with {' and '.join(scopes)}, this key can "
-        f"change live data. Give it other `scopes` with PATCH /v1/api-keys/{key.id}. If you intend this, add "
-        "?allow_live_data=true to such requests"
-    )
-    field = "$.role" if key.role else "$.scopes"
-    return [RequestWarning(code="test_key_changes_live_data", field=field, message=message)]
 
 
 def has_ended(key: ApiKey) -> bool:

@@ -10,12 +10,12 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.keys import ApiKey, ApiKeyPatch
-from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
+from tidings.contracts.scopes import CHANGING_LIVE_DATA, ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import HashedSecret
 from tidings.kit.audit.store import ACTOR, record
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import now
-from tidings.kit.postgres.database import Connection
+from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.stores import SqlStore
 
@@ -41,11 +41,12 @@ class LockedKeys:
     """SQL for API keys, in a transaction that has locked all of them."""
 
     connection: Connection
+    is_development: bool
 
     async def key(self, key_id: UUID) -> ApiKey | None:
         """Read an API key by its id, even if it was revoked or has expired."""
         row = await self.connection.fetchrow(_READ_ONE, key_id)
-        return None if row is None else _key_from_row(row)
+        return None if row is None else _key_from_row(row, is_development=self.is_development)
 
     async def read(self, key_id: UUID) -> ApiKey:
         """Read an API key as `key` does, but raise `NotFound` if there is none."""
@@ -87,16 +88,20 @@ class LockedKeys:
 class KeyStore(SqlStore):
     """SQL for API keys. They are checked by their secret's digest and managed by id."""
 
+    def __init__(self, database: Database, *, is_development: bool = False) -> None:
+        super().__init__(database)
+        self.is_development = is_development
+
     async def find_by_digests(self, digests: Sequence[bytes]) -> list[ApiKeyRecord | None]:
         """The key for each digest; None if it is unknown, revoked or expired."""
         rows = await self._database.fetch(_FIND_BY_DIGESTS, list(digests), now())
-        found = {row["digest"]: _record_from_row(row) for row in rows}
+        found = {row["digest"]: _record_from_row(row, is_development=self.is_development) for row in rows}
         return [found.get(digest) for digest in digests]
 
     async def find_by_ids(self, ids: Sequence[UUID]) -> list[ApiKeyRecord | None]:
         """The key for each id; None if it is unknown, revoked or expired."""
         rows = await self._database.fetch(_FIND_BY_IDS, list(ids), now())
-        found = {row["id"]: _record_from_row(row) for row in rows}
+        found = {row["id"]: _record_from_row(row, is_development=self.is_development) for row in rows}
         return [found.get(key_id) for key_id in ids]
 
     async def note_uses(self, uses: Mapping[UUID, datetime]) -> None:
@@ -146,16 +151,12 @@ class KeyStore(SqlStore):
     async def key(self, key_id: UUID) -> ApiKey | None:
         """Read an API key by its id, even if it was revoked or has expired."""
         row = await self._database.fetchrow(_READ_ONE, key_id)
-        return None if row is None else _key_from_row(row)
+        return None if row is None else _key_from_row(row, is_development=self.is_development)
 
     async def names(self, ids: Iterable[UUID]) -> dict[str, str]:
         """The names of API keys by id, including revoked keys."""
         rows = await self._database.fetch("select id, name from api_keys where id = any($1)", list(ids))
         return {str(row["id"]): row["name"] for row in rows}
-
-    async def is_name_in_use(self, name: str, *, sandbox: bool) -> bool:
-        """Whether a valid live key has this name; with `sandbox`, a valid test key."""
-        return bool(await self._database.fetchval(_NAME_IN_USE, name, sandbox, now()))
 
     async def list_keys_with_sender(self, sender_id: str) -> list[str]:
         """The names of the valid API keys whose list of permitted senders contains `sender_id`."""
@@ -177,7 +178,7 @@ class KeyStore(SqlStore):
     async def page(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[ApiKey]:
         """Keys, newest first, starting after `before`."""
         rows = await self._database.fetch(_PAGE, before, limit, only_tests)
-        return [_key_from_row(row) for row in rows]
+        return [_key_from_row(row, is_development=self.is_development) for row in rows]
 
     async def replace_secret(
         self, key_id: UUID, secret: HashedSecret, *, until: datetime, actor: str
@@ -196,7 +197,7 @@ class KeyStore(SqlStore):
             row = await connection.fetchrow(_READ_ONE, key_id)
             detail = {"prefix": secret.prefix, "old_secret_until": until}
             await record(connection, actor, "api_key.rotated", str(key_id), detail)
-        return None if row is None else _key_from_row(row)
+        return None if row is None else _key_from_row(row, is_development=self.is_development)
 
     @asynccontextmanager
     async def locked(self) -> AsyncIterator[LockedKeys]:
@@ -205,30 +206,44 @@ class KeyStore(SqlStore):
             # Decisions depend on several keys: two callers that revoke the last two must not both see another
             # one. A weaker mode would deadlock with a rotation, which locks its row before it writes.
             await connection.execute("lock table api_keys in exclusive mode")
-            yield LockedKeys(connection)
+            yield LockedKeys(connection, self.is_development)
+
+
+def scopes_of(row: asyncpg.Record, *, is_development: bool = False) -> list[str]:
+    """The scopes of a key: those that are stored with it, and those that come with its role."""
+    scopes = {*row["scopes"], *_scopes_of_role(row["role"])}
+    return effective_scopes(scopes, sandbox=row["sandbox"], is_development=is_development)
+
+
+def effective_scopes(scopes: Iterable[str], *, sandbox: bool, is_development: bool) -> list[str]:
+    """Those of its scopes that a key can use. Outside development, a test key changes no live data."""
+    held = set(scopes)
+    if not sandbox or is_development:
+        return sorted(held)
+    if Scope.EVERYTHING in held:
+        held = set(Scope) - {Scope.EVERYTHING}
+    return sorted(held - CHANGING_LIVE_DATA)
+
+
+def _scopes_of_role(role: str | None) -> frozenset[Scope]:
+    return ROLE_SCOPES[Role(role)] - ONLY_FOR_NEW_KEYS if role else frozenset()
 
 
 def _stored_scopes(key: ApiKey) -> list[str]:
     """The scopes to store with a key. `scopes_of` adds those of its role again."""
-    return sorted(ONLY_FOR_NEW_KEYS.intersection(key.scopes)) if key.role else key.scopes
+    return sorted(set(key.scopes) - _scopes_of_role(key.role))
 
 
-def _record_from_row(row: asyncpg.Record) -> ApiKeyRecord:
-    scopes = frozenset(scopes_of(row))
+def _record_from_row(row: asyncpg.Record, *, is_development: bool) -> ApiKeyRecord:
+    scopes = frozenset(scopes_of(row, is_development=is_development))
     senders = tuple(row["senders"])
     return ApiKeyRecord(row["id"], scopes, row["sandbox"], row["ends_at"], senders)
 
 
-def _key_from_row(row: asyncpg.Record) -> ApiKey:
+def _key_from_row(row: asyncpg.Record, *, is_development: bool) -> ApiKey:
     mode = "test" if row["sandbox"] else "live"
-    fields = {**row, "scopes": scopes_of(row), "mode": mode, "senders": row["senders"] or None}
-    return msgspec.convert(fields, ApiKey)
-
-
-def scopes_of(row: asyncpg.Record) -> list[str]:
-    """The scopes of a key: those that are stored with it, and those that come with its role."""
-    of_role = ROLE_SCOPES[Role(row["role"])] - ONLY_FOR_NEW_KEYS if row["role"] else ()
-    return sorted({*row["scopes"], *of_role})
+    scopes = scopes_of(row, is_development=is_development)
+    return msgspec.convert({**row, "scopes": scopes, "mode": mode, "senders": row["senders"] or None}, ApiKey)
 
 
 _MANAGING = frozenset({Scope.EVERYTHING, Scope.API_KEYS_WRITE})
@@ -266,12 +281,6 @@ returning name, scopes, role, case when sandbox then 'test' else 'live' end as m
 _COUNT_BOOTSTRAP = """
 select count(*) from api_keys
 where name = 'bootstrap' and not sandbox and revoked_at is null and (expires_at is null or expires_at > now())
-"""
-_NAME_IN_USE = """
-select exists (
-    select from api_keys
-    where name = $1 and sandbox = $2 and revoked_at is null and (expires_at is null or expires_at > $3)
-)
 """
 _WITH_SENDER = """
 select distinct name from api_keys

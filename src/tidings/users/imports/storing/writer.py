@@ -13,7 +13,6 @@ from tidings.users.imports.storing.leaver_store import LeaverStore
 from tidings.users.imports.storing.list_categories import ListCategory, extend_refusals
 from tidings.users.imports.storing.overlaps import ImportForecast, Overlaps
 from tidings.users.imports.storing.store import ImportStore
-from tidings.users.opt_outs.rules import refuse_test_key
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,13 +35,7 @@ class BatchWriter:
     _new_ids: set[str] = field(default_factory=set)
 
     async def write(self, rows: Sequence[Row], import_id: UUID) -> Stored:
-        """Store a batch as a whole.
-
-        Raises:
-            Forbidden: the batch has an opt-out, and the caller has a test key.
-        """
-        if not self.dry_run and any(row.consent.refused for row in rows):
-            refuse_test_key(self.caller)
+        """Store a batch as a whole."""
         if self.implied_category:
             rows = [extend_refusals(row, self.implied_category) for row in rows]
         if self.assignment:

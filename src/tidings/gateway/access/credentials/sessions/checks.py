@@ -79,7 +79,7 @@ class SessionManager:
         ends_at = now() + self.lifetime
         return await self._issue_session(
             SessionRecord(
-                new_id(), person.name, person.owner, None, None, role=identity.role, ends_at=ends_at
+                new_id(), person.name, person.owner, None, None, identity.role, ends_at, identity.scopes
             )
         )
 
@@ -92,8 +92,9 @@ class SessionManager:
         if signed_in is None:
             return None
         if signed_in.secret is None:
-            scopes = ROLE_SCOPES[signed_in.role] if signed_in.role else frozenset[str]()
-            return Principal(owner=signed_in.owner, kind="session", scopes=frozenset(scopes))
+            of_role = ROLE_SCOPES[signed_in.role] if signed_in.role else ()
+            scopes = frozenset({*of_role, *signed_in.scopes})
+            return Principal(owner=signed_in.owner, kind="session", scopes=scopes)
         return await self.api_keys.find_caller(signed_in.secret, "session")
 
     async def current(self, token: str) -> Session:

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 import jwt
 import structlog
 
-from tidings.contracts.scopes import Role
+from tidings.contracts.scopes import Role, Scope
 from tidings.kit.errors import Unauthenticated
 from tidings.kit.security.access_tokens import KeyRing
 from tidings.kit.security.openid import OpenIdProvider, VerificationKeyOfProvider, nonce_of
@@ -34,8 +34,8 @@ log = structlog.get_logger(__name__)
 class Identity:
     """A person who signed in with the OpenID provider, with their role here.
 
-    `issuer` and `subject` identify the person; `name` is only shown. `claimed` says what the roles claim
-    contains, and which of its values do not count.
+    `issuer` and `subject` identify the person; `name` is only shown. `scopes` are added to those of the
+    role. `claimed` says what the roles claim contains, and which of its values do not count.
     """
 
     issuer: str
@@ -43,12 +43,14 @@ class Identity:
     name: str
     role: Role | None
     claimed: str
+    scopes: tuple[str, ...] = ()
 
 
 class IdTokenVerifier:
     """Checks ID tokens of one provider for one client, and maps the roles claim to a role.
 
     `roles` are `<value of the claim>=<role>`. If several match, the role with the most permissions applies.
+    In place of a role, `content:read` adds that scope.
     """
 
     def __init__(
@@ -59,8 +61,7 @@ class IdTokenVerifier:
         self._keys: KeyRing[VerificationKeyOfProvider] = KeyRing(provider.keys)
         self._client_id = client_id
         self._roles_claim = roles_claim
-        pairs = (pair.rpartition("=") for pair in roles)
-        self._roles = {value: Role(role) for value, _, role in pairs}
+        self._grants = [pair.rpartition("=") for pair in roles]
 
     async def check(self, token: str, nonce_secret: str, access_token: str | None = None) -> Identity:
         """Verify an ID token and return the person's identity.
@@ -86,12 +87,15 @@ class IdTokenVerifier:
         # A mark in the ID token must not hide the one in userinfo.
         unverified = _unverified_addresses(claims) | _unverified_addresses(info)
         values = claim_values(claims, self._roles_claim)
-        granted = {self._roles.get(value) for value in values if value.lower() not in unverified}
+        granted = {
+            grant for value, _, grant in self._grants if value in values and value.lower() not in unverified
+        }
         return Identity(
             issuer=self._issuer,
             subject=str(claims["sub"]),
             name=_display_name(claims, unverified, urlsplit(self._issuer).hostname or self._issuer),
             role=next((role for role in Role if role in granted), None),
+            scopes=tuple(granted & {Scope.CONTENT_READ}),
             claimed=_describe_claim(self._roles_claim, values, unverified),
         )
 
