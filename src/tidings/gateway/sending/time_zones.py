@@ -13,12 +13,6 @@ DEFAULT_ZONE = ZoneInfo.no_cache("UTC")
 """UTC where no time zone is known. It is not the cached object, so that it differs from a chosen UTC."""
 
 _SETTING: Final = "or set TIDINGS_DEFAULT_TIME_ZONE for all users without one"
-SCHEDULE_IN_UTC: Final = RequestWarning(
-    code="time_zone_assumed",
-    field="$.time_zone",
-    message="The recipient has no time zone, so the schedule runs in UTC. Give the schedule or the user a "
-    f"`time_zone`, {_SETTING}",
-)
 BROADCAST_IN_UTC: Final = RequestWarning(
     code="time_zone_assumed",
     field="$.time_zone",

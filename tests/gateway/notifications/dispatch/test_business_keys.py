@@ -1,4 +1,4 @@
-"""Of all requests with the same `dedupe_key`, only the first one within its time creates a notification."""
+"""Of a user's notifications with the same `dedupe_key`, only the first one within its time is created."""
 
 import asyncio
 from collections import defaultdict
@@ -243,7 +243,7 @@ async def test_business_keys_in_a_batch(gateway: httpx.AsyncClient, keyed: NewBo
 async def test_each_recipient_of_a_batch_holds_the_key(
     gateway: httpx.AsyncClient, keyed: NewBody, admin: asyncpg.Connection, *, together: bool, people: int
 ) -> None:
-    """Each gets one notification. A later request gets that person's id, or the first id and a warning."""
+    """Each gets one notification. A later request gets that person's id, or a new one for a new person."""
     addresses = [fresh_address() for _ in range(people)]
     items = [keyed(user_id=None, to=to) for to in addresses * 2]
     results = await batch_of(gateway, items, all_or_nothing=together)
@@ -253,9 +253,8 @@ async def test_each_recipient_of_a_batch_holds_the_key(
     assert not any("warnings" in item for item in results)
 
     later = await batch_of(gateway, [keyed(user_id=None, to=to) for to in (*addresses, fresh_address())])
-    assert all(item["deduplicated"] for item in later)
+    assert ["deduplicated" in item for item in later] == [True] * people + [False]
     assert [item["id"] for item in later[:-1]] == ids
-    assert ["warnings" in item for item in later] == [False] * people + [True]
     for to, expected in zip(addresses[:3], ids, strict=False):
         dry = await gateway.post("/v1/notifications?dry_run=true", json=keyed(user_id=None, to=to))
         single = await gateway.post("/v1/notifications", json=keyed(user_id=None, to=to))
@@ -265,7 +264,7 @@ async def test_each_recipient_of_a_batch_holds_the_key(
 async def test_repeated_batch_reaches_recipients_that_were_rejected(
     gateway: httpx.AsyncClient, keyed: NewBody
 ) -> None:
-    """A batch with the same idempotency keys is the same batch, also in its dry run."""
+    """The key of the accepted recipient does not stop them, also in a dry run."""
     items = [keyed(user_id=None, to=fresh_address()) for _ in range(2)]
     first = await batch_of(gateway, [items[0], items[1] | {"variables": {}}])
     dry = await gateway.post("/v1/notifications/batch?dry_run=true", json={"notifications": items})
@@ -287,34 +286,30 @@ async def test_recipients_hold_the_key_only_for_its_time(
     assert await count_of(admin, items[0]["dedupe_key"]) == 4
 
 
-async def test_warning_if_another_recipient_has_the_key(gateway: httpx.AsyncClient, keyed: NewBody) -> None:
-    """The request is deduplicated. Its dry run, its response and its repetition have the same warning."""
-    first = (await gateway.post("/v1/notifications", json=keyed())).json()
-    body = keyed(user_id=None, to=fresh_address())
-    dry = (await gateway.post("/v1/notifications?dry_run=true", json=body)).json()
-    second, again = [(await gateway.post("/v1/notifications", json=body)).json() for _ in range(2)]
-    assert (second["id"], second["deduplicated"]) == (first["id"], True)
-    assert [one["code"] for one in second["warnings"]] == ["deduplicated_for_other_recipient"]
-    assert (again, dry["warnings"]) == (second, second["warnings"])
+async def test_separate_requests_to_several_users(gateway, keyed):
+    """Each user gets one notification, also if the requests arrive together."""
+    addresses = [fresh_address() for _ in range(3)]
+    sends = [gateway.post("/v1/notifications", json=keyed(user_id=None, to=to)) for to in addresses * 2]
+    ids = [one.json()["id"] for one in await asyncio.gather(*sends)]
+    assert (len(set(ids)), ids[:3]) == (3, ids[3:])
 
 
-@pytest.mark.parametrize("others", [0, 1], ids=["first of its batch", "second of its batch"])
-async def test_warning_if_another_address_has_the_key(
-    gateway: httpx.AsyncClient, keyed: NewBody, others: int
-) -> None:
-    """A user's other address gets a warning, in the batch and later. The same address or none does not."""
-    user, old, new = {"external_id": str(new_id())}, fresh_address(), fresh_address()
-    recipients = [user | {"email": one} for one in (old, new, old.upper())] + [user]
-    before = [keyed() for _ in range(others)]
-    results = (await batch_of(gateway, before + [keyed(user_id=None, to=to) for to in recipients]))[others:]
-    expected = [False, True, False, False]
-    assert ["warnings" in item for item in results] == expected
-    for to, warns in zip(recipients, expected, strict=True):
-        body = keyed(user_id=None, to=to)
-        for dry_run in (True, False, False):
-            answer = await gateway.post("/v1/notifications", json=body, params={"dry_run": dry_run})
-            codes = [one["code"] for one in answer.json().get("warnings", [])]
-            assert codes == ["deduplicated_for_other_recipient"] * warns
+async def test_each_user_holds_the_key_for_their_own_time(gateway, keyed, admin, user_id, person):
+    """The end of the first user's time does not free the key for a user who got it later."""
+    body = keyed()
+    await batch_of(gateway, [body, keyed(user_id=person)])
+    expire = "update dedupe_keys set expires_at = now() where key = $1 and user_id = $2"
+    await admin.execute(expire, body["dedupe_key"], user_id)
+    again = await batch_of(gateway, [keyed(), keyed(user_id=person)])
+    assert ["deduplicated" in item for item in again] == [False, True]
+
+
+async def test_two_addresses_of_a_user_are_one_recipient(gateway, keyed):
+    """The key holds for the user, whichever address a request names."""
+    user = {"external_id": str(new_id())}
+    recipients = [user | {"email": fresh_address()}, user | {"email": fresh_address()}, user]
+    results = await batch_of(gateway, [keyed(user_id=None, to=to) for to in recipients])
+    assert len({item["id"] for item in results}) == 1
 
 
 async def test_deduplicated_request_is_refunded(

@@ -146,9 +146,7 @@ async def test_requeueing_lost_messages(rows, has_delayed):
     assert await cases.changed() == {"oldest", *WITH_BROKER, *unsure}
 
 
-@pytest.mark.parametrize(
-    "table", ["dedupe_keys", "dedupe_recipients", "dedupe_warnings", "stored_responses", "idempotency_keys"]
-)
+@pytest.mark.parametrize("table", ["dedupe_keys", "stored_responses", "idempotency_keys"])
 async def test_deleting_expired_keys(rows, table):
     """Valid keys stay, and so does one that a request is claiming again."""
     cases = await rows.add(table, {"expired": {}, "valid": {"expires_at": now() + HOUR}, "locked": {}})
@@ -159,13 +157,13 @@ async def test_deleting_expired_keys(rows, table):
 
 def claim_of(owner, dedupe_key, request_key):
     until = FUTURE + HOUR
-    return BusinessKeyClaim(owner, dedupe_key, request_key, new_id(), until, "ada", None, frozenset())
+    return BusinessKeyClaim(owner, dedupe_key, "ada", new_id(), until, request_key)
 
 
 async def test_duplicate_changes_only_its_own_idempotency_key(rows):
     """The business key keeps its holder and its time, and other requests keep their notifications."""
     held = await rows.add(
-        "dedupe_keys", {"held": {}}, owner="shop", key="order", request_key="first", expires_at=FUTURE
+        "dedupe_keys", {"held": {}}, owner="shop", key="order", user_id="ada", expires_at=FUTURE
     )
     requests = await rows.add(
         "idempotency_keys",
@@ -181,9 +179,10 @@ async def test_duplicate_changes_only_its_own_idempotency_key(rows):
 
 
 async def test_dry_run_ignores_expired_and_foreign_business_keys(rows):
-    """Only a valid key of the same API key has a holder."""
+    """Only a valid key of the same API key and user has a holder."""
     keys = {"valid": {}, "expired": {"expires_at": PAST}, "foreign": {"owner": "blog"}}
-    await rows.add("dedupe_keys", keys, owner="shop", expires_at=FUTURE)
+    keys["of another user"] = {"user_id": "bo"}
+    await rows.add("dedupe_keys", keys, owner="shop", user_id="ada", expires_at=FUTURE)
     async with rows.database.connection() as connection:
         held = [name for name in keys if await find_holders(connection, [claim_of("shop", name, "new")])]
     assert held == ["valid"]

@@ -9,6 +9,7 @@ import httpx
 from support.world import WELCOME, World
 
 PATH = "/v1/notifications"
+FOLLOWERS = {"followers": True}
 
 
 @dataclass(frozen=True)
@@ -28,6 +29,7 @@ class Crowd:
             "template_id": "welcome",
             "variables": {"name": "Ada", "link": "https://example.com"},
             "topic": self.topic,
+            "to": None if changed.get("user_id") else FOLLOWERS,
             **changed,
         }
         return {name: value for name, value in body.items() if value is not None}
@@ -56,7 +58,7 @@ async def add_crowd(world: World, count: int) -> Crowd:
 async def add_choosing_template(world: World, **choice: object) -> str:
     """Create a template for email and push with `channels`, and perhaps a `fallback`."""
     return await world.templates.add(
-        "/templates", {"id": f"t-{uuid4()}", "content": {"en": WELCOME}, **choice}
+        "/templates", {"id": f"t-{uuid4()}", "category": "general", "content": {"en": WELCOME}, **choice}
     )
 
 

@@ -1,17 +1,16 @@
-"""`"to": {"followers": true}` and `written_at`, which do not change what request it is."""
+"""`"to": {"followers": true}`, and `written_at`, which does not change what request it is."""
 
 import pytest
 
-from gateway.sending.accept.crowds import PATH, accepted, add_crowd, sent_for
+from gateway.sending.accept.crowds import FOLLOWERS, PATH, accepted, add_crowd, sent_for
 
-FOLLOWERS = {"followers": True}
 BATCH = f"{PATH}/batch"
 
 
-async def test_express_followers_are_the_request_without_to(gateway, world):
+async def test_request_for_followers(gateway, world):
     """All followers get it, and every other spelling of the request repeats it."""
     crowd = await add_crowd(world, 2)
-    body, to = crowd.event(), {"to": FOLLOWERS}
+    body, to = crowd.event(to=None), {"to": FOLLOWERS}
     assert (await gateway.post(f"{PATH}/dry-run", json=body | to)).json()["recipients"] == 2
     first = await accepted(gateway, body | to)
     assert {one["user_id"] for one in await sent_for(gateway, body)} == set(crowd.ids)
@@ -58,7 +57,7 @@ async def test_recipient_of_an_item_replaces_default_followers(gateway, world):
     """An item with a recipient reaches only them, and one with a null recipient reaches no one."""
     crowd = await add_crowd(world, 2)
     own = [{"user_id": crowd.ids[0]}, {"to": crowd.to(1)[0]}, {"user_id": None}, {"to": None}]
-    batch = {"notifications": [crowd.event() | one for one in own], "defaults": {"to": FOLLOWERS}}
+    batch = {"notifications": [crowd.event(to=None) | one for one in own], "defaults": {"to": FOLLOWERS}}
     items = (await gateway.post(BATCH, json=batch)).json()["items"]
     assert [one.get("recipients") for one in items] == [1, 1, None, None]
     wrong = await gateway.post(BATCH, json=batch | {"defaults": {"to": {"followers": False}}})
@@ -80,7 +79,7 @@ async def test_written_at_does_not_change_the_request(gateway, world):
 async def test_broadcast_test_needs_a_recipient(gateway, world, recipient):
     """The test of a broadcast with a topic does not go to the topic's followers."""
     crowd = await add_crowd(world, 1)
-    body = {"notification": crowd.event(request_id=None)} | recipient
+    body = {"notification": crowd.event(request_id=None, to=None)} | recipient
     response = await gateway.post("/v1/broadcasts/test", json=body)
     assert response.status_code == 422, response.text
     assert response.json()["errors"][0]["field"] == "$.to"

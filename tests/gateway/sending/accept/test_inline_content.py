@@ -23,7 +23,12 @@ def new_inline(new_body: NewBody) -> NewBody:
     """Makes valid requests with content instead of a template, changed as named."""
 
     def make(**changed: object) -> dict[str, Any]:
-        own_text = {"template_id": None, "variables": None, "content": {"email": EMAIL}}
+        own_text = {
+            "template_id": None,
+            "variables": None,
+            "content": {"email": EMAIL},
+            "category": "general",
+        }
         return new_body(**own_text | changed)
 
     return make
@@ -117,19 +122,31 @@ async def test_each_channel_gets_its_part_of_the_content(
     """The messages of a push notification and its email fallback have their own content and the category."""
     fallback = {"channel": "email", "after_seconds": 3_600}
     content = {"email": EMAIL, "push": PUSH}
-    body = new_inline(channel="push", fallback=fallback, content=content, category="orders")
+    body = new_inline(channel="push", fallback=fallback, content=content, category="transactional")
     response = await gateway.post("/v1/notifications", json=body)
     assert response.status_code == 202, response.text
     rows = await admin.fetch(
         "select channel, message from notifications where group_id = $1", response.json()["id"]
     )
     contents = {row["channel"]: msgspec.json.decode(row["message"])["content"] for row in rows}
-    assert contents["email"] == {"category": "orders", "email": EMAIL | {"html": None}}
-    assert contents["push"]["category"] == "orders"
+    assert contents["email"] == {"category": "transactional", "email": EMAIL | {"html": None}}
+    assert contents["push"]["category"] == "transactional"
     assert "email" not in contents["push"]
     assert {name: contents["push"]["push"][name] for name in ("title", "badge", "data")} == {
         name: PUSH[name] for name in ("title", "badge", "data")
     }
+
+
+@pytest.mark.parametrize(
+    ("category", "confidential", "is_hidden"),
+    [("security", None, True), ("security", False, False), ("general", None, False), ("general", True, True)],
+)
+async def test_security_content_is_confidential(gateway, new_inline, category, confidential, is_hidden):
+    """Not even its sender reads content in `security`, unless the request turns `confidential` off."""
+    body = new_inline(category=category, confidential=confidential)
+    accepted = (await gateway.post("/v1/notifications", json=body)).raise_for_status().json()
+    shown = await gateway.get(f"/v1/notifications/{accepted['id']}")
+    assert (EMAIL["subject"] not in shown.raise_for_status().text) == is_hidden
 
 
 async def test_batch_can_mix_templates_and_content(gateway: httpx.AsyncClient, new_inline: NewBody) -> None:
@@ -140,10 +157,10 @@ async def test_batch_can_mix_templates_and_content(gateway: httpx.AsyncClient, n
         {"request_id": new_inline()["request_id"], "template_id": "welcome", "variables": {"name": "Ada"}},
     ]
     for defaults in (
-        {"content": {"email": EMAIL}, "category": "news"},
+        {"content": {"email": EMAIL}, "category": "marketing"},
         {"template_id": "welcome", "variables": {"name": "Ada"}},
     ):
-        items.append({"request_id": new_inline()["request_id"], "content": {"email": EMAIL}})
+        items.append(new_inline(channel=None, user_id=None))
         response = await gateway.post(
             "/v1/notifications/batch", json={"defaults": own | defaults, "notifications": items}
         )
@@ -178,8 +195,8 @@ async def test_channel_of_the_content(
 async def test_channel_of_the_content_in_a_schedule(gateway: httpx.AsyncClient) -> None:
     """A schedule stores the only channel of its content."""
     start = (now() + timedelta(days=2)).strftime("%Y-%m-%dT09:00:00")
-    notification = {"to": fresh_address(), "content": {"email": EMAIL}}
-    body = {"notification": notification, "rrule": "FREQ=DAILY", "start_at_local": start}
+    notification = {"to": fresh_address(), "content": {"email": EMAIL}, "category": "general"}
+    body = {"notification": notification, "time_zone": "UTC", "rrule": "FREQ=DAILY", "start_at_local": start}
     response = await gateway.post("/v1/schedules", json=body, headers={"Idempotency-Key": fresh_address()})
     assert response.is_success, response.text
     assert response.json()["notification"]["channel"] == "email"

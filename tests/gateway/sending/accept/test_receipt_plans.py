@@ -9,15 +9,15 @@ with keys as (
     insert into idempotency_keys
     select '', n::text, '', gen_random_uuid(), now(), n::text, now() + n * interval '1 s', true
     from generate_series($1::int, $2::int) as n returning *
-), warnings as (
-    insert into dedupe_warnings select owner, key, expires_at from keys
+), responses as (
+    insert into stored_responses select owner, key, expires_at, '' from keys
 )
 insert into notifications (
     id, owner, request_id, channel, user_id, template_id, status, message, headers, accepted_at, updated_at
 )
 select notification_id, owner, key, 'email', '', '', 'sent', '{}', '{}', now(), now() from keys
 """
-LOOK_UP = "select other_recipient and not scheduled from receipts_of(array[''], array['1'])"
+LOOK_UP = "select response is not null and not scheduled from receipts_of(array[''], array['1'])"
 READ = """
 select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class where relnamespace = 'gateway'::regnamespace
 """
@@ -28,10 +28,10 @@ async def test_receipts_are_found_by_key(module_database, known_rows):
     """A plan that was made for small tables reads only the rows of the wanted key."""
     connection = await asyncpg.connect(module_database, server_settings={"search_path": "gateway"})
     try:
-        await connection.execute("vacuum idempotency_keys, dedupe_warnings, notifications")
+        await connection.execute("vacuum idempotency_keys, stored_responses, notifications")
         await connection.execute("begin")
         await connection.execute(FILL, 1, known_rows)
-        await connection.execute("analyze idempotency_keys, dedupe_warnings, notifications")
+        await connection.execute("analyze idempotency_keys, stored_responses, notifications")
         await connection.execute(LOOK_UP)
         await connection.execute(FILL, known_rows + 1, ROWS)
         before = await connection.fetchval(READ)

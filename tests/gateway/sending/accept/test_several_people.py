@@ -47,22 +47,22 @@ async def test_list_of_ids(gateway: Gateway, world: World) -> None:
     assert (await accepted(gateway, crowd.event(to=crowd.ids[0])))["recipients"] == 1
 
 
-@pytest.mark.parametrize("name", ["to", "user_id"])
-async def test_null_recipient_does_not_mean_followers(gateway: Gateway, world: World, name: str) -> None:
-    """A null recipient is rejected alone, in a batch and in its defaults, unless the other field is set."""
+@pytest.mark.parametrize("lost", [{}, {"to": None}, {"user_id": None}])
+async def test_lost_recipient_does_not_mean_followers(gateway, world, lost):
+    """A topic without a recipient is refused alone, in a batch and in its defaults. The error says how."""
     crowd = await add_crowd(world, 2)
-    body, null = crowd.event(), {name: None}
-    problems = [(await gateway.post(PATH, json=body | null)).json()]
-    for batch in ({"notifications": [body | null]}, {"notifications": [body], "defaults": null}):
+    body = crowd.event(to=None)
+    problems = [(await gateway.post(PATH, json=body | lost)).json()]
+    for batch in ({"notifications": [body | lost]}, {"notifications": [body], "defaults": lost}):
         problems += [
             (await gateway.post(f"{PATH}/batch", json=batch)).json()["items"][0]["problem"],
             (await gateway.post(f"{PATH}/batch", json=batch | {"all_or_nothing": True})).json(),
         ]
-    assert all(one["errors"][0]["field"].endswith(f".{name}") for one in problems)
-    assert all("is null. Name a recipient" in one["detail"] for one in problems)
+    assert {one["code"] for one in problems} == {"missing_recipient"}
+    assert all('"to": {"followers": true}' in one["detail"] for one in problems)
     assert await sent_for(gateway, body) == []
-    body |= {"user_id": crowd.ids[0]} if name == "to" else {"to": crowd.to(0)}
-    response = await accepted(gateway, body | null)
+    body |= {"user_id": crowd.ids[0]} if "to" in lost else {"to": crowd.to(0)}
+    response = await accepted(gateway, body | lost)
     assert (response["recipients"], await accepted(gateway, body)) == (1, response)
 
 
@@ -214,7 +214,7 @@ async def test_attachments(trying: Gateway, world: World, admin: asyncpg.Connect
         ({"to": ["ada@example.com"] * 1_001}, "$.to"),
         ({"to": ["ada@example.com"], "user_id": "ada"}, "$.to"),
         ({"topic": "workspace:4/"}, "$.topic"),
-        ({"topic": None, "actor": "ada"}, "$.to"),
+        ({"topic": None, "to": None, "actor": "ada"}, "$.to"),
         ({"expires_at": "2001-01-01T00:00:00Z"}, "$.expires_at"),
     ],
 )

@@ -17,7 +17,7 @@ async def uncached_template(world: World) -> dict[str, Any]:
     """The fields of a request that has to wait for the template service."""
     name = f"t{new_id().hex}"
     email = {"en": {"email": {"subject": "News", "text": "News"}}}
-    await world.templates.add("/templates", {"id": name, "content": email})
+    await world.templates.add("/templates", {"id": name, "category": "general", "content": email})
     return {"template_id": name, "variables": None}
 
 
@@ -36,7 +36,9 @@ async def test_lowest_index_gets_the_dedupe_key(
     ]
     results = await batch_of(gateway, items, all_or_nothing=together)
     assert [item.get("deduplicated", False) for item in results] == [False] * people + [True] * people
-    other = await gateway.post("/v1/notifications", json=new_body(dedupe_key=key))
+    other = await gateway.post(
+        "/v1/notifications", json=new_body(user_id=None, to=addresses[0], dedupe_key=key)
+    )
     assert other.json()["id"] == results[0]["id"]
 
 

@@ -15,7 +15,11 @@ pytestmark = pytest.mark.expensive
 
 TOKYO = "Asia/Tokyo"
 HONOLULU = "Pacific/Honolulu"
-NEWS = {"channel": "email", "content": {"email": {"subject": "News", "text": "News"}}}
+NEWS = {
+    "channel": "email",
+    "category": "marketing",
+    "content": {"email": {"subject": "News", "text": "News"}},
+}
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +45,7 @@ async def post(caller, path, body, **params):
 
 @pytest.mark.parametrize("own", [None, HONOLULU])
 async def test_local_times(caller, world, own):
-    """Notifications and schedules use the default without a warning, unless the user has a time zone."""
+    """Notifications and schedules use the default, unless the user has a time zone."""
     user_id = await world.add_user(email=fresh_address(), time_zone=own)
     wall = clock("UTC", days=2)
     expected = wall.replace(tzinfo=ZoneInfo(own or TOKYO))
@@ -90,7 +94,6 @@ async def test_time_zone_of_a_broadcast_takes_precedence(caller, world):
     assert (await post(caller, "broadcasts/dry-run", body | {"time_zone": HONOLULU}))["recipients"] == 1
     broadcast = await post(caller, "broadcasts", body)
     assert broadcast["time_zone"] == TOKYO
-    assert "time_zone_assumed" not in str(broadcast)
     assert (await post(caller, "broadcasts", body))["id"] == broadcast["id"]
 
 

@@ -46,14 +46,6 @@ def nested_field_path(field: str) -> str:
     return f"$.notification{field.removeprefix('$')}"
 
 
-def unknown_category_warning(category: str, field: str) -> RequestWarning:
-    message = (
-        f"There is no category {category}, so recipients can turn this notification off. Correct "
-        f"the name, or add the category with PUT /v1/categories/{category}"
-    )
-    return RequestWarning(code="unknown_category", field=field, message=message)
-
-
 async def channel_warnings(
     request: NewNotification,
     recipients: Sequence[ResolvedRecipient],
