@@ -77,3 +77,16 @@ function shareWithCopies(kind: { prototype: object }, name: string): void {
     },
   });
 }
+
+/** An error about one field, as the gateway would report it. */
+export function invalidField(field: string, message: string, code = "invalid_request"): Refused {
+  return new Refused({ code, status: 422, detail: `${field}: ${message}`, errors: [{ field, message }] });
+}
+
+/** The gateway's error for content without a category, for code that does not call the gateway. */
+export function missingCategory(): Refused {
+  const message = "Name a `category`, which decides whether users can turn this off. They always get `security` " +
+    "(password resets, sign-in codes) and `transactional` (receipts, orders). They can turn off `general` " +
+    "(comments, reminders) and `marketing` (newsletters, offers). You can also name a category of your own";
+  return invalidField("$.category", message, "missing_category");
+}

@@ -60,11 +60,17 @@ type Content =
 /**
  * Your own content instead of a template, with the options.
  *
- * Give it a `category`: `transactional` for receipts and reminders, `security` for password resets and codes.
- * Recipients can turn off the default, `general`. If the content lets someone in, as a reset link does, set
- * `confidential`. Only the recipient can then read it.
+ * Only the recipient can read `confidential` content. That is the default in the category `security`.
  */
-export type Message = Options & Content;
+export type Message = Options & Content & Categorised;
+
+interface Categorised {
+  /**
+   * Users always get `security` (password resets, sign-in codes) and `transactional` (receipts, orders). They can turn
+   * off `general` (comments, reminders) and `marketing`. You can also name a category of your own.
+   */
+  category: string;
+}
 
 type Item = Options & Optional<Texts & { to: Recipients; template_id: string; variables: Variables }>;
 
@@ -77,7 +83,8 @@ export type BatchItem = { [Name in keyof Item]: Item[Name] | null } & Abortable;
 /** The arguments that follow the recipient. */
 export type What =
   | [template: string, variables?: Variables | undefined, options?: Options]
-  | [message: Message, options?: Options];
+  | [message: Message, options?: Options]
+  | [message: Options & Content, options: Options & Categorised];
 
 /** The fields of a broadcast, and those options of a notification that it can have. */
 export type BroadcastOptions =
@@ -94,7 +101,7 @@ export type WhatToBroadcast =
 const ID = /^[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}$/i;
 const TEXTS = ["subject", "text", "html"] as const;
 const CONTENT = ["content", ...TEXTS] as const;
-/** `null` counts as not given for these options. The API's defaults would skip opt-outs, and show secrets. */
+/** `null` counts as not given for these options. Otherwise, an empty value could show a secret. */
 const PROTECTIONS = ["category", "confidential"] as const;
 
 /** The arguments of a send method as one object. */

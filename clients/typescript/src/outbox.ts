@@ -1,5 +1,5 @@
 // Builds the `request` of a row in the outbox (docs/outbox.md).
-import { invalid } from "./errors.js";
+import { invalid, missingCategory } from "./errors.js";
 import { guardRecipient } from "./guards.js";
 import { asItem, asNotification, type Recipients, type What } from "./notifications.js";
 import type { Body } from "./operations.js";
@@ -17,7 +17,7 @@ const NUL = /(\\\\)|\\u0000/g;
  * PostgreSQL can store the result as `jsonb`: U+0000 is removed, and half an emoji becomes U+FFFD. For the followers of
  * a `topic`, `to` is `{ followers: true }`.
  *
- * @throws `Refused` if `to` has no value, JSON has no form for a value, or the row provides an option.
+ * @throws `Refused` if `to` or the content's `category` is missing, JSON lacks a value, or the row provides an option.
  */
 export function outboxRequest(to: Recipients, ...what: What): NewNotification {
   const blobs: Blob[] = [];
@@ -26,6 +26,7 @@ export function outboxRequest(to: Recipients, ...what: What): NewNotification {
     throw invalid("`to` has no value. For the followers of a topic, use `{ followers: true }`");
   }
   guardRecipient(request);
+  if (request.content != null && request.category == null) throw missingCategory();
   if (blobs.length) throw invalid("A row cannot contain a `Blob`. Give its bytes, from `await blob.arrayBuffer()`");
   if (request.request_id != null) {
     throw invalid("Leave `request_id` out: the relay makes it from the row's id. Use `dedupe_key`");

@@ -1,5 +1,5 @@
 // The test double's checks of requests. Most come from the description of the API.
-import { Refused } from "./errors.js";
+import { invalidField } from "./errors.js";
 import { BODIES, SHAPES } from "./generated/bodies.js";
 import { type Json, kindOf } from "./values.js";
 
@@ -25,8 +25,8 @@ export function checkRecipient({ to, user_id, topic }: Json): void {
   const isNamed = (one: Json | string) =>
     typeof one === "string" ? one.trim() : one.external_id ?? one.email ?? one.phone ?? one.device ?? one.destinations;
   const named = [to ?? user_id ?? []].flat() as Json[];
-  const isForFollowers = (to ?? user_id) == null || Object(to).followers;
-  if (isForFollowers ? !topic : !named.every(isNamed)) reject("$.to", "Name a recipient");
+  if (Object(to).followers && !topic) reject("$.topic", "To send to followers, name their `topic`");
+  if (!Object(to).followers && !named.every(isNamed)) reject("$.to", "Name a recipient");
 }
 
 /** Throw `Refused` unless a notification has either a template, or content for each of its channels. */
@@ -93,7 +93,6 @@ function explainUnknownField(name: string): string {
     "its id in `email.sender`";
 }
 
-function reject(field: string, message: string): never {
-  const detail = `${field}: ${message}`;
-  throw new Refused({ code: "invalid_request", status: 422, detail, errors: [{ field, message }] });
+function reject(field: string, message: string, code?: string): never {
+  throw invalidField(field, message, code);
 }

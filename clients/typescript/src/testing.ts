@@ -1,5 +1,5 @@
 /** A test double for your unit tests: `fakeTidings()` replaces the gateway for all clients. */
-import { Refused, type TidingsError, Unavailable } from "./errors.js";
+import { invalidField, missingCategory, Refused, type TidingsError, Unavailable } from "./errors.js";
 import { type Compared, FakeReplacements, hasFutureTime } from "./fake-replacements.js";
 import { FakeTemplates, type TemplatesFile } from "./fake-templates.js";
 import { FakeUsers } from "./fake-users.js";
@@ -19,7 +19,7 @@ export interface RecordedCall {
   body: unknown;
 }
 
-/** The fields of an accepted request to the API, and the notification's `id`. */
+/** The fields of an accepted request to the API, their defaults, and the notification's `id`. */
 export type SentNotification = Fields & { id: string };
 
 /** The fields of a request for a broadcast, and its `id`. */
@@ -195,6 +195,9 @@ class FakeTidings {
     if (is("POST /v1/topics/{topic}/followers")) {
       return { added: add.length, removed: remove.length, unknown: [], cancelled: 0 };
     }
+    if (`${method} ${path}` === "POST /v1/tokens" && (body?.scopes ?? body?.recipient) == null) {
+      throw invalidField("$.scopes", "List the `scopes`, or name a `recipient`", "missing_scopes");
+    }
     if (is("POST /v1/tokens") || is("POST /v1/tokens/inbox")) {
       return { access_token: "fake-inbox-token", token_type: "Bearer", expires_in: body?.seconds ?? 900, scope: "" };
     }
@@ -208,6 +211,11 @@ class FakeTidings {
     for (const name of ["priority", "variables", "metadata"] as const) {
       if (request?.[name] === null) delete request[name];
     }
+    if (request && (request.to ?? request.user_id) == null) {
+      const message = 'Name the recipient. To send to all followers of a topic, write `"to": {"followers": true}`';
+      throw invalidField("$.to", message, "missing_recipient");
+    }
+    if (request?.content && request.category == null) throw missingCategory();
     checkBody(SEND, request);
     checkRecipient(request);
     checkContent(request);
@@ -225,13 +233,12 @@ class FakeTidings {
     throw new Refused({ code: "idempotency_key_reused", status: 422, detail });
   }
 
-  /** `forEach`: the `dedupe_key` applies to each recipient. */
-  #accept(request: Fields, forEach = false): Json {
+  #accept(request: Fields): Json {
     const request_id = request.request_id ?? crypto.randomUUID();
     const earlier = this.#earlier(`notification ${request_id}`, request);
     const replacing = request.replace_key ? this.#withoutSame(request) : [];
     if (earlier && !replacing.length) return earlier;
-    const response: Json = { ...this.#respond(request, forEach), request_id };
+    const response: Json = { ...this.#respond(request), request_id };
     const whole = sorted({ ...request, written_at: undefined });
     this.#requests.set(`notification ${request_id}`, { request: whole, response });
     if (response.deduplicated) return response;
@@ -242,7 +249,7 @@ class FakeTidings {
     this.#stored.set(`notification ${response.id}`, notification);
     const replaced = replacing.length ? this.#replacements.add(compared(request), replacing, notification) : [];
     if (replaced.length) response.replaced = replaced;
-    this.sent.push({ ...request, id: `${response.id}` });
+    this.sent.push({ ...completed(request), id: `${response.id}` });
     return response;
   }
 
@@ -252,29 +259,22 @@ class FakeTidings {
     return [...namesOf(request)].filter((name) => !same.some((one) => one.name === name));
   }
 
-  #respond(request: Fields, forEach: boolean): Json {
-    const { to, user_id, topic, actor, dedupe_key: key, dedupe_seconds } = request;
+  #respond(request: Fields): Json {
+    const { to, topic, actor, dedupe_key: key, dedupe_seconds } = request;
     const isEvent = Array.isArray(to) || (topic ?? actor) != null;
-    const isForFollowers = (to ?? user_id) == null || Object(to).followers;
     const names = namesOf(request);
     const holders = request.replace_key
-      ? this.#replacements.findSame(compared(request)).filter(({ name }) => names.has(name))
-      : this.#holders(key);
+      ? this.#replacements.findSame(compared(request))
+      : this.#keys.filter((one) => one.key === key && Date.now() < one.until);
     const own = holders.filter(({ name }) => names.has(name));
-    const others = [...names].filter((name) => !own.some((one) => one.name === name));
-    const fresh = isEvent || forEach || !holders.length ? others : [];
-    const count = isEvent && !isForFollowers ? { recipients: fresh.length } : {};
-    if (names.size && !fresh.length) return { ...(own[0] ?? holders[0])?.response, ...count, deduplicated: true };
+    const fresh = [...names].filter((name) => !own.some((one) => one.name === name));
+    const count = isEvent && !Object(to).followers ? { recipients: fresh.length } : {};
+    if (names.size && !fresh.length) return { ...own[0]?.response, ...count, deduplicated: true };
     const status = fresh.length ? "accepted" : "suppressed";
     const response = { id: crypto.randomUUID(), status, accepted_at: new Date().toISOString() };
     const until = Date.now() + 1_000 * (dedupe_seconds ?? 3_600);
     if (key) this.#keys.push(...fresh.map((name) => ({ key, name, until, response })));
     return { ...response, ...count };
-  }
-
-  /** The recipients who have had a `dedupe_key` within its time. */
-  #holders(key: unknown): UsedKey[] {
-    return this.#keys.filter((one) => one.key === key && Date.now() < one.until);
   }
 
   #acceptBatch(batch: Json): Json {
@@ -285,10 +285,9 @@ class FakeTidings {
     const read = (own: unknown) =>
       this.#checked((kindOf(own) === "Object" ? withDefaults(own as Json, defaults) : own) as Fields);
     if (batch.all_or_nothing) notifications.forEach(read);
-    const isFree = notifications.map((own) => !this.#holders(Object(own).dedupe_key).length);
     const items = notifications.map((own, index) => {
       try {
-        return { ...this.#accept(read(own), isFree[index]), index, problem: undefined };
+        return { ...this.#accept(read(own)), index, problem: undefined };
       } catch (error) {
         return { index, problem: (error as Refused).problem };
       }
@@ -339,10 +338,19 @@ function withDefaults(own: Json, defaults: Json): Json {
   return withoutNull(request);
 }
 
+/** A request with the defaults that decide who can read it, and whether its fallback is sent. */
+function completed(request: Fields): Fields {
+  const { category, confidential, fallback } = request;
+  return {
+    ...request,
+    ...(category === "security" && { confidential: confidential ?? true }),
+    ...(fallback && { fallback: { unless: "reached", ...fallback } }),
+  };
+}
+
 /** A name for each recipient of a request. The followers of a topic have one together. */
 function namesOf({ to, user_id, topic, actor }: Fields): Set<string> {
-  const isForFollowers = (to ?? user_id) == null || Object(to).followers;
-  const names = new Set([isForFollowers ? { topic } : to ?? user_id].flat().map(nameOf));
+  const names = new Set([Object(to).followers ? { topic } : to ?? user_id].flat().map(nameOf));
   if (actor != null) names.delete(nameOf(actor));
   return names;
 }

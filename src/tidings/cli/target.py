@@ -4,12 +4,13 @@ import asyncio
 import functools
 import logging
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
 
+import click
 import structlog
 
 from tidings.cli.errors import CannotContinue
@@ -20,6 +21,7 @@ from tidings.cli.installation.serve_listeners import read_public_port
 from tidings.cli.options import gateway_options
 from tidings.cli.ready_file import read_ready
 from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
+from tidings.kit.errors import FieldFault
 from tidings.kit.secrets_folder import FOLDER_VARIABLE
 from tidings.kit.settings import SettingsError, read_setting
 
@@ -131,11 +133,13 @@ def explained(url: str) -> Iterator[None]:
         yield
     except RemoteProblem as error:
         problem = error.problem
-        named = (f"{fault.field}: {fault.message}" for fault in problem.errors)
-        faults = "".join(f"\n  {one}" for one in named if one not in problem.detail)
+        named = [f"{fault.field}: {fault.message}" for fault in problem.errors]
+        detail = next((one for one in named if one.endswith(f": {problem.detail}")), problem.detail)
+        faults = "".join(f"\n  {one}" for one in named if one not in detail)
         if problem.code == "unknown_api_key":  # the command may have found the first key in the settings
             faults += "\n  Set another key with --api-key (TIDINGS_API_KEY)."
-        raise CannotContinue(f"{problem.detail} ({problem.code}){faults}") from error
+        text = f"{detail} ({problem.code}){faults}"
+        raise CannotContinue(_name_options(text, problem.errors)) from error
     except Unsendable as error:
         raise CannotContinue(str(error)) from error
     except RemoteUnavailable as error:
@@ -144,3 +148,14 @@ def explained(url: str) -> Iterator[None]:
                 f"Nothing responds at {url}. Start Tidings, or set another --url."
             ) from error
         raise CannotContinue(str(error)) from error
+
+
+def _name_options(text: str, faults: Iterable[FieldFault]) -> str:
+    """The text with the running command's options, such as `--category`, for the fields at fault."""
+    context = click.get_current_context(silent=True)
+    options = {one.name: one.opts[0] for one in (context.command.params if context else ())}
+    for fault in faults:
+        name = fault.field.removeprefix("$.").removeprefix("notification.")
+        if (option := options.get(name, "")).startswith("--"):
+            text = text.replace(f"{fault.field}: ", f"{option}: ").replace(f"`{name}`", option)
+    return text

@@ -65,3 +65,21 @@ class Unavailable(TidingsError):
 def invalid(message: str) -> Refused:
     """The error for a request that the client does not send."""
     return Refused(Problem(code="invalid_request", detail=message))
+
+
+def invalid_field(field: str, message: str, code: str = "invalid_request") -> Refused:
+    """An error about one field, as the gateway would report it."""
+    return Refused(
+        Problem(code=code, status=422, detail=f"{field}: {message}", errors=[Fault(field, message)])
+    )
+
+
+def missing_category() -> Refused:
+    """The gateway's error for content without a category, for code that does not call the gateway."""
+    message = (
+        "Name a `category`, which decides whether users can turn this off. They always get `security` "
+        "(password resets, sign-in codes) and `transactional` (receipts, orders). They can turn off "
+        "`general` (comments, reminders) and `marketing` (newsletters, offers). You can also name a category "
+        "of your own"
+    )
+    return invalid_field("$.category", message, "missing_category")

@@ -115,7 +115,7 @@ class EmailOptions(TypedDict, total=False):
 class Fallback(TypedDict, total=False):
     """Another channel, which is used if the first one does not reach the state `unless` in time.
 
-    `reached` is the best sign of arrival that the first channel can report. The default is `displayed`.
+    The default is `reached`: the best sign of arrival that the first channel can report.
     """
 
     channel: Required[Channel]
@@ -144,17 +144,8 @@ class PreferenceChanges(TypedDict, total=False):
     frequency_caps: Sequence[Mapping[str, Any]] | None
 
 
-class Options(TypedDict, total=False):
-    """All options except the recipient, the template and its variables.
-
-    `subject`, `text` and `html` are an email without a template. On the channel `sms`, `text` is the text
-    message. `content` contains the content for any channel. `sender` is the same as `sender` in the email
-    options. For such content of your own:
-
-    - Escape each value that you put into `html`, as with `html.escape`. Tidings does that only in templates.
-    - Give a `category`: `transactional` for receipts and reminders, `security` for password resets and codes.
-      Recipients can turn off the default, `general`.
-    - If it lets someone in, as a reset link does, set `confidential`. Only the recipient can then read it.
+class _CommonOptions(TypedDict, total=False):
+    """The options with and without a template. `sender` is the same as `sender` in the email options.
 
     Send password resets and codes with the `priority` `critical`.
 
@@ -171,7 +162,6 @@ class Options(TypedDict, total=False):
     sender: str
     content: Mapping[str, Any]
     confidential: bool
-    category: str
     locale: str
     priority: Priority
     expires_at: datetime
@@ -186,6 +176,27 @@ class Options(TypedDict, total=False):
     replace_key: str
     request_id: str
     written_at: datetime
+
+
+class Options(_CommonOptions, total=False):
+    """All options except the recipient, the template and its variables. A template has its own category."""
+
+    category: str
+
+
+class ContentOptions(_CommonOptions):
+    """The options with your own content instead of a template.
+
+    `subject`, `text` and `html` are an email. Escape each value that you put into `html`, as with
+    `html.escape`. On the channel `sms`, `text` is the text message. `content` is for any channel.
+
+    Users always get the `category` `security` (password resets, sign-in codes) and `transactional`
+    (receipts, orders). They can turn off `general` (comments, reminders) and `marketing`.
+
+    Only the recipient can read `confidential` content. That is the default in `security`.
+    """
+
+    category: str
 
 
 class NewNotification(Options, total=False):
@@ -243,7 +254,7 @@ _REPLACED_BY = {
 """The defaults that do not apply to a notification with one of these options or fields."""
 MERGED_BY_NAME = ("variables", "metadata")
 PROTECTIONS = ("category", "confidential")
-"""None counts as not given for these options. The API's defaults would skip opt-outs, and show secrets."""
+"""None counts as not given for these options. Otherwise, an empty value could show a secret."""
 _OF_BROADCAST = (
     "name",
     "send_at",

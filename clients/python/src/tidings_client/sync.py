@@ -6,7 +6,7 @@ from functools import cached_property, partial
 from itertools import chain, repeat
 from time import monotonic
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack, overload
 from urllib.parse import quote, urlencode
 from uuid import UUID, uuid4
 
@@ -50,6 +50,7 @@ from tidings_client.operations import build_request
 from tidings_client.options import (
     BroadcastOptions,
     Channel,
+    ContentOptions,
     Digest,
     Frequency,
     NewNotification,
@@ -98,6 +99,22 @@ class Tidings:
         self._api_key = api_key
         self._patience = patience
 
+    @overload
+    def send(
+        self,
+        to: To | Several,
+        template: str,
+        variables: Mapping[str, Any] | None = None,
+        **options: Unpack[Options],
+    ) -> Accepted: ...
+    @overload
+    def send(
+        self,
+        to: To | Several,
+        template: None = None,
+        variables: None = None,
+        **options: Unpack[ContentOptions],
+    ) -> Accepted: ...
     def send(
         self,
         to: To | Several,
@@ -115,10 +132,23 @@ class Tidings:
         it, send it again with that key for the same recipient; otherwise cancel by the key first. A call
         after a cancel or a newer request counts as new, unless its `written_at` is earlier.
 
-        Your own content needs a `category`: see `Options`.
+        Your own content needs a `category`: see `ContentOptions`.
         """
         return self._send_notification({"to": to, "template": template, "variables": variables, **options})
 
+    @overload
+    def send_to_followers(
+        self,
+        topic: str,
+        /,
+        template: str,
+        variables: Mapping[str, Any] | None = None,
+        **options: Unpack[Options],
+    ) -> Accepted: ...
+    @overload
+    def send_to_followers(
+        self, topic: str, /, template: None = None, variables: None = None, **options: Unpack[ContentOptions]
+    ) -> Accepted: ...
     def send_to_followers(
         self,
         topic: str,

@@ -17,7 +17,7 @@ from tidings_client.aio import AsyncTidings
 from tidings_client.batches import of_whole_batch
 from tidings_client.calls import RELATED, Upload, make_call
 from tidings_client.configuration import Target
-from tidings_client.errors import Fault, Problem, Refused, Unavailable
+from tidings_client.errors import Problem, Refused, Unavailable, invalid_field, missing_category
 from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
@@ -68,7 +68,7 @@ class FakeTidings:
 
     def __init__(self, *, templates: str | PathLike[str] | None = None) -> None:
         self.sent: list[dict[str, Any]] = []
-        """The accepted notifications, each with the fields of its request to the API and its `id`."""
+        """The accepted notifications, each with the fields of its request, their defaults and its `id`."""
         self.calls: list[RecordedCall] = []
         """All calls, including those that failed."""
         self._failure: tuple[type[Refused | Unavailable], Problem] | None = None
@@ -122,7 +122,7 @@ class FakeTidings:
         route = [call.method, *map(unquote, path.split("/")[2:])]
         match route:
             case ["POST", "notifications"]:
-                response = self._accept_request(call.body)
+                response = self._accept_request(with_defaults(call.body, {}))
             case ["POST", "notifications", "batch"]:
                 response = self._accept_batch(**call.body)
             case ["GET", "notifications", name]:
@@ -183,18 +183,17 @@ class FakeTidings:
     ) -> dict[str, Any]:
         most = 100 if all_or_nothing else 1_000
         if not 1 <= len(notifications) <= most:
-            raise _build_field_error("$.notifications", f"This batch can have 1 to {most:,} notifications")
+            raise invalid_field("$.notifications", f"This batch can have 1 to {most:,} notifications")
         own_only = (f"$.{name}" for name in ("request_id", "dedupe_key") if name in defaults)
         for field in (*own_only, *unknown_fields(defaults)):
-            raise _build_field_error(field.replace("$", "$.defaults", 1), explain_unknown_field(field))
+            raise invalid_field(field.replace("$", "$.defaults", 1), explain_unknown_field(field))
         requests = [with_defaults(one, defaults) for one in notifications]
         if all_or_nothing:
             self._check_together(requests)
-        is_free = [not self._find_key_holders(one.get("dedupe_key")) for one in requests]
         items: list[dict[str, Any]] = []
         for index, request in enumerate(requests):
             try:
-                items.append(self._accept_request(request, for_each=is_free[index]) | {"index": index})
+                items.append(self._accept_request(request) | {"index": index})
             except Refused as error:
                 items.append({"index": index, "problem": error.problem})
         refused = sum("problem" in one for one in items)
@@ -209,18 +208,25 @@ class FakeTidings:
                 raise of_whole_batch(index, error) from error
             if key and key in keys[:index]:
                 message = "Another notification in this batch has the same `request_id`"
-                raise _build_field_error(f"$.notifications[{index}].request_id", message)
+                raise invalid_field(f"$.notifications[{index}].request_id", message)
 
     def _check_request(self, request: dict[str, Any]) -> None:
-        for field, message in _find_faults(request):
-            raise _build_field_error(field, message)
+        for fault in _find_faults(request):
+            raise invalid_field(*fault)
+        if "content" in request and "category" not in request:
+            raise missing_category()
+        if request.keys().isdisjoint({"to", "user_id"}):
+            message = (
+                'Name the recipient. To send to all followers of a topic, write `"to": {"followers": true}`'
+            )
+            raise invalid_field("$.to", message, "missing_recipient")
         if self._requests.get(request.get("request_id")) not in (None, _normalise_request(request)):
             message = "This `request_id` was used for another request"
             raise Refused(Problem(code="idempotency_key_reused", status=422, detail=message))
         if self._templates:
             self._templates.check(request)
 
-    def _accept_request(self, request: dict[str, Any], *, for_each: bool = False) -> dict[str, Any]:
+    def _accept_request(self, request: dict[str, Any]) -> dict[str, Any]:
         self._check_request(request)
         request_id = request.get("request_id") or str(uuid4())
         is_replaced = (
@@ -228,7 +234,7 @@ class FakeTidings:
             and _name_recipients(request) - self._replacements.find_same(request).keys()
         )
         if is_replaced or request_id not in self._by_request_id:
-            response = self._build_new_response(request, for_each=for_each) | {"request_id": request_id}
+            response = self._build_new_response(request) | {"request_id": request_id}
             self._by_request_id[request_id], self._requests[request_id] = (
                 response,
                 _normalise_request(request),
@@ -242,21 +248,18 @@ class FakeTidings:
                     )
         return self._by_request_id[request_id]
 
-    def _build_new_response(self, request: dict[str, Any], *, for_each: bool) -> dict[str, Any]:
-        """The response to a new request. With `for_each`, its `dedupe_key` applies to each recipient."""
+    def _build_new_response(self, request: dict[str, Any]) -> dict[str, Any]:
+        """The response to a new request."""
         to, key, at = request.get("to", request.get("user_id")), request.get("dedupe_key"), datetime.now(UTC)
         is_event = isinstance(to, list) or "topic" in request or "actor" in request
-        is_for_followers = to in (None, _FOLLOWERS)
         names = _name_recipients(request)
         holders = self._find_key_holders(key)
         if "replace_key" in request:
-            holders = {
-                name: one for name, one in self._replacements.find_same(request).items() if name in names
-            }
-        new = names - holders.keys() if is_event or for_each or not holders else set()
-        count = {"recipients": len(new)} if is_event and not is_for_followers else {}
+            holders = self._replacements.find_same(request)
+        new = names - holders.keys()
+        count = {"recipients": len(new)} if is_event and to != _FOLLOWERS else {}
         if names and not new:
-            return holders[min(names & holders.keys() or holders)] | count | {"deduplicated": True}
+            return holders[min(names)] | count | {"deduplicated": True}
         response = {"id": str(uuid4()), "status": "accepted" if new else "suppressed", "accepted_at": at}
         until = at + timedelta(seconds=request.get("dedupe_seconds") or 3_600)
         self._keys += [(key, name, until, response) for name in new if key]
@@ -273,7 +276,7 @@ class FakeTidings:
         finished = {"status": status, "settled": True, "updated_at": at}
         timeline = [{"status": status, "at": at}]
         self._notifications[response["id"]] = usual | request | response | finished | {"timeline": timeline}
-        self.sent.append(request | {"id": response["id"]})
+        self.sent.append(_complete_request(request) | {"id": response["id"]})
 
     def _get_notification(self, name: str) -> dict[str, Any]:
         if name not in self._notifications:
@@ -311,9 +314,7 @@ def fake_tidings(*, templates: str | PathLike[str] | None = None) -> Iterator[Fa
 def _name_recipients(request: dict[str, Any]) -> set[str]:
     """A name for each recipient of a request. The followers of a topic have one together."""
     to = request.get("to", request.get("user_id"))
-    named = (
-        [{"topic": request["topic"]}] if to in (None, _FOLLOWERS) else to if isinstance(to, list) else [to]
-    )
+    named = [{"topic": request["topic"]}] if to == _FOLLOWERS else to if isinstance(to, list) else [to]
     names = {
         str(one.get("external_id", one.get("email", one)) if isinstance(one, dict) else one) for one in named
     }
@@ -360,32 +361,38 @@ def _faults_of_recipients(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     to = request.get("to")
     if "to" in request and "user_id" in request:
         yield "$.to", "Give either `to` or `user_id`, not both"
-    if _normalise_request(request).keys().isdisjoint({"to", "user_id", "topic"}):
-        yield "$.to", "Name a recipient, or give a `topic` for its followers"
-    for one in to if isinstance(to, list) else [to] if "to" in _normalise_request(request) else []:
+    if to == _FOLLOWERS and "topic" not in request:
+        yield "$.topic", "To send to followers, name their `topic`"
+    for one in to if isinstance(to, list) else [] if to in (None, _FOLLOWERS) else [to]:
         names = [one.get(name) for name in _NAMING] if isinstance(one, dict) else [one]
         if not any(names) or (isinstance(one, dict) and "followers" in one):
             yield "$.to", "Name each recipient by an address, an id or a device"
 
 
 def _normalise_request(request: dict[str, Any]) -> dict[str, Any]:
-    """A request as it is compared with a repeated one. Asking for the followers equals leaving out `to`."""
-    given = {name: value for name, value in request.items() if name != "written_at"}
-    return {name: value for name, value in given.items() if (name, value) != ("to", _FOLLOWERS)}
+    """A request as it is compared with a repeated one."""
+    return {name: value for name, value in request.items() if name != "written_at"}
 
 
-def _build_field_error(field: str, message: str) -> Refused:
-    errors = [Fault(field, message)]
-    return Refused(Problem(code="invalid_request", status=422, detail=f"{field}: {message}", errors=errors))
+def _complete_request(request: dict[str, Any]) -> dict[str, Any]:
+    """A request with the defaults that decide who can read it, and whether its fallback is sent."""
+    whole = {"confidential": True, **request} if request.get("category") == "security" else dict(request)
+    if request.get("fallback"):
+        whole["fallback"] = {"unless": "reached", **request["fallback"]}
+    return whole
 
 
 def _check_identification(request: dict[str, Any]) -> None:
     for name in request.keys() - {"external_id", *UserChanges.__annotations__}:
-        raise _build_field_error(f"$.{name}", "Unknown field")
+        raise invalid_field(f"$.{name}", "Unknown field")
 
 
 def _answer_other_call(kind: type, call: RecordedCall, route: list[str]) -> object:
     match route:
+        case ["POST", "tokens"] if (
+            with_defaults(call.body or {}, {}).keys().isdisjoint({"scopes", "recipient"})
+        ):
+            raise invalid_field("$.scopes", "List the `scopes`, or name a `recipient`", "missing_scopes")
         case [method, first, *rest] if method != "GET" and first in _STORING:
             return _build_plausible_response(kind, call.body, rest[-1] if rest else "")
     message = f'Set a response: `fake.respond("{call.method}", "{call.path}", …)`'

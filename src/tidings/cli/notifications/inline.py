@@ -34,7 +34,8 @@ INLINE_OPTIONS: Final = [
     click.option(
         "--category",
         metavar="ID",
-        help="Category that recipients can turn off, if there is no template. [default: general]",
+        help="Category of that content. Users always get security and transactional, and can turn off "
+        "general and marketing.",
     ),
 ]
 OF_INLINE: Final = ("subject", "text", "html", "title", "body")

@@ -176,7 +176,7 @@ def _build_email_options(
     """The option `email`, together with the message's own headers and files."""
     own = _read_email_options(message, _read_own_headers(message), files)
     options = _merge_email_options(email.get("email") or {}, own)
-    if not email.get("request_id"):  # a retry with the same key may have another Message-ID
+    if not (email.get("request_id") or email.get("replace_key")):  # a retry may have another Message-ID
         options["headers"] = with_reference(options["headers"], _read_own_header(message, "message-id", ""))
     return options if "from_name" in options else options | _read_from_name(message)
 
