@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 
 import click
-import msgspec
 
 from tidings.cli.options import json_option
 from tidings.cli.output import out, print_result, table
@@ -85,9 +84,8 @@ async def frequency(*, category_id: str, user: str, every: str | None, client: T
 
 
 async def _replace_digest(client: Tidings, category_id: str, digest: Digest | None) -> Category:
-    stored = msgspec.to_builtins(await client.categories.read(category_id))
-    kept = msgspec.convert({name: stored[name] for name in NewCategory.__struct_fields__}, NewCategory)
-    return await client.categories.put(category_id, msgspec.structs.replace(kept, digest=digest))
+    category = await client.categories.read(category_id)
+    return await client.categories.put(category.id, NewCategory(digest=digest))
 
 
 def _show_digests(categories: Sequence[Category]) -> None:

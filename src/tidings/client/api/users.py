@@ -298,7 +298,7 @@ class CategoriesClient(HttpClient):
         return await self._http.read(Category, _build_category_path(category_id))
 
     async def put(self, category_id: str, category: NewCategory) -> Category:
-        """Create or replace a category. Users' choices for it stay."""
+        """Create or change a category. Fields that you leave out do not change."""
         return await self._http.repeatable(Category, "PUT", _build_category_path(category_id), body=category)
 
     async def delete(self, category_id: str) -> None:

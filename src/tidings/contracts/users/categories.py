@@ -2,7 +2,7 @@
 
 from typing import Annotated
 
-from msgspec import Meta
+from msgspec import UNSET, Meta, UnsetType
 
 from tidings.contracts.base import Incoming, Locale, Outgoing, Slug
 from tidings.contracts.channels import ChannelSwitches
@@ -21,19 +21,27 @@ class CategoryWords(Incoming, frozen=True, kw_only=True):
     description: CategoryDescription = ""
 
 
-class NewCategory(Incoming, ChannelSwitches, frozen=True, kw_only=True):
+class NewCategory(Incoming, frozen=True, kw_only=True):
     """A kind of notification that users can turn off, unless it is `required`.
+
+    Fields that you leave out do not change, and null removes a field. A new category needs a `name`. By
+    default, it is optional, and on for every channel.
 
     `translations` contains its name and description by locale, for the pages that recipients see. Emails of
     the category come from its `sender`, unless the request names another one.
     """
 
-    name: CategoryName
-    description: CategoryDescription = ""
-    required: bool = False
-    translations: Annotated[dict[Locale, CategoryWords], Meta(max_length=100)] = {}
-    sender: Slug | None = None
-    digest: Digest | None = None
+    email: bool | UnsetType = UNSET
+    push: bool | UnsetType = UNSET
+    inbox: bool | UnsetType = UNSET
+    sms: bool | UnsetType = UNSET
+    chat: bool | UnsetType = UNSET
+    name: CategoryName | UnsetType = UNSET
+    description: CategoryDescription | UnsetType | None = UNSET
+    required: bool | UnsetType = UNSET
+    translations: Annotated[dict[Locale, CategoryWords], Meta(max_length=100)] | UnsetType | None = UNSET
+    sender: Slug | UnsetType | None = UNSET
+    digest: Digest | UnsetType | None = UNSET
 
 
 class StoredWords(CategoryWords, frozen=True, kw_only=True, forbid_unknown_fields=False):

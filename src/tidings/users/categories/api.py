@@ -1,7 +1,5 @@
 """The HTTP side of categories."""
 
-from datetime import timedelta
-
 import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
@@ -9,9 +7,7 @@ from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody
 
 from tidings.contracts.base import is_slug
-from tidings.contracts.codes import Channel
 from tidings.contracts.users import Categories, Category, CategoryWords, NewCategory
-from tidings.kit.errors import FieldFault
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.resources import Resource
@@ -23,8 +19,6 @@ from tidings.users.validation import id_faults, refuse, unstorable
 CATEGORY = Resource("category", code="unknown_category")
 UNKNOWN = "`unknown_category`"
 NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
-
-SHORTEST_DIGEST, LONGEST_DIGEST = timedelta(seconds=10), timedelta(days=7)
 
 NEWS = NewCategory(
     name="News and offers",
@@ -59,7 +53,7 @@ async def list_categories(category_store: Store, cursor: Cursor = None, limit: P
 
 @routes.put(
     "/{category_id:str}",
-    summary="Add or replace a category",
+    summary="Add or change a category",
     operation_class=example_of(request=NEWS, response_body=EXAMPLE),
     responses={201: ResponseSpec(Category, description="The category was created")},
     errors={
@@ -74,9 +68,11 @@ async def put_category(
     category_store: Store,
     request: AuthenticatedRequest,
 ) -> Response[Category]:
-    """Stores a category. A `required` category cannot be off by default or have a `digest`."""
-    wrong = [*_required_but_off(data), *_digest_faults(data)]
-    refuse([*id_faults(category_id, field="$.category_id"), *unstorable(data), *wrong])
+    """Stores a category. Fields that you leave out do not change, and null removes a field.
+
+    A `required` category cannot be off by default or have a `digest`.
+    """
+    refuse([*id_faults(category_id, field="$.category_id"), *unstorable(data)])
     category, is_new = await category_store.put(category_id, data, request.user)
     return Response(category, status_code=201 if is_new else 200)
 
@@ -108,21 +104,3 @@ async def remove_category(
     if not is_slug(category_id):
         raise CATEGORY.missing(category_id)
     await category_store.remove(category_id, request.user)
-
-
-def _digest_faults(new: NewCategory) -> list[FieldFault]:
-    if new.digest is None:
-        return []
-    if new.required:
-        message = "A required category is never held back, so it cannot have a digest. Use another category"
-        return [FieldFault(field="$.digest", message=message)]
-    period = new.digest.period
-    if isinstance(period, timedelta) and not SHORTEST_DIGEST <= period <= LONGEST_DIGEST:
-        return [FieldFault(field="$.digest.every", message="A digest can wait from `10s` to `7d`")]
-    return []
-
-
-def _required_but_off(new: NewCategory) -> list[FieldFault]:
-    message = "A required category cannot be off by default"
-    off = [channel for channel in Channel if not getattr(new, channel)] if new.required else []
-    return [FieldFault(field=f"$.{channel}", message=message) for channel in off]

@@ -11,8 +11,10 @@ from tidings.contracts.users import Category, NewCategory
 from tidings.kit.audit.store import record
 from tidings.kit.errors import Conflict, Forbidden, invalid_field
 from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
+from tidings.users.categories.rules import apply_request
 from tidings.users.opt_outs.store import extend_opt_outs
 
 BUILT_IN = frozenset({"transactional", "security"})
@@ -24,6 +26,7 @@ PUT_SECONDS = 60.0
 
 _OWN_COLUMNS = frozenset({Channel.EMAIL, Channel.PUSH})
 """The defaults for other channels are together in the column `channels`."""
+_COLUMNS = ("id", "name", "description", "required", "translations", "sender", "digest", *_OWN_COLUMNS)
 # The order lets a transaction that only allows index scans read the categories too.
 _READ_ALL = """
     select id, name, description, required, email, push, channels, sender, digest from categories order by id
@@ -33,19 +36,17 @@ _READ = "select * from categories where id = $1"
 _PAGE = "select * from categories where $1::text is null or id > $1 order by id limit $2"
 # Readers can continue. A second writer waits, so that it counts what the first one commits.
 _ONE_WRITER = "lock table categories in share row exclusive mode"
-_COUNT = "select count(*), count(*) filter (where id = $1) as known from categories"
-_IS_OPTIONAL = "select not required from categories where id = $1"
-_PUT = """
+_COUNT = "select count(*) from categories"
+_PUT = NamedStatement("""
     insert into categories (
         id, name, description, required, email, push, channels, translations, sender, digest
     )
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+    values ($id, $name, $description, $required, $email, $push, $channels, $translations, $sender, $digest)
     on conflict (id) do update set
         name = excluded.name, description = excluded.description, required = excluded.required,
         email = excluded.email, push = excluded.push, channels = excluded.channels,
         translations = excluded.translations, sender = excluded.sender, digest = excluded.digest
-    returning *
-"""
+""")
 _SENDER_EXISTS = "select exists (select from senders where id = $1)"
 _REMOVE = "delete from categories where id = $1 returning true"
 
@@ -76,14 +77,14 @@ class CategoryStore(SqlStore):
         return None if row is None else _to_category(row)
 
     async def put(self, category_id: str, new: NewCategory, caller: Principal) -> tuple[Category, bool]:
-        """Add or replace a category; returns whether it is new.
+        """Add or change a category; returns whether it is new.
 
         Raises:
             Conflict: a built-in category would no longer be required, or there are 200 already.
             Forbidden: `sender_not_allowed`.
-            Unprocessable: `unknown_sender`.
+            Unprocessable: `unknown_sender`, or invalid fields.
         """
-        if category_id in BUILT_IN and not new.required:
+        if category_id in BUILT_IN and new.required is False:
             raise _built_in(category_id)
         async with self._database.transaction(timeout=PUT_SECONDS) as connection:
             await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
@@ -94,34 +95,34 @@ class CategoryStore(SqlStore):
     ) -> Category:
         """Add a category in the caller's transaction, unless it exists. Raises the errors of `put`."""
         await connection.execute(_ONE_WRITER)
-        if row := await connection.fetchrow(_READ, category_id):
-            return _to_category(row)
+        if stored := await _read_category(connection, category_id):
+            return stored
         category, _ = await self._put_locked(connection, category_id, new, caller)
         return category
 
     async def _put_locked(
         self, connection: Connection, category_id: str, new: NewCategory, caller: Principal
     ) -> tuple[Category, bool]:
-        translations = msgspec.to_builtins(new.translations)
-        digest = msgspec.to_builtins(new.digest)
-        others = {channel: getattr(new, channel) for channel in Channel if channel not in _OWN_COLUMNS}
-        fields = (new.name, new.description, new.required, new.email, new.push, others, translations)
-        await _check_caller(connection, caller, category_id, new)
-        await _check_sender(connection, new.sender)
-        (counts,) = await connection.fetch(_COUNT, category_id)
-        if not counts["known"] and counts["count"] >= MAX_CATEGORIES:
+        stored = await _read_category(connection, category_id)
+        category = apply_request(category_id, stored, new)
+        _check_caller(caller, stored, category)
+        await _check_sender(connection, category.sender)
+        if stored is None and await connection.fetchval(_COUNT) >= MAX_CATEGORIES:
             raise Conflict(
                 f"There are {MAX_CATEGORIES} categories, which is the limit. Delete one first",
                 code="too_many_categories",
             )
-        was_optional = await connection.fetchval(_IS_OPTIONAL, category_id)
-        (row,) = await connection.fetch(_PUT, category_id, *fields, new.sender, digest)
-        action = "category.replaced" if counts["known"] else "category.created"
-        await record(connection, caller.owner, action, category_id, msgspec.to_builtins(new))
-        if not (was_optional or new.required) and await extend_opt_outs(connection, _to_category(row)):
+        fields = msgspec.to_builtins(category)
+        others = {channel: fields[channel] for channel in Channel if channel not in _OWN_COLUMNS}
+        await connection.execute(*_PUT.bind(**{name: fields[name] for name in _COLUMNS}, channels=others))
+        del fields["id"]
+        action = "category.replaced" if stored else "category.created"
+        await record(connection, caller.owner, action, category_id, fields)
+        was_optional = stored is not None and not stored.required
+        if not (was_optional or category.required) and await extend_opt_outs(connection, category):
             # The digest of an address does not lead back to its users.
             await self._forget_contacts(connection)
-        return _to_category(row), not counts["known"]
+        return category, stored is None
 
     async def remove(self, category_id: str, caller: Principal) -> None:
         """Delete a category, if it exists. The choices that users made for it are kept.
@@ -134,7 +135,7 @@ class CategoryStore(SqlStore):
             raise _built_in(category_id)
         async with self._database.transaction() as connection:
             await connection.execute(_ONE_WRITER)
-            await _check_caller(connection, caller, category_id, None)
+            _check_caller(caller, await _read_category(connection, category_id), None)
             if await connection.fetchval(_REMOVE, category_id):
                 await record(connection, caller.owner, "category.deleted", category_id)
 
@@ -144,17 +145,17 @@ async def categories_by_id(connection: Connection) -> dict[str, Category]:
     return {row["id"]: _to_category(row) for row in await connection.fetch(_READ_ALL)}
 
 
-async def _check_caller(
-    connection: Connection, caller: Principal, category_id: str, new: NewCategory | None
-) -> None:
+async def _read_category(connection: Connection, category_id: str) -> Category | None:
+    row = await connection.fetchrow(_READ, category_id)
+    return None if row is None else _to_category(row)
+
+
+def _check_caller(caller: Principal, stored: Category | None, new: Category | None) -> None:
     """An API key that is limited to senders changes only their categories. Without `new`, it deletes one."""
     if not caller.senders:
         return
-    row = await connection.fetchrow(_READ, category_id)
-    fields = row and msgspec.to_builtins(_to_category(row))
-    stored = fields and msgspec.convert({name: fields[name] for name in fields.keys() - {"id"}}, NewCategory)
     if stored and stored.sender is None and stored != new:
-        message = f"All senders share the category {category_id}, so a limited API key cannot change it"
+        message = f"All senders share the category {stored.id}, so a limited API key cannot change it"
         raise Forbidden(message, code="sender_not_allowed")
     for sender in (one.sender for one in (stored, new) if one and one.sender):
         if refusal := choose_sender(sender, None, caller.senders).refusal:
