@@ -18,9 +18,12 @@ from tidings.console.people.names import PARTS
 from tidings.console.people.person import read_person
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Weekday
+from tidings.contracts.users.preferences import QUIET_CHANNELS
 from tidings.kit.http.routes import Routes
 
 PersonId = FromPath[UUID]
+
+NO_TIME_ZONE = "Quiet hours need a time zone, and this user has none. Enter it under Details first"
 
 routes = Routes("/people/{user_id:uuid}")
 
@@ -45,7 +48,8 @@ async def change_preferences(user_id: PersonId, context: SignedIn) -> Response[A
         fault = "Quiet hours need a start time and an end time"
         return await _preferences_page(user_id, context, form=form, fault=fault)
     if isinstance(saved, Rejection):
-        return await _preferences_page(user_id, context, form=form, fault=saved.all_errors)
+        fault = NO_TIME_ZONE if saved.code == "missing_time_zone" else saved.all_errors
+        return await _preferences_page(user_id, context, form=form, fault=fault)
     return redirect(f"/people/{user_id}/preferences?saved=true")
 
 
@@ -131,8 +135,6 @@ async def _preferences_page(
     )
     held = msgspec.to_builtins(known.user.preferences.quiet_hours)
     hours = [*(held if form is None else preference_rows.hours_in(form)), preference_rows.NEW_HOURS]
-    quiet = preference_rows.quiet_channels
-    with_quiet_hours = [one for one in known.channels if quiet({"channels": [one]}, [one])]
     every = preference_rows.frequencies_of(known.user, known.categories)
     return context.render_form(
         "people/preferences.html",
@@ -144,8 +146,8 @@ async def _preferences_page(
             choices.obstacles if choices else [],
             preference_rows.read_switches_on(form) if form else None,
         ),
-        hours=[{**row, "quiet": quiet(row, with_quiet_hours)} for row in hours],
-        with_quiet_hours=with_quiet_hours,
+        hours=hours,
+        with_quiet_hours=[one for one in known.channels if one in QUIET_CHANNELS],
         hours_were=msgspec.json.encode(held).decode() if form is None else form.text("hours_were"),
         were=form and form.texts("was"),
         frequencies=preference_rows.FREQUENCIES,

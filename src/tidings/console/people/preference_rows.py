@@ -21,12 +21,14 @@ from tidings.contracts.users import (
     QuietHours,
     StoredChoice,
     User,
+    Weekday,
 )
 from tidings.contracts.users.choices import CategoryObstacle
 from tidings.contracts.users.consent import ObstacleReason
+from tidings.contracts.users.preferences import QUIET_CHANNELS
 from tidings.kit.errors import Malformed
 
-NEW_HOURS: Final = msgspec.to_builtins(QuietHours(start="", end=""))
+NEW_HOURS: Final = {"start": "", "end": "", "days": list(Weekday), "channels": []}
 FREQUENCIES: Final = {
     "": "Default",
     Frequency.NOW: "Send each immediately",
@@ -110,12 +112,6 @@ def frequencies_of(user: User, categories: Iterable[Category]) -> list[str]:
     return [f"{one.id}={chosen.get(one.id) or ''}" for one in categories if one.digest]
 
 
-def quiet_channels(hours: Mapping[str, Any], channels: Iterable[Channel]) -> list[Channel]:
-    """The channels to which a row of quiet hours applies, also those that it does not name."""
-    row = QuietHours(start="", end="", channels=tuple(hours["channels"]))
-    return [channel for channel in channels if row.apply_to(channel)]
-
-
 def hours_in(form: Form) -> list[dict[str, Any]]:
     """The quiet hours as they were typed, without rows that have no times."""
     starts = form.texts("start")
@@ -125,7 +121,7 @@ def hours_in(form: Form) -> list[dict[str, Any]]:
             "start": start,
             "end": end,
             "days": form.texts(f"days-{row}") or NEW_HOURS["days"],
-            "channels": form.texts(f"channels-{row}") or NEW_HOURS["channels"],
+            "channels": form.texts(f"channels-{row}") or list(QUIET_CHANNELS),
         }
         for row, (start, end) in enumerate(zip(starts, ends, strict=False))
         if start or end

@@ -13,7 +13,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 
 DAY_MINUTES = 24 * 60
-
+QUIET_CHANNELS = tuple(channel for channel in Channel if CHANNELS[channel].has_quiet_hours)
 
 _SENDER = "sender:"
 
@@ -63,21 +63,18 @@ class QuietHours(Incoming, frozen=True, kw_only=True):
     """Hours in the user's time zone in which only required notifications are sent.
 
     They begin at `start` on each of the `days`, and end at the next `end`: 22:00 to 07:00 ends the next
-    morning, and 00:00 to 00:00 is the whole day. Quiet hours for both email and push apply to every channel.
-    The inbox makes no sound, so it has none.
+    morning, and 00:00 to 00:00 is the whole day. Without `channels`, they apply to every channel. The inbox
+    makes no sound, so it has none.
     """
 
     days: Annotated[tuple[Weekday, ...], Meta(min_length=1, max_length=7)] = tuple(Weekday)
     start: LocalTime
     end: LocalTime
-    channels: Annotated[tuple[Channel, ...], Meta(min_length=1)] = (Channel.EMAIL, Channel.PUSH)
-    """The default of builds before 1.0. Together, these two mean every channel with quiet hours."""
+    channels: Annotated[tuple[Channel, ...], Meta(min_length=1)] = QUIET_CHANNELS
 
     def apply_to(self, channel: Channel) -> bool:
         """Whether notifications on this channel wait for the end of these hours."""
-        if not CHANNELS[channel].has_quiet_hours:
-            return False
-        return channel in self.channels or {Channel.EMAIL, Channel.PUSH}.issubset(self.channels)
+        return channel in self.channels and channel in QUIET_CHANNELS
 
 
 def never_end(hours: Iterable[QuietHours]) -> bool:

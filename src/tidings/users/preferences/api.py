@@ -44,8 +44,8 @@ EXAMPLE = Preferences(
 PATCH = PreferencesPatch(categories={"marketing": CategoryChoicePatch(push=False)})
 CHANGE_REFUSED = {
     412: "`changed_meanwhile`: `If-Match` names an old version",
-    422: "`invalid_request`: `errors` lists each invalid field, such as an unknown category "
-    "or a required one that would be turned off",
+    422: "`missing_time_zone`: Quiet hours need a time zone. `invalid_request`: `errors` lists each invalid "
+    "field, such as an unknown category or a required one that would be turned off",
 }
 
 Store = NamedDependency[PreferencesStore]

@@ -35,6 +35,11 @@ def faults_of(
     return [*_category_faults(new, held, categories), *_quiet_hours_faults(new, held)]
 
 
+def adds_quiet_hours(new: NewPreferences, held: NewPreferences) -> bool:
+    """Whether `new` has quiet hours that are not `held` already, in whichever order."""
+    return not _quiet_periods(new) <= _quiet_periods(held)
+
+
 def patched(held: Preferences, patch: PreferencesPatch) -> NewPreferences:
     """Preferences after applying a merge patch. They can have more categories than a request may name."""
     changed = merged(msgspec.to_builtins(held), msgspec.to_builtins(patch))
@@ -74,7 +79,7 @@ def _category_faults(
 
 
 def _quiet_hours_faults(new: NewPreferences, held: NewPreferences) -> Iterator[FieldFault]:
-    if msgspec.to_builtins(new.quiet_hours) == msgspec.to_builtins(held.quiet_hours):
+    if not adds_quiet_hours(new, held):
         return
     hours = new.quiet_hours
     silent = [channel for channel in Channel if never_end(one for one in hours if one.apply_to(channel))]
@@ -84,6 +89,15 @@ def _quiet_hours_faults(new: NewPreferences, held: NewPreferences) -> Iterator[F
             "at all, turn the channel off"
         )
         yield FieldFault(field="$.quiet_hours", message=message)
+
+
+def _quiet_periods(preferences: NewPreferences) -> set[tuple[str, ...]]:
+    return {
+        (one.start, one.end, day, channel)
+        for one in preferences.quiet_hours
+        for day in one.days
+        for channel in one.channels
+    }
 
 
 def _describe_unknown_key(key: str, categories: Mapping[str, Category]) -> str:
