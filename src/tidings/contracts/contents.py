@@ -120,7 +120,8 @@ class Rendered(Outgoing, ByChannel, frozen=True, kw_only=True):
 class NotificationContent(Outgoing, ByChannel, frozen=True, kw_only=True):
     """The content of a notification, rendered again from its variables and its template version.
 
-    Dots replace secret values. If there are any, the recipient's address is hidden too.
+    Dots replace secret values. If there are any, the recipient's address is hidden too. With `text_hidden`,
+    dots replace all but the subject or title: another API key sent it, and you lack the scope `content:read`.
 
     Content that came with the request is returned unchanged; its `template_id` is `inline-content`, and its
     version 0.
@@ -138,6 +139,7 @@ class NotificationContent(Outgoing, ByChannel, frozen=True, kw_only=True):
     inbox: RenderedInbox | None = None
     sms: RenderedSms | None = None
     chat: RenderedChat | None = None
+    text_hidden: bool = False
 
 
 def _map_channel_types(struct: type[ByChannel]) -> Mapping[Channel, type[Any]]:
