@@ -28,7 +28,9 @@ async def schedule(stack: Stack) -> Schedule:
         fallback=Fallback(channel=Channel.PUSH, after_seconds=3_600, unless=Reached.SENT),
     )
     start = (now() + timedelta(days=1)).replace(hour=9, minute=0, second=0, microsecond=0, tzinfo=None)
-    new = NewSchedule(name="The report", rrule="FREQ=DAILY", start_at_local=start, notification=report)
+    new = NewSchedule(
+        name="The report", rrule="FREQ=DAILY", start_at_local=start, time_zone="UTC", notification=report
+    )
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         return await tidings.schedules.create(new)
 
@@ -75,6 +77,9 @@ async def test_adding_a_schedule(stack: Stack) -> None:
     assert (made.name, len(made.next_at)) == ("The report", 5)
     assert made.notification.variables == {"name": "Ada", "link": "https://example.com/start"}
     assert made.notification.fallback == Fallback(channel=Channel.PUSH)
+
+    code, shown = await add("FREQ=DAILY")
+    assert (code, "duplicate_schedule" in shown, str(made.id) in shown) == (1, True, True)
 
     code, shown = await add("FREQ=OFTEN")
     assert (code, "FREQ" in shown) == (1, True)

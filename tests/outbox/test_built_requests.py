@@ -15,6 +15,7 @@ async def test_built_request_is_sent(outbox, installation):
     """Times, bytes and the characters that `jsonb` rejects do not fail the insert."""
     request = outbox_request(
         fresh_address(),
+        category="general",
         subject="Hi\0",
         text="Cut \ud83d, path \\\0, escape \\u0000",
         email={"attachments": [{"filename": "a.txt", "content": b"\0"}]},

@@ -111,7 +111,10 @@ async def test_constraint_on_the_request(outbox, installation, constraint):
     await change(outbox, constraint)
     to = fresh_address()
     rows = [
-        await outbox.add({"to": to, "content": {"email": {"subject": "Hi", "text": text}}}) for text in "ab"
+        await outbox.add(
+            {"to": to, "category": "general", "content": {"email": {"subject": "Hi", "text": text}}}
+        )
+        for text in "ab"
     ]
     other = await outbox.add()
     async with outbox.relay() as relay:

@@ -19,7 +19,8 @@ async def test_cancelling_as_in_the_manual(outbox, installation):
     """The manual's request cancels all recipients and fallbacks of one row, which `request_ids` does not."""
     api, headers = installation.api, bearer(await installation.key())
     request = {
-        "to": [fresh_address(), fresh_address()],
+        "to": [{"email": fresh_address(), "time_zone": "UTC"} for _ in range(2)],
+        "category": "general",
         "channel": "email",
         "send_at_local": f"{now() + timedelta(days=3):%Y-%m-%d}T08:00:00",
         "fallback": {"channel": "push", "after_seconds": 600},
@@ -27,7 +28,8 @@ async def test_cancelling_as_in_the_manual(outbox, installation):
     }
     row = await outbox.add(request)
     other = await outbox.add()
-    await outbox.run("send")
+    key = await installation.key("notifications:write", "notifications:read", "users:write")
+    await outbox.run("send", api_key=key["key"])
     assert await outbox.value("delete from {} where id = $1 returning status", row) == "accepted"
     by_id = await api.post(CANCEL, json={"request_ids": [f"outbox-{row}"]}, headers=headers)
     assert by_id.json()["unknown"] == [f"outbox-{row}"]

@@ -88,52 +88,52 @@ async def test_digest(outbox, installation):
     assert await followed(outbox, row) == ("delivered", None)
 
 
-async def test_deduplicated_row(outbox, installation):
-    """A row with the `dedupe_key` of an earlier one has the earlier notification, and its outcome."""
+@pytest.mark.parametrize("together", [False, True])
+async def test_deduplicated_row(outbox, installation, together):
+    """A row with the `dedupe_key` and the user of another one has that row's notification and outcome."""
     request = welcome(dedupe_key="order-17-shipped")
     first = await outbox.add(request)
-    await outbox.run("send")
+    if not together:
+        await outbox.run("send")
     second = await outbox.add(request)
     await outbox.run("send")
-    await installation.end(*await installation.notifications(first), "sent")
-    assert await followed(outbox, second) == ("sent", None)
+    [notification] = await installation.notifications(first) + await installation.notifications(second)
+    await installation.end(notification, "sent")
+    assert [await followed(outbox, row) for row in (first, second)] == [("sent", None)] * 2
 
 
 @pytest.mark.parametrize("together", [False, True])
 async def test_dedupe_key_of_another_recipient(outbox, installation, together):
-    """A row with another recipient's `dedupe_key` is `suppressed`, even if both rows are due together."""
+    """Rows with one `dedupe_key` for different recipients are both sent."""
     first = await outbox.add(welcome(dedupe_key="news"))
     if not together:
         await outbox.run("send")
     second = await outbox.add(welcome(dedupe_key="news"))
     await outbox.run("send")
-    await installation.end(*await installation.notifications(first), "sent")
-    assert await followed(outbox, second) == ("suppressed", "deduplicated_for_other_recipient")
-    row = await outbox.row(second)
-    assert (row["notification_id"], bool(row["finished_at"])) == (None, True)
-    assert "variables" not in row["request"]
-    assert await installation.notifications(second) == []
+    assert [len(await installation.notifications(row)) for row in (first, second)] == [1, 1]
 
 
 async def test_warnings_stay_in_the_row(outbox, installation):
     """Content needs no `channel`. The API's warnings are in `problem`, and do not change the outcome."""
     content = {"email": {"subject": "Hello", "text": "Hello"}}
-    row = await outbox.add({"to": fresh_address(), "content": content, "category": "no-such-category"})
+    row = await outbox.add(
+        {"to": fresh_address(), "content": content, "category": "general", "actor": "nobody"}
+    )
     await outbox.run("send")
     await installation.end(*await installation.notifications(row), "sent")
     assert await followed(outbox, row) == ("sent", None)
-    assert [one["code"] for one in (await outbox.row(row))["problem"]["warnings"]] == ["unknown_category"]
+    assert [one["code"] for one in (await outbox.row(row))["problem"]["warnings"]] == ["unknown_actor"]
 
 
-async def test_warnings_are_logged_once(outbox):
-    """The application may never read its rows again, so the relay logs a misspelt category."""
-    content, category = {"email": {"subject": "Hello", "text": "Hello"}}, f"typo-{uuid4().hex[:8]}"
-    for _ in range(2):
-        await outbox.add({"to": fresh_address(), "content": content, "category": category})
+async def test_warnings_are_logged_once(outbox, installation):
+    """The application may never read its rows again, so the relay logs a warning."""
+    warning = {"code": "unknown_actor", "field": "$.actor", "message": uuid4().hex}
+    items = [{"index": index, "id": str(await outbox.add()), "warnings": [warning]} for index in range(2)]
+    installation.front.refusal = 202, {"accepted": 2, "refused": 0, "items": items}
     with capture_logs() as lines:
         await outbox.run("send")
     [logged] = [one for one in lines if one["event"] == "accepted_with_warning"]
-    assert (logged["code"], category in logged["detail"]) == ("unknown_category", True)
+    assert (logged["code"], logged["detail"]) == (warning["code"], warning["message"])
 
 
 async def test_muted_person_stays_in_the_row(outbox, installation):

@@ -32,7 +32,7 @@ async def test_followers(outbox, installation):
     followers, null = [await outbox.add(welcome(to=to, topic=topic)) for to in ({"followers": True}, None)]
     await outbox.run("send")
     assert await is_sent_once(outbox, installation, followers)
-    assert await outbox.state(null) == ("rejected", "invalid_request")
+    assert await outbox.state(null) == ("rejected", "missing_recipient")
 
 
 async def test_row_confirms_an_address(outbox, installation):

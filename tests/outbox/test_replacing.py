@@ -48,6 +48,16 @@ async def test_newer_row_waits_in_the_table(outbox, installation):
     assert not await installation.notifications(old)
 
 
+async def test_newer_row_for_another_user_id(outbox, installation):
+    """A null in `to` does not make the rows of different users replace each other."""
+    users = [await installation.api.post("/v1/users", json={"email": fresh_address()}) for _ in range(2)]
+    ada, bo = [welcome(to=None, user_id=one.json()["id"], replace_key="table-17") for one in users]
+    due = await outbox.add(ada, due_in="-1 minute")
+    await outbox.add(bo, due_in="1 hour")
+    await outbox.run("send")
+    assert await outbox.state(due) == ("accepted", None)
+
+
 async def test_newer_row_for_other_followers(outbox):
     """A row for the followers of a topic is only replaced by a row with the same topic."""
     rows = [welcome(to={"followers": True}, topic=f"talk:{one}", replace_key="talk") for one in (1, 2)]

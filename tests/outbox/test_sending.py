@@ -167,7 +167,15 @@ async def test_secrets_leave_the_row(outbox):
     file = {"filename": "a.txt", "content": base64.b64encode(b"sesame").decode()}
     content = {"email": {"subject": "Your code", "text": "sesame"}}
     await outbox.add(welcome(variables={"name": "sesame"}, email={"attachments": [file]}))
-    await outbox.add({"to": fresh_address(), "channel": "email", "content": content, "confidential": True})
+    await outbox.add(
+        {
+            "to": fresh_address(),
+            "channel": "email",
+            "content": content,
+            "category": "security",
+            "confidential": True,
+        }
+    )
     await outbox.value("alter table {} add constraint own check (status <> 'sending')")
     with capture_logs() as lines:
         async with outbox.relay(background=True):

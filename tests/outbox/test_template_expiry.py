@@ -11,7 +11,7 @@ async def test_expiry_counts_from_the_row(outbox, installation):
     """A row's wait counts, however it names its user. A row for a later time keeps the whole time."""
     name, api = f"code-{uuid4().hex}", installation.api
     content = {"en": {"email": {"subject": "Hi", "text": "Hi"}}}
-    template = {"id": name, "content": content, "expires_after": {"hours": 2}}
+    template = {"id": name, "category": "general", "content": content, "expires_after": {"hours": 2}}
     (await api.post("/v1/templates", json=template, headers={"Idempotency-Key": name})).raise_for_status()
     user = (await api.put(f"/v1/users/external/{name}", json={"email": fresh_address()})).json()
     by_id = {"channel": "email", "user_id": user["id"], "template_id": name}

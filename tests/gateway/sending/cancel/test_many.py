@@ -222,9 +222,9 @@ async def test_null_widens_no_filter(caller, path, kind):
     response = await caller.http.post(
         path, json={"filter": {"user_id": None, "since": None, "channel": "email"}}
     )
-    assert [one["field"] for one in response.json()["errors"]] == ["$.filter.user_id"]
+    assert [one["field"] for one in response.json()["errors"]] == ["$.filter.user_id", "$.filter.since"]
     serialised = dict.fromkeys(kind.__struct_fields__) | {"channel": "email"}
-    assert (await caller.http.post(path, json={"filter": serialised, "dry_run": True})).is_success
+    assert (await caller.http.post(path, json={"filter": serialised, "dry_run": True})).status_code == 422
 
 
 async def test_cancelling_by_filter_needs_permission(caller: Caller, admin: asyncpg.Connection) -> None:

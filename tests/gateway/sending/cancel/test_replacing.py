@@ -306,7 +306,12 @@ async def test_same_request_after_a_new_version(booking, broker):
     content = {
         "en": {"email": {"subject": "Soon", "text": "Soon"}, "push": {"title": "Soon", "body": "Soon"}}
     }
-    template = {"content": content, "channels": ["email"], "expires_after": {"hours": 1}}
+    template = {
+        "category": "general",
+        "content": content,
+        "channels": ["email"],
+        "expires_after": {"hours": 1},
+    }
     http = booking.caller.http
     created = await http.post(
         "/v1/templates", json={"id": name} | template, headers={"Idempotency-Key": name}

@@ -72,7 +72,9 @@ async def test_erased_actor(discussion, admin):
 async def test_erased_actor_leaves_no_name_in_subjects(discussion):
     """Subjects can contain the actor's name, so only those of other actors stay."""
     content = {"en": {"email": {"subject": "{{ actor.name }} wrote", "text": "{{ text }}"}}}
-    await discussion.world.templates.add("/templates", {"id": "signed", "content": content})
+    await discussion.world.templates.add(
+        "/templates", {"id": "signed", "category": "general", "content": content}
+    )
     await discussion.person("1")
     actors = [await discussion.world.add_user(name=name) for name in ("Bo", "Cy")]
     events = [await discussion.comment("1", template_id="signed", actor=one) for one in actors]

@@ -102,7 +102,9 @@ async def test_skipped_channel(discussion):
     """A channel that the template chose needs no action if the user has no address for it."""
     content = {"en": {"email": {"subject": "Hi", "text": "Hi"}, "push": {"title": "Hi", "body": "Hi"}}}
     await discussion.call(
-        "POST", "templates", {"id": "anywhere", "channels": ["email", "push"], "content": content}
+        "POST",
+        "templates",
+        {"id": "anywhere", "category": "general", "channels": ["email", "push"], "content": content},
     )
     ada = await discussion.world.add_user()
     await discussion.world.add_device(ada, f"token-{ada}")

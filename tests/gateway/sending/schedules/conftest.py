@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Awaitable, Callable
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from itertools import count
 from typing import Any
 
 import asyncpg
@@ -31,7 +32,8 @@ async def nothing_goes_on(
 
 @pytest.fixture(scope="session")
 def new_schedule(user_id: str) -> NewSchedule:
-    """Creates the body of a schedule that began a day ago, with the given changes."""
+    """Creates the body of a schedule with a new name that began a day ago. None removes a field."""
+    numbers = count()
 
     def make(*, notification: dict[str, Any] | None = None, **changed: object) -> dict[str, Any]:
         sent = {
@@ -41,6 +43,8 @@ def new_schedule(user_id: str) -> NewSchedule:
             "variables": {"name": "Ada"},
         }
         body = {
+            "name": f"Schedule {next(numbers)}",
+            "time_zone": "UTC",
             "rrule": "FREQ=HOURLY",
             "start_at_local": wall(days=-1),
             "notification": sent | (notification or {}),

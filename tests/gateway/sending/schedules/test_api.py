@@ -2,7 +2,6 @@
 
 import asyncio
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from itertools import pairwise
 from typing import Any
 
@@ -45,7 +44,7 @@ async def test_adding_a_schedule(gateway: httpx.AsyncClient, new_schedule: NewSc
 
 
 async def test_omitted_fields_are_not_stored(add: Add, admin: asyncpg.Connection) -> None:
-    """Gateways of the previous release can therefore read the schedule."""
+    """The schedule therefore follows the defaults."""
     schedule = await add()
     stored = await admin.fetchval(
         "select array(select jsonb_object_keys(notification)) from schedules where id = $1", schedule["id"]
@@ -66,7 +65,7 @@ async def test_default_time_zone_of_a_schedule(add: Add, world: World) -> None:
     tokyo = {"user_id": await world.add_user(email=fresh_address(), time_zone="Asia/Tokyo")}
     start = wall(days=3)
     at = datetime.fromisoformat(start).replace(tzinfo=UTC)
-    theirs = await add(start_at_local=start, notification=tokyo)
+    theirs = await add(start_at_local=start, notification=tokyo, time_zone=None)
     own = await add(start_at_local=start, notification=tokyo, time_zone="America/Bogota")
     assert moments(theirs)[0] == at - timedelta(hours=9)
     assert moments(own)[0] == at + timedelta(hours=5)
@@ -211,7 +210,7 @@ async def test_resuming_after_the_last_occurrence(
 async def test_unknown_time_zone_of_recipient(open_gateway: OpenGateway, new_schedule: NewSchedule) -> None:
     """If the recipient's time zone cannot be looked up, only schedules with a `time_zone` are accepted."""
     async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}") as gateway:
-        refused = await gateway.post("/v1/schedules", json=new_schedule())
+        refused = await gateway.post("/v1/schedules", json=new_schedule(time_zone=None))
         assert (refused.status_code, refused.json()["code"]) == (503, "users_unavailable")
         taken = await gateway.post("/v1/schedules", json=new_schedule(time_zone="Europe/Lisbon"))
         assert taken.status_code == 201
@@ -224,7 +223,9 @@ async def test_secrets_of_a_schedule_are_hidden(
     """Responses contain dots for values that the template marks as secret. The value is stored."""
     schema = {"properties": {"pin": {"type": "integer", "writeOnly": True}}}
     content = {"en": {"email": {"subject": "Gate", "text": "{{ name }}, the gate opens with {{ pin }}"}}}
-    await world.templates.add("/templates", {"id": "gate", "content": content, "schema": schema})
+    await world.templates.add(
+        "/templates", {"id": "gate", "category": "general", "content": content, "schema": schema}
+    )
     body = new_schedule()
     body["notification"] |= {"template_id": "gate", "variables": {"name": "Ada", "pin": 4711}}
     added = await gateway.post("/v1/schedules", json=body)
@@ -239,39 +240,15 @@ async def test_secrets_of_a_schedule_are_hidden(
     assert "4711" in str(kept)
 
 
-async def test_warning_about_a_duplicate_schedule(add: Add, gateway: httpx.AsyncClient, world: World) -> None:
-    """Only an active schedule with the same name, times and notification counts."""
-    notification = {"user_id": await world.add_user(email=fresh_address())}
-    times = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=2), "time_zone": "UTC"}
-    body = times | {"notification": notification}
-    first = await add(**body)
-    assert first["warnings"] == []
-    for change in (
-        {"name": "Second"},
-        {"start_at_local": wall(days=2, hours=8)},
-        {"notification": notification | {"variables": {"name": "Grace"}}},
-    ):
-        assert (await add(**body | change))["warnings"] == []
-    second = await add(**body)
-    assert [(one["code"], first["id"] in one["message"]) for one in second["warnings"]] == [
-        ("duplicate_schedule", True)
-    ]
-    for one in (first, second):
-        await gateway.delete(f"/v1/schedules/{one['id']}")
-    assert (await add(**body))["warnings"] == []
-
-
 async def test_life_of_a_schedule_spares_the_others(gateway, add, admin, world):
     """No step up to the erasure of its user touches an active, a paused or an ended schedule."""
     user_id = await world.add_user(email=fresh_address())
-    _, paused, ended = others = [
-        (await add(name="Kept", start_at_local=wall(days=2)))["id"] for _ in range(3)
-    ]
+    _, paused, ended = others = [(await add(start_at_local=wall(days=2)))["id"] for _ in range(3)]
     await gateway.post(f"/v1/schedules/{paused}/pause")
     await gateway.delete(f"/v1/schedules/{ended}")
     assert [(await read_schedule(gateway, one))["status"] for one in others] == ["active", "paused", "ended"]
     async with unchanged(admin, others, "schedules.id"):
-        ours, last = [(await add(name="Ada", notification={"user_id": user_id}))["id"] for _ in range(2)]
+        ours, last = [(await add(notification={"user_id": user_id}))["id"] for _ in range(2)]
         await turn_back(admin, ours, hours=1)
         await gateway.run("schedules")
         for method, end in (("POST", "/pause"), ("POST", "/resume"), ("DELETE", "")):
@@ -288,7 +265,7 @@ async def test_life_of_a_schedule_spares_the_others(gateway, add, admin, world):
 
 async def test_move_only_concerns_schedules_that_follow_the_user(gateway, add, admin, world):
     """Paused schedules, those with a time zone and those of other users do not become due."""
-    user_id = await world.add_user(email=fresh_address())
+    user_id = await world.add_user(email=fresh_address(), time_zone="UTC")
     later = {"start_at_local": wall(days=2)}
     following, paused, fixed = [
         (await add(**later, notification={"user_id": user_id}, time_zone=zone))["id"]
@@ -328,7 +305,12 @@ async def test_end_while_a_schedule_is_resumed(gateway, add, admin):
 async def test_limit_of_schedules(gateway, new_schedule, add, admin):
     """Only the key's own schedules count, and only until they have ended."""
     key = {"Authorization": f"Bearer {await add_key(admin, *SCOPES)}"}
-    post = partial(gateway.post, "/v1/schedules", json=new_schedule(start_at_local=wall(days=2)), headers=key)
+
+    async def post():
+        return await gateway.post(
+            "/v1/schedules", json=new_schedule(start_at_local=wall(days=2)), headers=key
+        )
+
     first = (await post()).json()["id"]
     ids = await copies(admin, first, MAX_SCHEDULES - 1)
     assert (await post()).json().get("code") == "too_many_schedules"

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from gateway.sending.accept.crowds import add_choosing_template, add_crowd
-from gateway.sending.schedules.conftest import Add, NewSchedule, Overdue, Read, has, made_by
+from gateway.sending.schedules.conftest import Add, Overdue, Read, has, made_by
 from support.polling import eventually
 from support.servers import PATIENCE
 from support.world import World
@@ -73,14 +73,6 @@ async def test_schedule_with_a_topic(
     await overdue(added["id"], hours=1)
     made = {(one["channel"], one["topic"]) for one in await made_by(gateway, added["id"])}
     assert made == {("push", crowd.topic), ("email", crowd.topic)}
-
-
-async def test_schedule_for_followers(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> None:
-    """A schedule needs its one recipient."""
-    response = await gateway.post(
-        "/v1/schedules", json=new_schedule(notification={"user_id": None, "topic": "a"})
-    )
-    assert (response.status_code, response.json()["errors"][0]["field"]) == (422, "$.notification.to")
 
 
 async def stands(gateway: httpx.AsyncClient, notification_id: str, status: str) -> bool:

@@ -56,7 +56,7 @@ async def test_schedule_without_a_template(
 ) -> None:
     """A schedule can contain its content, which each occurrence sends."""
     content = {"email": {"subject": "Hello", "text": "Here it is"}}
-    sent = {"template_id": None, "variables": {}, "content": content, "category": "news"}
+    sent = {"template_id": None, "variables": {}, "content": content, "category": "general"}
     added = await add(notification=sent)
     assert added["notification"]["content"] == content
     await overdue(added["id"], hours=1)
@@ -162,7 +162,9 @@ async def test_schedule_follows_a_moving_recipient(
 ) -> None:
     """Without a `time_zone`, a schedule uses the recipient's new one, and sends nothing too early."""
     user_id = await world.add_user(email=fresh_address(), time_zone="Asia/Tokyo")
-    added = await add(rrule="FREQ=DAILY", start_at_local=wall(days=3), notification={"user_id": user_id})
+    added = await add(
+        rrule="FREQ=DAILY", start_at_local=wall(days=3), time_zone=None, notification={"user_id": user_id}
+    )
     moved = await world.users.http.patch(f"/users/{user_id}", json={"time_zone": "America/Bogota"})
     assert moved.status_code == 200, moved.text
     await overdue(added["id"])
@@ -180,8 +182,10 @@ async def test_move_past_an_occurrence(
     gateway: httpx.AsyncClient, add: Add, read: Read, world: World
 ) -> None:
     """A user who moves east past an occurrence gets it immediately, and the next one a day later."""
-    user_id = await world.add_user(email=fresh_address())
-    added = await add(rrule="FREQ=DAILY", start_at_local=wall(hours=2), notification={"user_id": user_id})
+    user_id = await world.add_user(email=fresh_address(), time_zone="UTC")
+    added = await add(
+        rrule="FREQ=DAILY", start_at_local=wall(hours=2), time_zone=None, notification={"user_id": user_id}
+    )
     moved = await world.users.http.patch(f"/users/{user_id}", json={"time_zone": "Etc/GMT-5"})
     assert moved.status_code == 200, moved.text
     await eventually(lambda: has(read, added["id"], made=1, skipped=0))
@@ -191,13 +195,15 @@ async def test_move_past_an_occurrence(
 
 
 async def test_schedule_while_user_service_is_down(
-    open_gateway: OpenGateway, new_schedule: NewSchedule, postgres_admin_url: str
+    open_gateway: OpenGateway, new_schedule: NewSchedule, postgres_admin_url: str, world: World
 ) -> None:
     """The schedule uses the recipient's last known time zone."""
+    user_id = await world.add_user(email=fresh_address(), time_zone="Asia/Tokyo")
+    body = new_schedule(time_zone=None, notification={"user_id": user_id})
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
     async with open_gateway(database_url=url) as gateway:
-        added = (await gateway.post("/v1/schedules", json=new_schedule())).json()
+        added = (await gateway.post("/v1/schedules", json=body)).json()
     connection = await asyncpg.connect(own, server_settings={"search_path": "gateway"})
     await connection.execute(_AN_HOUR_AGO, [added["id"]])
     async with open_gateway(database_url=url, users_url=f"http://127.0.0.1:{free_port()}") as gateway:

@@ -16,7 +16,14 @@ CONTENT = {
 
 
 async def send_goodbye(gateway, email, **fields):
-    request = {"request_id": str(uuid4()), "to": email, "channel": "email", "content": CONTENT, **fields}
+    request = {
+        "request_id": str(uuid4()),
+        "to": email,
+        "channel": "email",
+        "category": "general",
+        "content": CONTENT,
+        **fields,
+    }
     return (await gateway.post("/v1/notifications", json=request)).raise_for_status().json()["id"]
 
 
