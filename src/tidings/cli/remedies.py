@@ -4,6 +4,8 @@ from collections.abc import Sequence
 
 from tidings.kit.errors import Remedy, split_at_remedies
 
+_OPPOSITES = {"confirmed": "--unconfirmed", "to_current_address": "--to-original-address"}
+
 
 def word_for_command(message: str, remedies: Sequence[Remedy]) -> str:
     """A message of the API, with an option in the place of each remedy."""
@@ -21,8 +23,8 @@ def _format_option(remedy: Remedy) -> str:
             return f"--column '{correction}'"
         case "phone_country", _:
             return f"its country, such as {option} GB"
-        case "confirmed", "false":
-            return "--unconfirmed"
+        case name, "false" if name in _OPPOSITES:
+            return _OPPOSITES[name]
         case _, "true":
             return option
         case _:

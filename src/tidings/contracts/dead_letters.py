@@ -19,6 +19,7 @@ from tidings.contracts.warnings import RequestWarning
 
 DEFAULT_RATE = 50.0
 MAX_RATE = 1_000.0
+ADDRESS_CHANGED: Final = "address_changed"
 MAY_HAVE_ARRIVED: Final = "may_have_arrived"
 
 # Python's `$` lets a line end pass, hence the look-ahead.
@@ -143,7 +144,8 @@ class DeadLetterPatch(Incoming, frozen=True, kw_only=True):
     of the replay, in `locale` the user's language, and in `expires_at` no expiry. If there is no template,
     `content` replaces the whole content, as in a request. Secret values are shown as dots; if you send the
     dots back, the values do not change. If you send the `revision` that you read, the change is rejected if
-    the dead letter has changed since.
+    the dead letter has changed since. Only callers who may read the text can change `variables`, `content`
+    or `template_version`.
     """
 
     variables: dict[str, Any] | UnsetType = UNSET
@@ -168,7 +170,8 @@ class DeadLetterDetail(DeadLetter, frozen=True, kw_only=True):
     """A dead letter with the original `message` (or an unreadable `body`), its attempts and its replays.
 
     `revision` grows with each edit and each replay. Secret values are shown as dots, and as null once they
-    are deleted.
+    are deleted. With `text_hidden`, so are the variables and all content but the subject or title: another
+    API key sent it, and you lack the scope `content:read`.
     """
 
     message: DeliveryMessage | None = None
@@ -177,6 +180,7 @@ class DeadLetterDetail(DeadLetter, frozen=True, kw_only=True):
     attempts: list[TimelineEvent]
     replays: list[ReplayedAs]
     revision: int = 0
+    text_hidden: bool = False
 
 
 class NewReplay(Incoming, frozen=True, kw_only=True, omit_defaults=True):
@@ -189,18 +193,18 @@ class NewReplay(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     to_current_address: ToCurrentAddress | UnsetType = UNSET
 
 
-class Replayed(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
+class Replayed(Outgoing, frozen=True, kw_only=True):
     """The response to a replay: a new notification was created."""
 
     dead_letter_id: UUID
     notification_id: UUID
-    warnings: list[RequestWarning] = []
 
 
 class NewReplayJob(Incoming, frozen=True, kw_only=True):
     """A request to replay all dead letters that match a filter, at most `rate` per second.
 
-    Without `skip_expired`, expired ones are sent without their expiry.
+    Without `skip_expired`, expired ones are sent without their expiry. If a user has another address than
+    the request named, `to_current_address` chooses between them. Without it, the dead letter is skipped.
     """
 
     undescribed: ClassVar = ("dry_run",)

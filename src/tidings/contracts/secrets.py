@@ -25,8 +25,8 @@ CONTENT: Final = "content"
 
 _SHORTEST: Final = 4
 """Shorter values would also match other text by chance."""
-_WORD: Final = re.compile(r"[\w%=&?/.:+~@-]+")
-_PUNCTUATION: Final = "&?.:+~@-"
+WORD: Final = re.compile(r"[\w%=&?/.:+~@-]+")
+PUNCTUATION: Final = "&?.:+~@-"
 """Characters that may follow a quoted value without belonging to it."""
 _SHORTEST_WORD: Final = 6
 _PIECE: Final = 16
@@ -176,11 +176,16 @@ def without_secrets(detail: str, message: DeliveryMessage) -> str:
         detail = detail.replace(text, HIDDEN)
 
     def checked(found: re.Match[str]) -> str:
-        word = found[0].rstrip(_PUNCTUATION)
-        hides = any(piece in text for piece in _split_into_pieces(word) for text in secrets)
+        word = found[0].rstrip(PUNCTUATION)
+        hides = any(piece in text for piece in split_into_pieces(word) for text in secrets)
         return HIDDEN + found[0][len(word) :] if hides else found[0]
 
-    return _WORD.sub(checked, detail)
+    return WORD.sub(checked, detail)
+
+
+def without_quotations(error: str) -> str:
+    """An error of rendering with dots for the values that it quotes."""
+    return _QUOTATION.sub(HIDDEN, error)
 
 
 def without_quoted_values(error: str, message: DeliveryMessage) -> str:
@@ -188,7 +193,7 @@ def without_quoted_values(error: str, message: DeliveryMessage) -> str:
 
     A template can change a secret in any way, so comparing the error with the secrets is not enough.
     """
-    return without_secrets(_QUOTATION.sub(HIDDEN, error), message) if message.secrets else error
+    return without_secrets(without_quotations(error), message) if message.secrets else error
 
 
 def _list_escaped_forms(text: str) -> set[str]:
@@ -197,7 +202,7 @@ def _list_escaped_forms(text: str) -> set[str]:
     return forms | {json.dumps(one, ensure_ascii=only)[1:-1] for one in forms for only in (True, False)}
 
 
-def _split_into_pieces(word: str) -> list[str]:
+def split_into_pieces(word: str) -> list[str]:
     """The parts of a word that are not in a secret by chance."""
     if len(word) >= _PIECE:
         return [word[start : start + _PIECE] for start in range(len(word) - _PIECE + 1)]
@@ -214,14 +219,15 @@ def secret_texts(message: DeliveryMessage) -> Iterator[str]:
     """Each secret value of a message, as text."""
     values = {VARIABLES: message.variables, CONTENT: msgspec.to_builtins(message.content)}
     for path in message.secrets:
-        yield from _texts_in(value_at(values, path))
+        yield from texts_in(value_at(values, path))
 
 
-def _texts_in(value: object) -> Iterator[str]:
+def texts_in(value: object) -> Iterator[str]:
+    """Each text and each number in a JSON value."""
     match value:
         case dict() | list():
             for one in value.values() if isinstance(value, dict) else value:
-                yield from _texts_in(one)
+                yield from texts_in(one)
         case str():
             yield value
         case int() | float() if not isinstance(value, bool):

@@ -4,21 +4,38 @@ The text is the body with its links and data, the variables, the caller's own he
 Subjects and titles are not part of it. Secret values are hidden from all readers (contracts/secrets.py).
 """
 
+import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from msgspec import to_builtins
 from msgspec.structs import replace
 
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.contents import InlineContent, MessageContent, NotificationContent
+from tidings.contracts.inboxes import InboxItem
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.scopes import Scope
-from tidings.contracts.secrets import HIDDEN, hidden_variables
+from tidings.contracts.secrets import (
+    HIDDEN,
+    PUNCTUATION,
+    WORD,
+    hidden_variables,
+    split_into_pieces,
+    texts_in,
+    without_quotations,
+    without_secrets,
+)
 
 if TYPE_CHECKING:
     from tidings.kit.security.auth import Principal
 
 Content = TypeVar("Content", InlineContent, MessageContent, NotificationContent)
+
+_PHRASE: Final = 20
+"""So many characters in a row are not both in a text and in a provider's response by chance."""
+_SHORTEST_VALUE: Final = 12
+"""A shorter value, such as "unavailable", may be a word of the provider too."""
 
 
 def may_read_text(caller: "Principal", sent_by: str | None, *, of_broadcast: bool = False) -> bool:
@@ -51,3 +68,37 @@ def message_without_text(message: DeliveryMessage) -> DeliveryMessage:
     )
     content = message.content and content_without_text(message.content)
     return replace(message, variables=variables_without_text(message.variables), content=content, email=email)
+
+
+def item_without_text(item: InboxItem) -> InboxItem:
+    """A message of an inbox with only its title, and dots as its body."""
+    return replace(item, body=HIDDEN, link=None, icon=None, actions=[], data={})
+
+
+def detail_without_text(detail: str, reason: str | None) -> str:
+    """The detail of an event or a dead letter, with dots for the values that an error of rendering quotes."""
+    return without_quotations(detail) if reason == Reason.RENDER_FAILED else detail
+
+
+def without_quoted_text(response: str, message: DeliveryMessage) -> str:
+    """A provider's response with dots where it quotes the text or a secret. Email addresses stay.
+
+    Responses are stored in this form, because they also reach logs, callbacks and the suppression list.
+    """
+    response = without_secrets(response, message)
+    part = message.content and message.content.on(message.channel)
+    values = list(texts_in([message.variables, to_builtins(part)]))
+    text = "\n".join(values)
+    whole = [one for one in values if _SHORTEST_VALUE <= len(one) < _PHRASE and one in response]
+
+    def checked(found: re.Match[str]) -> str:
+        word = found[0].rstrip(PUNCTUATION)
+        start = found.start()
+        end = start + len(word)
+        phrases = (response[start : start + _PHRASE], response[max(0, end - _PHRASE) : end])
+        pieces = [*split_into_pieces(word), *(one for one in phrases if len(one) == _PHRASE)]
+        is_quoted = any(word in one for one in whole) or any(one in text for one in pieces)
+        is_address = "@" in word and "/" not in word
+        return HIDDEN + found[0][len(word) :] if word and is_quoted and not is_address else found[0]
+
+    return WORD.sub(checked, response)

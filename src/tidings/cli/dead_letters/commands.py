@@ -184,7 +184,6 @@ def replay(
             lambda client: client.replay(ids[0], again=again, to_current_address=to_current_address),
         )
         print_result(replayed, lambda one: out(str(one.notification_id)), as_json=as_json)
-        show_warnings(replayed.warnings)
         return
 
     async def run(client: DeadLettersClient) -> ReplayJob:

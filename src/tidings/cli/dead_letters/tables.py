@@ -10,6 +10,7 @@ from msgspec import UNSET
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.output import counted, moment, out, table
 from tidings.contracts.dead_letters import (
+    ADDRESS_CHANGED,
     DeadLetter,
     DeadLetterDetail,
     DeadLetterGroup,
@@ -76,6 +77,8 @@ def show_letter(letter: DeadLetterDetail) -> None:
         wanted = ("channel", "user_id", "template_id", "template_version", "locale", "variables", "content")
         pairs += [(name, getattr(letter.message, name)) for name in wanted]
     table([(f"  {name}", _format_value(value)) for name, value in pairs if value is not None])
+    if letter.text_hidden:
+        out("Another API key sent this. To read its text, you need the scope content:read.")
     if letter.body is not None:
         out(f"This is not a Tidings message:\n{letter.body}")
     if letter.edits is not None:
@@ -103,6 +106,8 @@ def show_job(job: ReplayJob) -> None:
     """Print the progress of a replay in one line."""
     rest = f", {job.remaining} remaining" if job.remaining else ""
     out(f"{job.state}: {job.replayed} of {job.matched} replayed{_describe_skipped(job.skipped)}{rest}")
+    if ADDRESS_CHANGED in job.skipped and not job.remaining:
+        out("For users with another address, add --to-current-address or --to-original-address.")
 
 
 def _describe_skipped(skipped: dict[str, int]) -> str:

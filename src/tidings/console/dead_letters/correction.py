@@ -67,7 +67,7 @@ class DeadLetterCorrection:
 
 async def opened(context: RequestContext, letter: DeadLetterDetail) -> DeadLetterCorrection | None:
     """The form with the saved values. None if there is nothing to correct, or the template does not exist."""
-    if letter.message is None or letter.message.content is not None or letter.redacted_at is not None:
+    if letter.message is None or letter.message.content or letter.redacted_at or letter.text_hidden:
         return None
     saved = saved_of(letter.message, letter)
     found = await context.tidings.authoring.template(letter.message.template_id, version=saved.version)
@@ -197,18 +197,25 @@ def expiry_of(text: str, zone: ZoneInfo) -> datetime | None:
 
 
 def written(letter: DeadLetterDetail, zone: ZoneInfo) -> dict[str, str] | None:
-    """The saved fields of content without a template; None with a template, or if the content was deleted."""
+    """The saved fields of content without a template, or only the expiry if the text is hidden.
+
+    None with a template, or if the content was deleted.
+    """
     message = letter.message
+    if message is None or letter.redacted_at is not None:
+        return None
+    expiry = {"expires": datetimes.minutes(saved_of(message, letter).expires_at, zone)}
+    if letter.text_hidden:
+        return expiry
     content = _find_current_content(letter)
-    if message is None or content is None:
+    if content is None:
         return None
     part = content.on(message.channel)
-    fields = {name: getattr(part, name, None) or "" for name in CHANNELS[message.channel].fields}
-    return fields | {"expires": datetimes.minutes(saved_of(message, letter).expires_at, zone)}
+    return {name: getattr(part, name, None) or "" for name in CHANNELS[message.channel].fields} | expiry
 
 
 def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLetterPatch | None:
-    """The changes to content without a template; None if nothing was changed.
+    """The changes to the fields of `written`; None if nothing was changed.
 
     Raises:
         ValueError: the expiry is not a valid time.
@@ -216,14 +223,14 @@ def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLette
     message = letter.message
     content = _find_current_content(letter)
     saved = written(letter, zone)
-    if message is None or content is None or saved is None:
+    if message is None or saved is None:
         return None
     typed = {name: form.text(name) for name in saved}
     changes: dict[str, Any] = {}
     if typed["expires"] != saved["expires"]:
         changes["expires_at"] = expiry_of(typed["expires"], zone)
     names = CHANNELS[message.channel].fields
-    if any(typed[name] != saved[name] for name in names):
+    if content and not letter.text_hidden and any(typed[name] != saved[name] for name in names):
         # Fields that the form does not show, such as push buttons, stay. Deleted secrets are left out.
         stored = content.on(message.channel)
         given = as_inline(stored) if stored else INLINE[message.channel].saying("")

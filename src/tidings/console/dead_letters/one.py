@@ -20,7 +20,7 @@ from tidings.console.dead_letters.correction import (
     written,
 )
 from tidings.console.dead_letters.replays import titled
-from tidings.console.dead_letters.words import cause_of
+from tidings.console.dead_letters.words import CHOOSE_ADDRESS, cause_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import people_with
@@ -31,7 +31,7 @@ from tidings.console.variables.previews import Preview, person_variable, preview
 from tidings.console.variables.typed import as_json
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.channels import CHANNELS
-from tidings.contracts.dead_letters import DeadLetterDetail, DeadLetterPatch
+from tidings.contracts.dead_letters import ADDRESS_CHANGED, DeadLetterDetail, DeadLetterPatch
 from tidings.contracts.secrets import HIDDEN, hidden
 from tidings.contracts.users import User
 from tidings.kit.http.routes import Routes
@@ -55,7 +55,7 @@ async def dead_letter(letter_id: FromPath[UUID], context: SignedIn) -> Response[
 async def correct(letter_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Show a preview of the typed values; or save them; or save them and replay the dead letter.
 
-    A dead letter without a template has no `correction`, and no preview.
+    A dead letter without a template, or with a hidden text, has no `correction`, and no preview.
     """
     form = context.form
     letter = await context.tidings.dead_letters.read(letter_id)
@@ -91,9 +91,9 @@ async def _carried_out(
         return redirect(f"/dead-letters/{letter_id}?saved=yes")
     again = bool(form.text("again"))
     key = form.text("key") or None
-    moved = bool(form.text("to_current_address"))
+    to_current = form.choice("to_current_address")
     made = await context.tidings.dead_letters.replay(
-        letter_id, again=again, to_current_address=moved, key=key
+        letter_id, again=again, to_current_address=to_current, key=key
     )
     return redirect(f"/notifications/{made.notification_id}")
 
@@ -109,6 +109,10 @@ async def _render_rejection(
         theirs = differences(letter, correction) if correction else []
         return await _render_dead_letter_page(
             context, letter, correction, form=form, theirs=theirs, changed=True
+        )
+    if rejection.code == ADDRESS_CHANGED:
+        return await _render_dead_letter_page(
+            context, letter, correction, form=form, fault=CHOOSE_ADDRESS, must_choose=True
         )
     faults = by_field(rejection.errors) if correction else {}
     fault = "" if correction and any(name in faults for name in correction.typed) else rejection.detail
@@ -193,7 +197,7 @@ async def _preview_original(
 ) -> Preview | None:
     """The content at the time of the failure, if it can be shown. It never changes, so it is cached."""
     message = None if letter.message is None else hidden(letter.message, deleted=HIDDEN)
-    if message is None or letter.redacted_at is not None or not message.template_version:
+    if message is None or letter.redacted_at or letter.text_hidden or not message.template_version:
         return None
     if form is not None and not form.text("do"):
         return None

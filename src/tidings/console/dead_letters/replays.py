@@ -9,7 +9,7 @@ from uuid import UUID
 from litestar import Response
 from litestar.params import FromPath
 from litestar.response import Redirect
-from msgspec import UNSET
+from msgspec import UNSET, UnsetType
 
 from tidings.console.dead_letters.filters import ChosenFilter, read_filter
 from tidings.console.dead_letters.words import lasting, why_skipped
@@ -45,7 +45,7 @@ class ReplayChoices:
     rate: float = DEFAULT_RATE
     again: bool = False
     expired: bool = False
-    to_current_address: bool = False
+    to_current_address: bool | UnsetType = UNSET
 
     @classmethod
     def typed(cls, form: Form) -> "ReplayChoices":
@@ -55,7 +55,7 @@ class ReplayChoices:
             rate=rates.get(form.text("rate"), DEFAULT_RATE),
             again=bool(form.text("again")),
             expired=bool(form.text("expired")),
-            to_current_address=bool(form.text("to_current_address")),
+            to_current_address=form.choice("to_current_address"),
         )
 
     def job(self, chosen: ChosenFilter) -> NewReplayJob:
@@ -65,7 +65,7 @@ class ReplayChoices:
             rate=self.rate,
             again=self.again,
             skip_expired=not self.expired,
-            to_current_address=self.to_current_address or UNSET,
+            to_current_address=self.to_current_address,
         )
 
 

@@ -75,7 +75,9 @@ CAUSES: Final = {
         "This is not a Tidings message", "It cannot be replayed. Discard it."
     ),
 }
+CHOOSE_ADDRESS: Final = "Nothing was sent. Choose the address below."
 SKIPPED: Final = {
+    "address_changed": "to a user who has another address now",
     "already_replayed": "already replayed",
     "already_sent": "that the user may already have",
     "broadcast_ended": "of a stopped broadcast",

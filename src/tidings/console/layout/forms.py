@@ -32,6 +32,11 @@ class Form:
         """The whole number in a field; None if there is none."""
         return whole_number(self.text(name))
 
+    def choice(self, name: str) -> bool | msgspec.UnsetType:
+        """Whether `yes` or `no` was chosen; unset if neither was."""
+        chosen = self.text(name)
+        return chosen == "yes" if chosen in {"yes", "no"} else msgspec.UNSET
+
     def texts(self, name: str) -> list[str]:
         return [*self.fields.get(name, ())]
 

@@ -13,6 +13,7 @@ from litestar.response import Stream
 
 from tidings.client.event_stream import LiveStep
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.console.dead_letters.words import CHOOSE_ADDRESS
 from tidings.console.layout.choices import template_ids
 from tidings.console.layout.pages import letter, redirect
 from tidings.console.layout.people import is_id, people_with
@@ -27,6 +28,7 @@ from tidings.console.variables.fields import by_field
 from tidings.console.variables.reading import values_of
 from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.codes import Reason
+from tidings.contracts.dead_letters import ADDRESS_CHANGED
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.email import EMAIL_ADDRESS
 from tidings.contracts.notifications import Notification, Notifications
@@ -181,12 +183,13 @@ async def repeat_notification(notification_id: FromPath[UUID], context: SignedIn
             ignore_expiry=bool(form.text("ignore_expiry")),
             again=bool(form.text("again")),
             variables=variables,
-            to_current_address=bool(form.text("to_current_address")),
+            to_current_address=form.choice("to_current_address"),
             key=form.text("key") or None,
         )
     )
     if isinstance(made, Rejection):
-        refused = RefusedForm("again", made.detail, reason, typed, by_field(made.errors), made.code)
+        words = CHOOSE_ADDRESS if made.code == ADDRESS_CHANGED else made.detail
+        refused = RefusedForm("again", words, reason, typed, by_field(made.errors), made.code)
         return await show_one(notification_id, context, refused=refused)
     return redirect(f"/notifications/{made.id}")
 

@@ -27,7 +27,7 @@ import structlog
 
 from tidings.contracts.codes import Priority, Reason, Status, Step, Verdict
 from tidings.contracts.messages import SOURCE, DeliveryMessage
-from tidings.contracts.secrets import without_secrets
+from tidings.contracts.texts import without_quoted_text
 from tidings.contracts.users import Contact
 from tidings.delivery.concurrency import ConcurrencyLimit, in_small_groups
 from tidings.delivery.outcome import Attempt, Expired, Failed, Retry
@@ -280,5 +280,5 @@ def _read_job(delivery: Delivery) -> DeliveryJob | Reject:
 def _retry_after_bug(message: DeliveryMessage, error: BaseException) -> Attempt:
     """Log an unexpected error and return a retry, because the notification must end in a recorded state."""
     log.error("delivery_raised", exc_info=error)
-    text = without_secrets(f"An unexpected error: {error!r}", message)
+    text = without_quoted_text(f"An unexpected error: {error!r}", message)
     return Attempt(Retry(Reason.OUTCOME_UNKNOWN, text))

@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Final
 import structlog
 
 from tidings.contracts.codes import ErrorOwner, Priority
-from tidings.contracts.secrets import without_secrets
+from tidings.contracts.texts import without_quoted_text
 from tidings.delivery.channel import Content, OutboundMessage, RecordAndClaim, Send, Target
 from tidings.delivery.outcome import Evidence, ProviderResponse, Refused, still_unknown
 from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider, RejectedMessage
@@ -188,10 +188,10 @@ class BatchProvider(HttpProvider[Content, Target]):
 
 
 def _refusal_for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Refused]:
-    """Copy the error of a batch request for each of its messages, with all secrets and addresses hidden."""
+    """Copy the error of a batch request for each of its messages, with all texts and addresses hidden."""
     detail = error.detail
     for send in sends:
-        detail = without_secrets(detail, send.outbound.message)
+        detail = without_quoted_text(detail, send.outbound.message)
     first = replace(error, detail=mask_address(detail))
     return [first, *[replace(first, is_echo=True)] * (len(sends) - 1)]
 

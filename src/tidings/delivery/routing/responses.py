@@ -9,6 +9,7 @@ from msgspec import structs
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.secrets import without_secrets
 from tidings.contracts.stored_details import TAKEN, describe_call
+from tidings.contracts.texts import without_quoted_text
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import DETAIL_CHARS, Evidence, ProviderAccepted, ProviderResponse, Refused
 
@@ -24,14 +25,13 @@ def short_result(response: ProviderResponse) -> str:
 
 
 def with_hidden_secrets(response: ProviderResponse, outbound: OutboundMessage[Any, Any]) -> ProviderResponse:
-    """Redact the message's secrets in a response. Providers quote codes and links in their errors."""
+    """Redact the secrets in a response, and in a rejection also the text. Providers quote both."""
     message = outbound.message
+    if not isinstance(response, ProviderAccepted):
+        return replace(response, detail=without_quoted_text(response.detail, message))
     if not message.secrets or not response.detail:
         return response
-    detail = without_secrets(response.detail, message)
-    if isinstance(response, ProviderAccepted):
-        return structs.replace(response, detail=detail)
-    return replace(response, detail=detail)
+    return structs.replace(response, detail=without_secrets(response.detail, message))
 
 
 def combine_refusals(refusals: Sequence[Refused]) -> Refused:

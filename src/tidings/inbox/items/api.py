@@ -105,7 +105,7 @@ async def read_inbox(
         if is_known(if_none_match, tag):
             return not_modified(tag)
     listed = await item_store.page(
-        Part(person, topic, category), status, before=position, after=after, limit=limit, with_secrets=True
+        Part(person, topic, category), status, before=position, after=after, limit=limit, reader=None
     )
     return Response(listed.page, headers={"ETag": _build_etag(request, listed.version), **PRIVATE})
 

@@ -78,11 +78,16 @@ async def read_inbox_of_user(
     limit: Limit = 20,
     sandbox: Sandbox = False,
 ) -> InboxPage:
-    """Lists messages as the user sees them, but with dots for secrets. Nothing is marked."""
+    """Lists messages as the user sees them, but with dots for secrets. Nothing is marked.
+
+    Without the scope `content:read`, you only get the titles of the messages that your key has not sent.
+    """
     person = _identify_person(user_id, request, sandbox=sandbox)
     await _apply_merges(merger, person.user_id)
     position = position_before(before)
-    listed = await item_store.page(Part(person, topic, category), status, before=position, limit=limit)
+    listed = await item_store.page(
+        Part(person, topic, category), status, before=position, limit=limit, reader=request.user
+    )
     return listed.page
 
 

@@ -140,7 +140,7 @@ _AS_BEFORE = """
 drop table outcomes, outcome_changes, outcome_totals;
 alter table notifications drop provider cascade;
 drop function count_outcomes, leave_broadcast cascade;
-delete from migrations where number in ('0015', '0017', '0045')
+delete from applied_migrations where number in ('0015', '0017', '0045')
 """
 
 

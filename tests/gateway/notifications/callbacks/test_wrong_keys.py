@@ -1,4 +1,4 @@
-"""Warnings about an endpoint that was added with another API key than the one that sends."""
+"""Warnings about an endpoint that was added with an API key that cannot send."""
 
 import json
 
@@ -36,29 +36,17 @@ async def test_key_that_cannot_send(own_gateway, hooks):
         assert codes(await caller.http.post(ENDPOINTS, json=body | {"events": ["reply.received"]})) == []
 
 
-async def test_admin_adds_the_endpoint_of_an_application(open_own_gateway, hooks):
-    """The response and the doctor name the key that sends, until it has an endpoint. Other keys get none."""
+async def test_doctor_names_the_endpoint(open_own_gateway, hooks):
+    """It only names the endpoint of a key that cannot send, even if another key does all the sending."""
     body = {"url": hooks.new().url}
     async with (
         open_own_gateway() as gateway,
         gateway.caller("*") as admin,
         gateway.caller() as shop,
-        gateway.caller() as newcomer,
+        gateway.caller("callbacks:write") as listener,
     ):
-        assert codes(await admin.http.post(ENDPOINTS, json=body)) == []
         await shop.send()
-        shop_id = (await shop.http.get("/v1/api-keys/current")).json()["id"]
-        assert codes(await newcomer.http.post(ENDPOINTS, json=body)) == []
+        assert codes(await admin.http.post(ENDPOINTS, json=body)) == []
+        endpoint = (await listener.http.post(ENDPOINTS, json=body)).json()
         (finding,) = await findings(gateway)
-        assert shop_id in finding
-        assert codes(await admin.http.post(ENDPOINTS, json=body)) == WARNED
-        assert codes(await admin.http.post(ENDPOINTS, json=body | {"owner": shop_id})) == []
-        assert await findings(gateway) == []
-
-
-async def test_admin_key_that_sends(open_own_gateway, hooks):
-    """An application that sends with the first key gets no warning."""
-    async with open_own_gateway() as gateway, gateway.caller("*") as admin, gateway.caller() as other:
-        await other.send()
-        await admin.send()
-        assert codes(await admin.http.post(ENDPOINTS, json={"url": hooks.new().url})) == []
+        assert endpoint["id"] in finding

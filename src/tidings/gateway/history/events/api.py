@@ -96,7 +96,16 @@ async def follow_notification(
         raise NOTIFICATION.missing(notification_id)
     slot = feed.take_slot(request.user.owner)
     return _stream_response(
-        follow_one(steps, feed, known, cursor, _build_permission_check(request), to_the_end=follow), slot
+        follow_one(
+            steps,
+            feed,
+            known,
+            cursor,
+            _build_permission_check(request),
+            reader=request.user,
+            to_the_end=follow,
+        ),
+        slot,
     )
 
 
@@ -142,7 +151,10 @@ async def follow_notifications(
 
     slot = feed.take_slot(request.user.owner)
     return _stream_response(
-        follow_all(steps, feed, matches_filter, position, _build_permission_check(request)), slot
+        follow_all(
+            steps, feed, matches_filter, position, _build_permission_check(request), reader=request.user
+        ),
+        slot,
     )
 
 

@@ -7,12 +7,16 @@ from typing import Any, NamedTuple
 from uuid import UUID
 
 import asyncpg
+from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.decoding import convert
 from tidings.contracts.events import NotificationStep
 from tidings.contracts.notifications import TimelineEvent
+from tidings.contracts.texts import detail_without_text
+from tidings.gateway.history.texts import find_readable
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 BATCH_TIMEOUT = 60.0
 """No caller waits for it."""
@@ -71,6 +75,13 @@ class EventStore(SqlStore):
             for row in settled
         ]
         return EventPage(steps, behind=len(settled) < len(rows) or len(rows) == limit)
+
+    async def show_step(self, step: NotificationStep, reader: Principal) -> NotificationStep:
+        """The step without values that its error quotes, unless the reader may read the text."""
+        hidden = step.detail and detail_without_text(step.detail, step.reason)
+        if hidden == step.detail or await find_readable(self._database, reader, [step.notification_id]):
+            return step
+        return replace(step, detail=hidden)
 
     async def leave_out_restored(self, *, limit: int) -> int:
         """Hide a batch of events that came with another server's backup from streams; returns how many.

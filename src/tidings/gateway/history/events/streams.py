@@ -22,6 +22,7 @@ from tidings.gateway.history.events.feed import (
 from tidings.gateway.history.events.store import EventStore, Position, TimelineSlice
 from tidings.kit.errors import Malformed, Unavailable
 from tidings.kit.ids import now
+from tidings.kit.security.auth import Principal
 
 HEARTBEAT_SECONDS: Final = 15.0
 QUEUED_SECONDS: Final = 1.0
@@ -80,6 +81,7 @@ async def follow_one(
     cursor: TimelineCursor,
     permission: Permission | None = None,
     *,
+    reader: Principal,
     to_the_end: bool,
 ) -> AsyncGenerator[bytes, None]:
     """Stream a notification's timeline as server-sent events: first the past events, then each new one.
@@ -94,8 +96,11 @@ async def follow_one(
             timeline = await store.read_timeline(notification_id, after=cursor.number)
             if timeline is None:  # erased meanwhile
                 return
-            for chunk in _encode_new_events(timeline, cursor):
+            for chunk in _encode_first_steps(timeline, cursor):
                 yield chunk
+            for number, step in timeline.steps:
+                cursor.number = number
+                yield _encode_event("step", await store.show_step(step, reader), cursor.text)
             if timeline.status.settled and not to_the_end:
                 yield _encode_event("settled", {"status": timeline.status})
                 return
@@ -112,6 +117,8 @@ async def follow_all(
     wants: EventFilter,
     position: Position | None,
     permission: Permission | None = None,
+    *,
+    reader: Principal,
 ) -> AsyncGenerator[bytes, None]:
     """Stream the matching events after `position`, or from now on."""
     deadline = monotonic() + STREAM_SECONDS
@@ -124,7 +131,9 @@ async def follow_all(
             for event in read.steps:
                 done = event.position
                 if wants(event.step):
-                    yield _encode_event("step", event.step, _format_position(done))
+                    yield _encode_event(
+                        "step", await store.show_step(event.step, reader), _format_position(done)
+                    )
             if len(read.steps) < PAGE:
                 break
         while True:
@@ -132,7 +141,9 @@ async def follow_all(
             for event in taken:
                 if event.position > done:
                     done = event.position
-                    yield _encode_event("step", event.step, _format_position(done))
+                    yield _encode_event(
+                        "step", await store.show_step(event.step, reader), _format_position(done)
+                    )
             if not taken:
                 yield _HEARTBEAT
             if end := _end_reason(subscription, deadline):
@@ -162,8 +173,8 @@ def _poll_interval(timeline: TimelineSlice) -> float:
     return QUEUED_SECONDS if timeline.status is Status.ACCEPTED else HEARTBEAT_SECONDS
 
 
-def _encode_new_events(timeline: TimelineSlice, cursor: TimelineCursor) -> list[bytes]:
-    """The events that a reader does not have yet; moves the cursor past them."""
+def _encode_first_steps(timeline: TimelineSlice, cursor: TimelineCursor) -> list[bytes]:
+    """The steps before the stored events that a reader does not have yet; moves the cursor past them."""
     chunks = []
     if cursor.number < 0:
         cursor.number = 0
@@ -177,9 +188,6 @@ def _encode_new_events(timeline: TimelineSlice, cursor: TimelineCursor) -> list[
         cursor.queued = True
         queued = msgspec.structs.replace(timeline.accepted, status=Status.QUEUED, at=timeline.queued_at)
         chunks.append(_encode_event("step", queued, cursor.text))
-    for number, step in timeline.steps:
-        cursor.number = number
-        chunks.append(_encode_event("step", step, cursor.text))
     return chunks
 
 

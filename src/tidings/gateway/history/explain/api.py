@@ -40,7 +40,7 @@ async def explain_notification(
     """Lists every decision about a notification in order. If it is waiting, says for what and until when."""
 
     async def explain(wanted: UUID) -> Explanation | None:
-        found = if_visible_to(request.user, await search_store.notification(wanted))
+        found = if_visible_to(request.user, await search_store.notification(wanted, request.user))
         # Read second, so that no step of the timeline lacks its trace.
         facts = await explanation_store.read_facts(found.id) if found else None
         if found is None or facts is None:

@@ -10,6 +10,7 @@ from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.messages import Decision
 from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.contracts.secrets import HIDDEN
 from tidings.contracts.stored_details import describe_template
 from tidings.gateway.history.explain.advice import advice
 from tidings.gateway.history.explain.store import ExplanationFacts
@@ -76,7 +77,7 @@ def _explain_timeline(found: Notification, facts: ExplanationFacts) -> Iterator[
         elif event.status is Status.SCHEDULED:
             yield _explain_scheduling(facts, event)
         else:
-            trace = facts.trace_of(event)
+            trace = [_as_in_timeline(one, found, event) for one in facts.trace_of(event)]
             yield from (step_of(one, at=event.at, attempt=event.attempt) for one in trace)
             yield _explain_status_event(event)
     if facts.dead_letter_id is not None:
@@ -84,6 +85,15 @@ def _explain_timeline(found: Notification, facts: ExplanationFacts) -> Iterator[
         yield ExplainedStep(step=Step.DEAD_LETTER, verdict=Verdict.PASSED, detail=detail)
     for replay in facts.replays:
         yield ExplainedStep(step=Step.REPLAY, verdict=Verdict.PASSED, detail=f"replayed as {replay}")
+
+
+def _as_in_timeline(decision: Decision, found: Notification, event: TimelineEvent) -> Decision:
+    """Two decisions repeat what the notification shows, where it may be hidden from this reader."""
+    if decision.step == Step.SUBJECT and found.subject == HIDDEN:
+        return replace(decision, detail=HIDDEN)
+    if decision.step == Step.RENDER and event.reason is Reason.RENDER_FAILED:
+        return replace(decision, detail=event.detail)
+    return decision
 
 
 def _explain_acceptance(

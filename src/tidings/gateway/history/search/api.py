@@ -6,7 +6,6 @@ from msgspec.structs import replace
 
 from tidings.contracts.lookups import Lookup, NewLookup
 from tidings.contracts.notifications import Notification, NotificationFilter, Notifications
-from tidings.contracts.scopes import Scope
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.gateway.access.credentials.visibility import if_visible_to
 from tidings.gateway.access.idempotency.middleware import OWN_IDEMPOTENCY
@@ -44,13 +43,7 @@ async def search_notifications(
     limit: PageSize = 50,
 ) -> Notifications:
     """Lists the notifications that match all filters, without their timelines."""
-    found = await search_store.page(
-        wanted,
-        before=position_of(cursor),
-        limit=limit + 1,
-        only_tests=request.user.sandbox,
-        reads_users=request.user.may(Scope.USERS_READ),
-    )
+    found = await search_store.page(wanted, request.user, before=position_of(cursor), limit=limit + 1)
     page, next_cursor = page_of(found, limit)
     return Notifications(notifications=await expected_subjects.added_to(page), next_cursor=next_cursor)
 
@@ -74,14 +67,14 @@ async def search_subjects(
 ) -> SubjectMatches:
     """Finds notifications whose `subject` contains all words. Capital letters and accents do not matter.
 
-    Secret values and confidential content are never searched. One request reads the newest 10,000 attempts,
-    or 1,000 notifications with a `filter` or a test key. Continue with `next_cursor` until it is null.
+    Secret values and confidential content are never searched, and text messages only if you may read them.
+    One request reads the newest 10,000 attempts, or 1,000 notifications with a `filter` or a test key.
+    Continue with `next_cursor` until it is null.
     """
     since, until = validate_time_range(data.filter.since, data.filter.until)
     return await search_store.by_subject(
         replace(data, filter=await user_ids.in_filter(replace(data.filter, since=since, until=until))),
-        only_tests=request.user.sandbox,
-        reads_users=request.user.may(Scope.USERS_READ),
+        request.user,
     )
 
 
@@ -98,9 +91,7 @@ async def read_notification(
     expected_subjects: NamedDependency[ExpectedSubjects],
 ) -> Notification:
     """Returns the current state, and the timeline with every step that led to it."""
-    found = await search_store.notification(
-        NOTIFICATION.id_of(notification_id), reads_users=request.user.may(Scope.USERS_READ)
-    )
+    found = await search_store.notification(NOTIFICATION.id_of(notification_id), request.user)
     found = NOTIFICATION.found(if_visible_to(request.user, found), notification_id)
     return (await expected_subjects.added_to([found]))[0]
 

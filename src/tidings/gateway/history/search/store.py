@@ -15,12 +15,15 @@ from tidings.contracts.decoding import convert, known
 from tidings.contracts.lookups import LookedUp, NewLookup
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient
 from tidings.contracts.notifications import Notification, NotificationFilter, TimelineEvent
-from tidings.contracts.secrets import hidden_address, json_path
+from tidings.contracts.scopes import Scope
+from tidings.contracts.secrets import HIDDEN, hidden_address, json_path
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
+from tidings.contracts.texts import detail_without_text
 from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.lookup import LOOKUP_TIMEOUT, look_up
 from tidings.gateway.history.search.search import NotificationSearch
 from tidings.gateway.history.search.subjects import find_subjects
+from tidings.gateway.history.texts import find_readable
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE, WHOLE_TRACE
 from tidings.kit.http.pages import position_of
@@ -29,6 +32,7 @@ from tidings.kit.ids import time_of
 from tidings.kit.postgres.database import Connection
 from tidings.kit.postgres.planner import BY_INDEX, PLAN_ONCE, planned
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 PROVIDERS_CLOCK = timedelta(seconds=1)
 """Many providers send times in whole seconds, so a receipt may seem this much older than its send."""
@@ -42,11 +46,12 @@ NOTIFICATION = Resource("notification", code="unknown_notification")
 class SearchStore(SqlStore):
     """Reads and searches stored notifications.
 
-    If a notification contains secrets, such as a login code, its recipient is hidden unless the caller has
-    permission to read users (`reads_users`).
+    The `reader` decides what is shown. Without one, nothing is shown that needs a permission.
     """
 
-    async def notification(self, notification_id: UUID, *, reads_users: bool = False) -> Notification | None:
+    async def notification(
+        self, notification_id: UUID, reader: Principal | None = None
+    ) -> Notification | None:
         """A notification with its timeline, both read at the same time."""
         async with (
             self._database.connection() as connection,
@@ -58,33 +63,24 @@ class SearchStore(SqlStore):
                 return None
             events = await connection.fetch(_READ_EVENTS, notification_id)
         deleted = sorted(set(map(json_path, row["deleted_secrets"])))
-        found = _notification_from_row(row, _build_timeline(row, events), reads_users=reads_users)
+        [found] = await self._shown_to(
+            reader, [_notification_from_row(row, _build_timeline(row, events), reader)]
+        )
         return replace(found, deleted_secrets=deleted)
 
     async def page(
-        self,
-        wanted: NotificationFilter,
-        *,
-        before: UUID | None,
-        limit: int,
-        only_tests: bool,
-        reads_users: bool = False,
+        self, wanted: NotificationFilter, reader: Principal, *, before: UUID | None, limit: int
     ) -> list[Notification]:
-        """A page of notifications that match the filter, newest first, without timelines.
-
-        `only_tests`: include only notifications sent with test keys.
-        """
+        """A page of notifications that match the filter, newest first, without timelines."""
         other_ids = await read_other_ids(self._database, wanted.user_id)
         search = NotificationSearch(
-            wanted, before=before, only_tests=only_tests, limit=limit, other_ids=other_ids
+            wanted, before=before, only_tests=reader.sandbox, limit=limit, other_ids=other_ids
         )
         async with self._database.connection() as connection, _snapshot_transaction(connection):
             rows = await _read_several(connection, await search.find_ids(connection))
-        return [_notification_from_row(row, [], reads_users=reads_users) for row in rows]
+        return await self._shown_to(reader, [_notification_from_row(row, [], reader) for row in rows])
 
-    async def by_subject(
-        self, search: SubjectSearch, *, only_tests: bool, reads_users: bool = False
-    ) -> SubjectMatches:
+    async def by_subject(self, search: SubjectSearch, reader: Principal) -> SubjectMatches:
         """Search the next part of the history for notifications whose subjects contain all words.
 
         Raises:
@@ -93,10 +89,10 @@ class SearchStore(SqlStore):
         """
         before = position_of(search.cursor)
         async with self._database.connection() as connection, _snapshot_transaction(connection):
-            ids, rest = await find_subjects(connection, search, before=before, only_tests=only_tests)
+            ids, rest = await find_subjects(connection, search, reader, before=before)
             rows = await _read_several(connection, ids)
         return SubjectMatches(
-            notifications=[_notification_from_row(row, [], reads_users=reads_users) for row in rows],
+            notifications=[_notification_from_row(row, [], reader) for row in rows],
             next_cursor=str(rest) if rest else None,
             searched_back_to=time_of(rest) if rest else None,
         )
@@ -108,6 +104,21 @@ class SearchStore(SqlStore):
             _snapshot_transaction(connection),
         ):
             return await look_up(connection, wanted, sandbox=sandbox)
+
+    async def _shown_to(self, reader: Principal | None, found: Sequence[Notification]) -> list[Notification]:
+        with_text = [one.id for one in found if _without_text(one) != one]
+        readable = await find_readable(self._database, reader, with_text) if reader else set()
+        return [one if one.id in readable else _without_text(one) for one in found]
+
+
+def _without_text(found: Notification) -> Notification:
+    """The subject of a text message is its text, and errors quote variables."""
+    subject = HIDDEN if found.subject and found.channel is Channel.SMS else found.subject
+    timeline = [
+        replace(one, detail=one.detail and detail_without_text(one.detail, one.reason))
+        for one in found.timeline
+    ]
+    return replace(found, subject=subject, timeline=timeline)
 
 
 async def _read_several(connection: Connection, ids: Sequence[UUID]) -> list[asyncpg.Record]:
@@ -122,12 +133,13 @@ def _snapshot_transaction(connection: Connection) -> Transaction:
 
 
 def _notification_from_row(
-    row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_users: bool
+    row: asyncpg.Record, timeline: list[TimelineEvent], reader: Principal | None
 ) -> Notification:
+    """The recipient of a secret, such as a login code, is hidden unless the reader may read users."""
     message = msgspec.convert(row["message"], DeliveryMessage)
     status = Status(row["status"])
     recipient = row["recipient"] and msgspec.convert(row["recipient"], RecordedRecipient)
-    if recipient and message.secrets and not reads_users:
+    if recipient and message.secrets and not (reader and reader.may(Scope.USERS_READ)):
         recipient = RecordedRecipient(address=hidden_address(recipient.address))
         timeline = [replace(one, address=hidden_address(one.address)) for one in timeline]
     return Notification(

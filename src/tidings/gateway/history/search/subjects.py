@@ -14,10 +14,13 @@ from uuid import UUID
 
 from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.subjects import SubjectSearch
+from tidings.contracts.texts import may_read_text
 from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.search import NotificationSearch
+from tidings.gateway.history.texts import SENT_BY
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection
+from tidings.kit.security.auth import Principal
 
 MAX_READ: Final = 10_000
 """How many attempts one request reads."""
@@ -39,7 +42,7 @@ class Matches(NamedTuple):
 
 
 async def find_subjects(
-    connection: Connection, query: SubjectSearch, *, before: UUID | None, only_tests: bool
+    connection: Connection, query: SubjectSearch, reader: Principal, *, before: UUID | None
 ) -> Matches:
     """Search the subjects of notifications with ids below `before`, in the transaction of `connection`.
 
@@ -52,10 +55,10 @@ async def find_subjects(
     if "\0" in text or not text.split():
         raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
     searched: list[UUID] | UUID
-    if only_tests or wanted != NotificationFilter():
+    if reader.sandbox or wanted != NotificationFilter():
         other_ids = await read_other_ids(connection, wanted.user_id)
         search = NotificationSearch(
-            wanted, before=before, only_tests=only_tests, limit=MAX_FILTERED, other_ids=other_ids
+            wanted, before=before, only_tests=reader.sandbox, limit=MAX_FILTERED, other_ids=other_ids
         )
         most = MAX_FILTERED
         source = _FILTERED
@@ -64,9 +67,10 @@ async def find_subjects(
         most = MAX_READ
         source = _ALL
         searched = before or _LAST
-    statement = _FIND.format(source=source, most=most, limit=limit)
+    statement = _FIND.format(source=source, sent_by=SENT_BY, most=most, limit=limit)
     words = sorted(_split_search_words(text), key=len, reverse=True)  # a long word rules out most subjects
-    rows = await connection.fetch(statement, searched, [_word_pattern(word) for word in words])
+    only_of = None if may_read_text(reader, sent_by=None) else reader.owner
+    rows = await connection.fetch(statement, searched, [_word_pattern(word) for word in words], only_of)
     ids = [row["id"] for row in rows if row["fits"]]
     if not rows or (len(rows) < limit and not rows[-1]["is_last"]):
         return Matches(ids, None)
@@ -118,11 +122,16 @@ select id, (
 ) as subject
 from unnest($1::uuid[]) as page (id) order by id desc
 """  # noqa: S608 - the same
-# The last row that was read is always returned, because the next request continues there.
+# The last row that was read is always returned, because the next request continues there. A text message
+# that the reader may not read never fits: even the cursor would tell whether a guessed word is in it.
 _FIND = """
 select id, coalesce(bool_or(fits), false) as fits, bool_or(place = {most}) as is_last
 from (
-    select id, subject ~ all($2::text[]) as fits,
+    select id,
+        case when subject ~ all($2::text[]) then $3::text is null or (
+            select channel <> 'sms' or {sent_by} = $3 or broadcast_of(n.id) is not null
+            from notifications n where n.id = newest.id
+        ) end as fits,
         row_number() over (order by id desc rows unbounded preceding) as place
     from ({source} limit {most}) as newest
 ) as judged

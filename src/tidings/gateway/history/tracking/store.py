@@ -8,6 +8,7 @@ import msgspec
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.gateway.history.results.reactions import add_reactions, labels_to_store
+from tidings.gateway.history.texts import hide_text_in_receipts
 from tidings.gateway.notifications.progress import UNMARKED, StateTransitions, find_early_receipts
 from tidings.gateway.notifications.states import Locked, NotificationStates
 from tidings.gateway.notifications.unneeded_fallbacks import explain_cancellations
@@ -60,6 +61,7 @@ class TrackingStore:
             early = find_early_receipts(locked, events) if may_skip else set()
             for one in early:
                 del locked[one]
+            events = await hide_text_in_receipts(connection, events)
             progress = StateTransitions(locked, await explain_cancellations(connection, events))
             labels = labels_to_store(progress.events, progress.moves)
             await self._states.advance(connection, progress, labels)

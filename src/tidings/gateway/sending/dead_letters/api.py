@@ -47,6 +47,7 @@ UNDELIVERABLE = (
 )
 
 Letters = NamedDependency[DeadLetterStore]
+Reader = NamedDependency[DeadLetterReader]
 Filter = NamedDependency[DeadLetterFilter]
 Everything = Annotated[bool, QueryParameter(description="Delete all dead letters if there is no filter")]
 
@@ -70,14 +71,12 @@ routes = Routes(
 async def list_dead_letters(
     wanted: Filter,
     request: AuthenticatedRequest,
-    dead_letters: Letters,
+    dead_letter_reader: Reader,
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> DeadLetters:
     """Lists the dead letters that match all filters."""
-    found = await dead_letters.page(
-        wanted, before=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox
-    )
+    found = await dead_letter_reader.page(wanted, request.user, before=position_of(cursor), limit=limit + 1)
     page, next_cursor = page_of(found, limit)
     return DeadLetters(dead_letters=page, next_cursor=next_cursor)
 
@@ -90,13 +89,13 @@ async def list_dead_letters(
     errors={422: INVALID, 503: UNAVAILABLE},
 )
 async def group_dead_letters(
-    wanted: Filter, request: AuthenticatedRequest, dead_letters: Letters, limit: PageSize = 50
+    wanted: Filter, request: AuthenticatedRequest, dead_letter_reader: Reader, limit: PageSize = 50
 ) -> DeadLetterGroups:
     """Counts dead letters in groups with the same reason, provider, template and error detail.
 
     Details that differ only in the ids that they contain count as the same.
     """
-    found = await dead_letters.groups(wanted, limit=limit + 1, only_tests=request.user.sandbox)
+    found = await dead_letter_reader.groups(wanted, request.user, limit=limit + 1)
     return DeadLetterGroups(groups=found[:limit], more=len(found) > limit)
 
 
@@ -106,24 +105,28 @@ async def group_dead_letters(
     operation_class=example_of(response_body=examples.DETAIL),
 )
 async def read_dead_letter(
-    letter_id: IdInPath, request: AuthenticatedRequest, dead_letter_reader: NamedDependency[DeadLetterReader]
+    letter_id: IdInPath, request: AuthenticatedRequest, dead_letter_reader: Reader
 ) -> DeadLetterDetail:
     """Returns the original message, which never changes, with its edits, attempts and replays."""
-    return await dead_letter_reader.read(DEAD_LETTER.id_of(letter_id), only_tests=request.user.sandbox)
+    return await dead_letter_reader.read(DEAD_LETTER.id_of(letter_id), request.user)
 
 
 @routes.patch(
     "/{letter_id:str}",
     summary="Edit a dead letter",
     operation_class=example_of(request=examples.PATCH, response_body=examples.DETAIL),
-    errors={403: SENDER_NOT_ALLOWED, 409: CHANGED, 422: UNDELIVERABLE},
+    errors={
+        403: f"`missing_scope`: You may not read the text. {SENDER_NOT_ALLOWED}",
+        409: CHANGED,
+        422: UNDELIVERABLE,
+    },
 )
 async def edit_dead_letter(
     letter_id: IdInPath,
     data: JSONBody[DeadLetterPatch],
     request: AuthenticatedRequest,
     editor: NamedDependency[DeadLetterEditor],
-    dead_letter_reader: NamedDependency[DeadLetterReader],
+    dead_letter_reader: Reader,
 ) -> DeadLetterDetail:
     """Changes what a replay sends. Edits are checked like a new request.
 
@@ -132,7 +135,7 @@ async def edit_dead_letter(
     """
     key = DEAD_LETTER.id_of(letter_id)
     await editor.revise(key, data, request.user)
-    letter = await dead_letter_reader.read(key, only_tests=request.user.sandbox)
+    letter = await dead_letter_reader.read(key, request.user)
     if request.user.may(Scope.DEAD_LETTERS_READ):
         return letter
     return structs.replace(letter, message=None, body=None, edits=None, attempts=[])

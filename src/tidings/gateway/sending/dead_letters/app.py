@@ -32,7 +32,7 @@ def build_dead_letters(
     replayer = Replayer(letters, replays, preparer, dispatcher)
     reader = DeadLetterReader(letters, SearchStore(database))
     editor = DeadLetterEditor(letters, preparer.resolver)
-    checker = ReplayChecker(database, preparer.resolver.recipients)
+    checker = ReplayChecker(database)
     replaying = partial(Job, waits="replaying_waits", failed="replaying_failed")
     return Parts(
         provides=[letters, reader, editor, replayer, replays, checker],

@@ -26,7 +26,7 @@ from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import revalidate_message
 from tidings.gateway.sending.broadcasts.corrections.repeating import Edited
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
-from tidings.kit.errors import Conflict, Unprocessable, invalid_field
+from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.formats.datetimes import storable_time
 from tidings.kit.http.resources import Resource
 from tidings.kit.security.auth import Principal
@@ -99,12 +99,22 @@ class DeadLetterEditor:
         Raises:
             NotFound: there is no such dead letter.
             Conflict: it was edited or replayed meanwhile.
-            Forbidden: the caller cannot use the sender.
+            Forbidden: the caller cannot use the sender, or may not read the text that they change.
             Unprocessable: the edited message could not be delivered.
         """
         letter = await require_dead_letter(self._store, letter_id, only_tests=caller.sandbox)
         if patch.revision not in {UNSET, letter.revision}:
             raise concurrent_change_error(letter_id)
+        # Another variable or version could move the text into the subject, or into a link to another host.
+        changes_text = any(
+            one is not UNSET for one in (patch.variables, patch.content, patch.template_version)
+        )
+        if changes_text and not await self._store.find_readable(caller, [letter.summary]):
+            raise Forbidden(
+                "Another API key sent this notification, so you need the scope content:read to change its "
+                "`variables`, `content` or `template_version`. You can replay it unchanged",
+                code="missing_scope",
+            )
         edits = _apply_patch(letter, patch)
         message = edited_message_of(replace(letter, edits=edits))
         # An old expiry that has passed only prevents a replay, not the edit of something else.

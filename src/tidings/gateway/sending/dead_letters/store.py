@@ -15,6 +15,8 @@ from tidings.contracts.dead_letters import DeadLetter, DeadLetterEdits, DeadLett
 from tidings.contracts.decoding import known
 from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
+from tidings.contracts.texts import may_read_text
+from tidings.gateway.history.texts import find_readable
 from tidings.gateway.notifications.states import NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
@@ -24,6 +26,7 @@ from tidings.kit.ids import now, uuid_of
 from tidings.kit.postgres.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.planner import PLAN_ONCE
+from tidings.kit.security.auth import Principal
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,6 +151,14 @@ class DeadLetterStore:
         """The existing dead letters with these ids."""
         rows = await self._database.fetch_planned(PLAN_ONCE, _READ, list(ids), only_tests, timeout=timeout)
         return [_dead_letter_from_row(row) for row in rows]
+
+    async def find_readable(self, reader: Principal, letters: Sequence[DeadLetter]) -> set[UUID]:
+        """The ids of those dead letters whose texts the reader may read."""
+        if may_read_text(reader, sent_by=None):
+            return {one.id for one in letters}
+        ids = [one.notification_id for one in letters if one.notification_id]
+        readable = await find_readable(self._database, reader, ids)
+        return {one.id for one in letters if one.notification_id in readable}
 
     async def edit(
         self, letter: StoredDeadLetter, edits: DeadLetterEdits, expires_at: datetime | None, *, actor: str

@@ -12,10 +12,9 @@ from msgspec.structs import replace
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
+from tidings.contracts.dead_letters import ADDRESS_CHANGED
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import OUTDATED_ADDRESS
 from tidings.contracts.users import Contact
-from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
@@ -33,18 +32,19 @@ from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.digests import closed_store
 from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT
 from tidings.gateway.sending.digests.contents import build_digests
-from tidings.kit.errors import Conflict, ProblemError, Remedy, invalid_field, suggest
+from tidings.kit.errors import Conflict, FieldFault, ProblemError, Unavailable, invalid_field, suggest
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.telemetry.logs import trace_headers
 
 RESEND_CONFLICTS = (
+    "`address_changed`: The user has another address, so set `to_current_address`. "
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
     "The broadcast of the notification rejects it. `removed_from_topic`: No event of the digest is left"
 )
 
-TO_CURRENT = suggest("to_current_address", "true", "set `to_current_address`")
-_AGAIN = suggest("again", "true", "set `again`")
+_TO_CURRENT = suggest("to_current_address", "true", "set `to_current_address` to true")
+_TO_ORIGINAL = suggest("to_current_address", "false", "set `to_current_address` to false")
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,14 +69,20 @@ class ResendPreparer:
     checks: RunningChecks
 
     async def prepare_message(
-        self, original: OriginalMessage, senders: Sequence[str], *, again: bool, to_current: bool, fresh: bool
+        self,
+        original: OriginalMessage,
+        senders: Sequence[str],
+        *,
+        again: bool,
+        to_current: bool | None,
+        fresh: bool,
     ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
         """Update a stored message for resending, and validate it like a new request.
 
         Returns the message, still with its old id, and the link to its broadcast, if any, with which
         `admit_repeats` later checks the broadcast's limits. It raises an API error if the message can no
         longer be sent, for example because its user was removed from its topics or its address may not
-        change.
+        change. `to_current` is None if the caller has not chosen an address.
         """
         message = await _without_removed_events(self.database, original.message)
         claim = None
@@ -88,31 +94,31 @@ class ResendPreparer:
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
         )
         finder = self.resolver.recipients
-        return await _choose_address(finder, message, original.address, to_current_address=to_current), claim
+        message = await _choose_address(
+            finder, message, original.address, to_current_address=bool(to_current)
+        )
+        if to_current is None:
+            await self._reject_changed_address(message)
+        return message, claim
 
-    async def warn_of_outdated_address(
-        self, message: DeliveryMessage, *, is_replay: bool
-    ) -> list[RequestWarning]:
-        """A warning if a prepared message goes to another address than its user has now."""
+    async def _reject_changed_address(self, message: DeliveryMessage) -> None:
+        """Only the caller knows whether the original's address was a mistake, or was meant."""
         if message.address is None:
-            return []
-        if not has_other_address(await self._fetch_contact(message), message.channel, message.address):
-            return []
-        remedies: tuple[Remedy, ...] = ()
-        if message.secrets:
-            advice = "It contains secret values, so send a new notification from your application"
-        elif is_replay:
-            advice = f"To reach the current address, replay it, {_AGAIN} and {TO_CURRENT}"
-            remedies = (_AGAIN, TO_CURRENT)
-        else:
-            advice = f"To reach the current address, send it again and {TO_CURRENT}"
-            remedies = (TO_CURRENT,)
-        text = f"The notification goes to the original's address, but the user has another one now. {advice}"
-        return [
-            RequestWarning(
-                code=OUTDATED_ADDRESS, field="$.to_current_address", message=text, remedies=remedies
-            )
-        ]
+            return
+        contacts = await self.resolver.recipients.contacts([message.user_id])
+        if not contacts:
+            text = "Cannot check the user's address, because the user service is not responding"
+            raise Unavailable(text, code="users_unavailable")
+        if not _has_other_address(contacts[message.user_id], message.channel, message.address):
+            return
+        current = "send a new notification, because this one has secrets" if message.secrets else _TO_CURRENT
+        text = (
+            "The user has another address than the original went to. To reach the current address, "
+            f"{current}. To use the original's address, {_TO_ORIGINAL}"
+        )
+        remedies = (_TO_ORIGINAL,) if message.secrets else (_TO_CURRENT, _TO_ORIGINAL)
+        fault = FieldFault(field="$.to_current_address", message=text, remedies=remedies)
+        raise Conflict(text, code=ADDRESS_CHANGED, errors=[fault])
 
     async def with_current_address(self, message: DeliveryMessage) -> DeliveryMessage:
         """Direct a prepared message of a replay job to its user's current address.
@@ -125,16 +131,13 @@ class ResendPreparer:
         """
         if message.address is None or not message.secrets:
             return replace(message, address=None)
-        contact = await self._fetch_contact(message)
-        if contact is None or has_other_address(contact, message.channel, message.address):
+        contact = (await self.resolver.recipients.contacts([message.user_id])).get(message.user_id)
+        if contact is None or _has_other_address(contact, message.channel, message.address):
             raise _secret_address_error()
         return message
 
-    async def _fetch_contact(self, message: DeliveryMessage) -> Contact | None:
-        return (await self.resolver.recipients.contacts([message.user_id])).get(message.user_id)
 
-
-def has_other_address(contact: Contact | None, channel: Channel, address: str) -> bool:
+def _has_other_address(contact: Contact | None, channel: Channel, address: str) -> bool:
     """Whether a user is known to have an address on the channel that differs from `address`."""
     kind = CHANNELS[channel].single_kind
     current = CHANNELS[channel].address_of(contact) if contact else None

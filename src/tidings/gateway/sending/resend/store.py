@@ -9,6 +9,7 @@ import msgspec
 
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.history.texts import find_readable
 from tidings.gateway.notifications.storage.attachments import copy_files
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.resolved import NewRow
@@ -19,6 +20,7 @@ from tidings.gateway.sending.resend.preparer import add_repeats
 from tidings.kit.audit.store import record as audit
 from tidings.kit.errors import Conflict
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +49,10 @@ class ResendStore(SqlStore):
         """
         row = await self._database.fetchrow(_READ, notification_id, only_tests)
         return None if row is None else msgspec.convert(dict(row), StoredNotification)
+
+    async def is_readable(self, notification_id: UUID, reader: Principal) -> bool:
+        """Whether the reader may read the text of a notification."""
+        return bool(await find_readable(self._database, reader, [notification_id]))
 
     async def repeat(self, repeat: Repeat, copies: Mapping[UUID, UUID], *, actor: str) -> NewRow | None:
         """Commit a repeat with copies of its files; None if a file was deleted.

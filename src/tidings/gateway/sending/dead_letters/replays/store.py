@@ -119,11 +119,12 @@ class ReplayStore:
         job_id = new_id()
         where, values = filter_sql(wanted.filter, only_tests=sandbox, first=2)
         terms = msgspec.to_builtins(wanted)
+        to_current = None if wanted.to_current_address is msgspec.UNSET else wanted.to_current_address
         async with self._database.transaction(timeout=START_TIMEOUT) as connection:
             await connection.execute(
                 _START,
                 *(job_id, actor, sandbox, ReplayState.RUNNING, terms["filter"]),
-                *(wanted.rate, wanted.again, wanted.skip_expired, now(), wanted.to_current_address is True),
+                *(wanted.rate, wanted.again, wanted.skip_expired, now(), to_current),
             )
             await connection.execute(_match_sql(where), job_id, *values)
             await audit(connection, actor, "replay_job.started", str(job_id), terms)
@@ -246,7 +247,7 @@ def _job_from_row(row: asyncpg.Record, outcomes: Outcomes) -> Job:
         "replayed": counts.pop(REPLAYED, 0),
         "skipped": dict(sorted(counts.items())),
     }
-    if not fields["to_current_address"]:
+    if fields["to_current_address"] is None:
         del fields["to_current_address"]
     return msgspec.convert(fields, Job)
 

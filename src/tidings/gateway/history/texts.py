@@ -1,0 +1,61 @@
+"""Looks up whose texts a caller may read, and keeps texts out of the reports of providers."""
+
+from collections.abc import Collection, Sequence
+from typing import Final
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.messages import DeliveryMessage, StatusEvent
+from tidings.contracts.texts import may_read_text, without_quoted_text
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
+from tidings.kit.postgres.database import Connection, Database
+from tidings.kit.security.auth import Principal
+
+SENT_BY: Final = """
+case when not n.message @> '{"is_digest": true}'
+    or (select bool_and(event.owner = n.owner) from notifications event where event.digest_id = n.id)
+then n.owner end
+"""
+"""SQL for the API key that sent the notification `n`. A digest has one only if it sent all the events."""
+
+
+async def find_readable(database: Database, reader: Principal, ids: Collection[UUID]) -> set[UUID]:
+    """Those of these notifications whose texts `reader` may read."""
+    if not ids or may_read_text(reader, sent_by=None):
+        return set(ids)
+    rows = await database.fetch(_ORIGINS, *span_of(ids))
+    return {
+        row["id"] for row in rows if may_read_text(reader, row["sent_by"], of_broadcast=row["of_broadcast"])
+    }
+
+
+async def hide_text_in_receipts(connection: Connection, events: Sequence[StatusEvent]) -> list[StatusEvent]:
+    """The events, with dots where a provider's later report of a problem quotes the text.
+
+    Workers do the same with immediate responses, but no longer have the message when a receipt arrives.
+    """
+    ids = {one.notification_id for one in events if _reports_problem(one)}
+    rows = await connection.fetch(_MESSAGES, *span_of(ids)) if ids else []
+    messages = {row["id"]: msgspec.convert(row["message"], DeliveryMessage) for row in rows}
+    return [
+        msgspec.structs.replace(one, detail=without_quoted_text(one.detail or "", message))
+        if _reports_problem(one) and (message := messages.get(one.notification_id))
+        else one
+        for one in events
+    ]
+
+
+def _reports_problem(event: StatusEvent) -> bool:
+    return bool(not event.attempt and event.provider and event.reason and event.detail)
+
+
+_ORIGINS = f"""
+select id, {SENT_BY} as sent_by, broadcast_of(id) is not null as of_broadcast
+from notifications n where id = any($1::uuid[]) and id between $2 and $3
+"""  # noqa: S608 - a constant of ours
+_MESSAGES = f"""
+select id, {WHOLE_MESSAGE.format(row="n")} as message
+from notifications n where id = any($1::uuid[]) and id between $2 and $3
+"""  # noqa: S608 - the same
