@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
 from rules.channels import SIMULATOR, traits_of
-from rules.system import Notifications, NotSent, System
+from rules.system import Notifications, NotSent, System, content_of
 from support.polling import eventually
 from tidings.contracts.codes import Channel, Status
 
@@ -98,8 +98,8 @@ class Cell:
         await self.system.call("PATCH", f"/v1/users/{self.user_id}/preferences", preferences)
 
     def refused_by_provider(self) -> AbstractAsyncContextManager[None]:
-        """In the block, the provider rejects each message, and quotes the address and the secret."""
-        quoted = f"{self.variables['code'] * self.secret} to {self.address}"
+        """In the block, the provider rejects each message, and quotes the address and the code."""
+        quoted = f"{self.variables['code']} to {self.address}"
         return self.system.fault(self.secret_address or self.address, self.traits.refusal(quoted))
 
     @property
@@ -122,7 +122,7 @@ class Cell:
         """The fields of a request that say what is sent: on the cell's channel, or first on another."""
         channels = (*channels, self.channel)
         if self.own_content:
-            content = {channel: traits_of(channel).content(self.text) for channel in channels}
+            content = {channel: content_of(channel, self.category, self.text) for channel in channels}
             what = {"content": content, "category": self.category}
             what |= {"confidential": True} if self.secret else {}
         else:

@@ -25,13 +25,20 @@ from support.stack import Stack
 from tidings.contracts.codes import Channel
 
 BRANDS = {"bakery": "Bakery", "bank": "Bank"}
-CATEGORIES = {"invoices": None, "news": None, "bank-news": "bank", "offers": None}
+CATEGORIES = {"invoices": None, "news": None, "bank-news": "bank", "offers": None, "letters": None}
 """Categories that people can turn off, with their senders."""
 SOURCE = "{{ code }} for {{ word }}, part {{ 1 // parts }}"
 """The text of every template. With 0 `parts`, it is accepted, but cannot be rendered."""
 TABLE = "{% for row in rows %}{% for name in row %} {{ name }}={{ row[name] }}{% endfor %}{% endfor %}"
-SOURCES = {"offers": SOURCE + " {{ unsubscribe_url }}", "invoices": SOURCE + TABLE}
+NOT_A_NUMBER = 2
+"""With so many `parts`, a letter cannot be rendered, and the error quotes the code."""
+SOURCES = {
+    "offers": SOURCE + " {{ unsubscribe_url }}",
+    "invoices": SOURCE + TABLE,
+    "letters": SOURCE + "{% if parts == 2 %}{{ code | number }}{% endif %}",
+}
 """The categories whose templates say more."""
+HEADING = "A letter for you"
 DIGEST_SOURCE = (
     "{% set word, code = events[0].variables.word, events[1].variables.code %}{% set parts = 1 %}"
     "{% set rows = events[1].variables.get('rows') %}"
@@ -39,6 +46,14 @@ DIGEST_SOURCE = (
 """Written before a source, it takes the variables from both events of a digest."""
 COLLEAGUE = "colleague"
 """The external id of the actor of events."""
+
+
+def content_of(channel: Channel, category: str, text: str) -> dict[str, str]:
+    """The content on a channel. The text is in its subject or title too, except in letters."""
+    content = traits_of(channel).content(text)
+    return content | {
+        name: HEADING for name in ("subject", "title") if name in content and category == "letters"
+    }
 
 
 class NotSent(Exception):
@@ -106,7 +121,7 @@ class System:
 
     async def _publish(self, template_id: str, category: str, before: str = "", **fields: object) -> None:
         source = before + SOURCES.get(category, SOURCE)
-        content = {"en": {channel: traits_of(channel).content(source) for channel in Channel}}
+        content = {"en": {channel: content_of(channel, category, source) for channel in Channel}}
         template = {"id": template_id, "category": category, "content": content}
         await self.call("POST", "/v1/templates", template | fields)
 

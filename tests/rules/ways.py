@@ -13,7 +13,7 @@ from typing import Any
 from rules.cell import SENT, Cell
 from rules.channels import TRAITS, other_than
 from rules.relays import through_outbox
-from rules.system import COLLEAGUE, NotSent
+from rules.system import COLLEAGUE, NotSent, content_of
 from support.digests import close_digest
 from support.polling import eventually
 from tidings.contracts.codes import Channel
@@ -226,7 +226,8 @@ async def _replay(cell: Cell) -> None:
 
 async def _smtp(cell: Cell) -> None:
     email = EmailMessage()
-    email["From"], email["To"], email["Subject"] = "app@example.com", cell.address, cell.text
+    email["From"], email["To"] = "app@example.com", cell.address
+    email["Subject"] = content_of(cell.channel, cell.category, cell.text)["subject"]
     email["X-Tidings-Category"] = cell.category
     email.set_content(cell.text)
 
