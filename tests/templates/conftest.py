@@ -59,7 +59,8 @@ def email() -> Callable[..., dict[str, Any]]:
     """`email("Hello {{ name }}")`: the body of a template that is an English email."""
 
     def make(subject: str = "Hello", **fields: str) -> dict[str, Any]:
-        return {"content": {"en": {"email": {"subject": subject, "text": "Text", **fields}}}}
+        content = {"en": {"email": {"subject": subject, "text": "Text", **fields}}}
+        return {"category": "general", "content": content}
 
     return make
 

@@ -78,24 +78,25 @@ SenderIds = Annotated[list[Slug], Meta(min_length=1, max_length=MAX_SENDERS)]
 class NewSender(Incoming, frozen=True, kw_only=True):
     """An address that emails come from. Replies go to `reply_to`, or else to the address itself.
 
-    If you leave out `postal_address`, a sender keeps the one that it has. Null removes it.
+    An optional field that you leave out stays, and null removes it.
     """
 
     address: Address
     name: SenderName
-    reply_to: Address | None = None
-    logo_url: LogoUrl | None = None
-    color: Color | None = None
-    sms: SmsOrigins = {}
+    reply_to: Address | UnsetType | None = UNSET
+    logo_url: LogoUrl | UnsetType | None = UNSET
+    color: Color | UnsetType | None = UNSET
+    sms: SmsOrigins | UnsetType | None = UNSET
     postal_address: PostalAddress | UnsetType | None = UNSET
 
     def faults(self) -> Iterator[tuple[str, str]]:
         """Countries that do not exist, and names that phones cannot show: the field and a message."""
         from tidings.kit.formats.phone_numbers import unknown_country  # noqa: PLC0415 - most services need no phone numbers
 
-        if message := unknown_country(country for country in self.sms if country != DEFAULT_SENDER):
+        origins = self.sms or {}
+        if message := unknown_country(country for country in origins if country != DEFAULT_SENDER):
             yield ".sms", message
-        for country, origin in self.sms.items():
+        for country, origin in origins.items():
             if message := fault_of_origin(origin):
                 yield f".sms.{country}", message
 
@@ -123,12 +124,12 @@ class Sender(Outgoing, frozen=True, kw_only=True):
 class NewBrand(Incoming, frozen=True, kw_only=True):
     """The name, logo, colour and postal address of the default sender. The From line does not change.
 
-    If you leave out `color`, the brand keeps its colour. Null removes it.
+    A field that you leave out stays, and null removes it.
     """
 
-    name: BrandName | None = None
-    logo_url: LogoUrl | None = None
-    postal_address: PostalAddress | None = None
+    name: BrandName | UnsetType | None = UNSET
+    logo_url: LogoUrl | UnsetType | None = UNSET
+    postal_address: PostalAddress | UnsetType | None = UNSET
     color: Color | UnsetType | None = UNSET
 
 

@@ -35,13 +35,9 @@ PublishedBy = Annotated[
     ),
 ]
 ChosenChannels = Annotated[
-    list[Channel],
-    Meta(
-        max_length=20,
-        description="Channels for requests without a `channel`. If you leave it out, the template keeps its "
-        "`channels` and its `fallback`. `[]` removes both",
-    ),
+    list[Channel], Meta(max_length=20, description="Channels for requests without a `channel`")
 ]
+ContentByLocale = Annotated[dict[Locale, LocalContent], Meta(min_length=1, max_length=200)]
 
 
 class StoredFallback(Fallback, frozen=True, kw_only=True, forbid_unknown_fields=False):
@@ -56,25 +52,38 @@ class TemplateContent(Incoming, frozen=True, kw_only=True):
     """
 
     default_locale: Locale = "en"
-    content: Annotated[dict[Locale, LocalContent], Meta(min_length=1, max_length=200)]
-    category: Slug = DEFAULT_CATEGORY
+    content: ContentByLocale
+    category: Slug | None = None
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
     schema: dict[str, Any] | None = None
     sample: dict[str, Any] = {}
-    channels: ChosenChannels | UnsetType = UNSET
+    channels: ChosenChannels = []
+    fallback: Fallback | None = None
+    expires_after: ExpiresAfter | None = None
+
+
+class NewVersion(Incoming, frozen=True, kw_only=True, omit_defaults=True):
+    """A template's next version or draft, with a note for its history.
+
+    A field that you leave out stays, and null removes it. Removing `channels` also removes the `fallback`.
+    A new template needs a `category`.
+    """
+
+    default_locale: Locale | UnsetType | None = UNSET
+    content: ContentByLocale
+    category: Slug | UnsetType | None = UNSET
+    when_ambiguous: WhenAmbiguous | UnsetType | None = UNSET
+    schema: dict[str, Any] | UnsetType | None = UNSET
+    sample: dict[str, Any] | UnsetType | None = UNSET
+    channels: ChosenChannels | UnsetType | None = UNSET
     fallback: Fallback | UnsetType | None = UNSET
     expires_after: ExpiresAfter | UnsetType | None = UNSET
-
-
-class NewVersion(TemplateContent, frozen=True, kw_only=True, omit_defaults=True):
-    """A template's next version or draft, with a note for its history."""
-
     note: Note | None = None
     published_by: PublishedBy | None = None
 
 
 class NewTemplate(NewVersion, frozen=True, kw_only=True, omit_defaults=True):
-    """A template's first version, or first draft."""
+    """A template's first version, or first draft. It needs a `category`."""
 
     id: Slug
 

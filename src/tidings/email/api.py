@@ -10,7 +10,7 @@ from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.email import EmailParts, TestEmail
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import SendingDomains, choose_sender
-from tidings.contracts.templates import DEFAULT_CATEGORY, TestResult
+from tidings.contracts.templates import GENERAL_CATEGORY, TestResult
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact, Preferences
 from tidings.delivery.channel import OutboundMessage
@@ -34,7 +34,7 @@ async def list_sending_domains(own_senders: NamedDependency[EmailSenders]) -> Se
 @get("/sender-variable", guards=[requires("emails:test")], include_in_schema=False)
 async def read_sender_variable(
     runtime: NamedDependency[ChannelRuntime],
-    category: FromQuery[str] = DEFAULT_CATEGORY,
+    category: FromQuery[str] = GENERAL_CATEGORY,
     senders: FromQuery[str] = "",
 ) -> dict[str, str | None]:
     """For the template service: the variable `sender` of a test email with the same parameters."""
@@ -54,7 +54,7 @@ async def send_test_email(
     data: JSONBody[TestEmail],
     runtime: NamedDependency[ChannelRuntime],
     own_senders: NamedDependency[EmailSenders],
-    category: FromQuery[str] = DEFAULT_CATEGORY,
+    category: FromQuery[str] = GENERAL_CATEGORY,
     senders: FromQuery[str] = "",
 ) -> TestResult:
     """For the template service: send an email without a queue, the ledger or preferences.

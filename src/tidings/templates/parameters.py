@@ -20,7 +20,7 @@ UNCHANGEABLE = "`archived_template` or `hidden_template`"
 CHANGED = "`changed_meanwhile`: `If-Match` names an old version"
 INVALID = "`invalid_request`: `errors` lists each invalid field"
 REFUSED = (
-    "`invalid_request`, `invalid_template`, `template_does_not_compile` or "
+    "`invalid_request`, `missing_category`, `invalid_template`, `template_does_not_compile` or "
     "`template_too_costly`: `errors` lists each invalid field"
 )
 TOO_LARGE = "`body_too_large`: The limit is 2 MiB"

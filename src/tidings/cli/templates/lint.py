@@ -19,7 +19,7 @@ from tidings.rendering import TemplateReader
 from tidings.rendering.faults import split_line_number
 from tidings.rendering.locales import nearest_locale
 from tidings.templates.compiling.rules import check_partial
-from tidings.templates.previews.variables import variable_warnings
+from tidings.templates.previews.defaults import missing_defaults
 from tidings.templates.publishing.advice import delivery_warnings
 
 
@@ -80,7 +80,7 @@ def _broken_partials(contents: Contents) -> Iterator[FileFault]:
 def _find_render_warnings(template: LocalTemplate) -> Iterator[FileFault]:
     """Warnings from rendering every language with the sample."""
     for warning in (
-        *variable_warnings(template.compiled, template.content.sample),
+        *missing_defaults(template.compiled, template.content.sample),
         *delivery_warnings(template.content),
     ):
         yield fault_of(template, warning.field, f"{warning.message} ({warning.code})")

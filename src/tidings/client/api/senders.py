@@ -20,7 +20,7 @@ class SendersClient(HttpClient):
         return await self._http.read(Sender, _build_path(sender_id))
 
     async def put(self, sender_id: str, sender: NewSender) -> Sender:
-        """Create or replace a sender. The email service must know the domain of its address."""
+        """Create or change a sender. The email service must know the domain of its address."""
         return await self._http.repeatable(Sender, "PUT", _build_path(sender_id), body=sender)
 
     async def delete(self, sender_id: str) -> None:
@@ -32,7 +32,7 @@ class SendersClient(HttpClient):
         return await self._http.read(Brand, f"{PATH}/default/brand")
 
     async def put_default_brand(self, brand: NewBrand) -> Brand:
-        """Replace the name, logo, colour and postal address of the default sender."""
+        """Change the name, logo, colour and postal address of the default sender."""
         return await self._http.repeatable(Brand, "PUT", f"{PATH}/default/brand", body=brand)
 
 

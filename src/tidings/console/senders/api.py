@@ -20,8 +20,6 @@ from tidings.kit.formats.colors import accents_of
 from tidings.kit.http.routes import Routes
 
 FIELDS: Final = ("name", "address", "reply_to", "postal_address", "logo_url", "color")
-KEPT: Final = frozenset(NewSender.__struct_fields__) - {*FIELDS}
-"""Fields that are not in this form, and must not change."""
 INVALID: Final = {HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY}
 OUTDATED: Final = (
     "A colleague changed this sender after you opened it. Your text is still here. "
@@ -102,7 +100,6 @@ async def _store_sender(
         logo_url=typed["logo_url"] or None,
         color=typed["color"] or None,
         postal_address=typed["postal_address"] or None,
-        **{name: getattr(sender, name) for name in KEPT if sender},
     )
     saved = await submit(context.tidings.senders.put(sender_id, new), only=INVALID)
     if isinstance(saved, Rejection):

@@ -13,7 +13,6 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, optional, submit
 from tidings.console.senders.api import OUTDATED
 from tidings.console.senders.previews import headers_for_logo
-from tidings.contracts.example_brand import BRAND, LAYOUT, POSTAL_ADDRESS, with_sender_brand
 from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import Brand, NewBrand
 from tidings.contracts.templates import Partial
@@ -21,7 +20,7 @@ from tidings.kit.formats.colors import accents_of
 from tidings.kit.http.routes import Routes
 
 FIELDS: Final = NewBrand.__struct_fields__
-_READ_BY: Final = {BRAND: "sender.name", POSTAL_ADDRESS: "sender.postal_address", LAYOUT: ""}
+_READ_BY: Final = {"brand": "sender.name", "postal-address": "sender.postal_address"}
 """The ready-made partials, and the detail that each reads unless it has its own text."""
 
 routes = Routes("/senders/default")
@@ -49,17 +48,6 @@ async def save_default_sender(context: SignedIn) -> Response[Any]:
     return redirect("/senders/default?saved=yes")
 
 
-@routes.post("/partials")
-async def update_partials(context: SignedIn) -> Response[Any]:
-    """Let the partials of earlier releases show the sender's brand, then offer to publish their templates."""
-    context.require(Scope.TEMPLATES_WRITE)
-    for name, stored in (await _read_partials(context)).items():
-        source = with_sender_brand(name, stored.value.source)
-        if source != stored.value.source:
-            await context.tidings.authoring.put_partial(name, source, if_match=stored.etag)
-    return redirect(f"/partials/{BRAND}/publish")
-
-
 async def _read_partials(context: RequestContext) -> dict[str, WithEtag[Partial]]:
     found = await asyncio.gather(*map(context.tidings.authoring.partial, _READ_BY))
     return {stored.value.name: stored for stored in found if stored}
@@ -69,8 +57,6 @@ async def _render_brand_form(
     context: RequestContext, typed: Form, brand: Brand, **values: object
 ) -> Response[str]:
     stored = await optional(_read_partials(context), {}) if context.may(Scope.TEMPLATES_READ) else {}
-    sources = {name: one.value.source for name, one in stored.items()}
-    updated = {name: with_sender_brand(name, source) for name, source in sources.items()}
     return context.render_form(
         "senders/default.html",
         headers=headers_for_logo(brand.logo_url),
@@ -78,8 +64,6 @@ async def _render_brand_form(
         accents=accents_of(brand.color)._asdict() if brand.color else None,
         seen=state_of(brand),
         typed={name: typed.text(name) for name in FIELDS},
-        has_brand_partial=BRAND in sources,
-        has_old_partials=updated != sources,
-        with_own_text=[name for name, source in updated.items() if _READ_BY[name] not in source],
+        with_own_text=[name for name, one in stored.items() if _READ_BY[name] not in one.value.source],
         **values,
     )

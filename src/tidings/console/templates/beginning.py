@@ -11,6 +11,7 @@ from tidings.console.layout.pages import redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.layout.words import OTHERS
+from tidings.console.templates.editor_page import fetch_category_names
 from tidings.contracts.base import is_slug, slug_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SOURCE, LocalContent
@@ -33,6 +34,7 @@ READY_MADE: Final[Mapping[str, str]] = {
 EMPTY: Final = ""
 COPY: Final = "copy"
 NO_NAME: Final = "Enter a name with letters from a to z or digits, such as order-shipped"
+NO_CATEGORY: Final = "Choose a category"
 FIRST_WORDS: Final = '<!doctype html>\n<html lang="en">\n<p>Hello {{ name }},</p>\n<p>…</p>\n</html>\n'
 
 routes = Routes("/new-template")
@@ -59,9 +61,11 @@ async def begin(context: SignedIn) -> Response[Any]:
         )
     if new_id is None:
         return await _render_new_template_form(context, new_id=form.text("id"), name_fault=NO_NAME, **typed)
-    new = NewTemplate(
-        id=new_id, published_by=context.session.person, **await _build_initial_content(context, **typed)
-    )
+    content = await _build_initial_content(context, **typed)
+    content["category"] = form.text("category").strip() or content.get("category")
+    if not is_slug(content["category"] or ""):
+        return await _render_new_template_form(context, new_id=new_id, category_fault=NO_CATEGORY, **typed)
+    new = NewTemplate(id=new_id, published_by=context.session.person, **content)
     created = await submit(context.tidings.authoring.create(new, draft=True), only={"template_exists"})
     if isinstance(created, Rejection):
         fault = "A template with this name already exists, perhaps in the archive"
@@ -89,15 +93,18 @@ async def _build_initial_content(context: RequestContext, source: str, copied: s
 
 
 def words_of(template: Template) -> dict[str, Any]:
-    """The content with its author's name, for a new template or version."""
-    return {name: getattr(template, name) for name in TemplateContent.__struct_fields__}
+    """All fields of the content, for a new template or version."""
+    fields = {name: getattr(template, name) for name in TemplateContent.__struct_fields__}
+    return fields | {"expires_after": template.expires_after or None}
 
 
 async def _render_new_template_form(context: RequestContext, **values: Any) -> Response[str]:  # noqa: ANN401 - what a template shows
     ids = [one.id for one in (await context.tidings.authoring.find().page(limit=200)).templates]
     return context.render(
         "templates/new.html",
-        status=422 if "fault" in values or "name_fault" in values else 200,
+        status=422 if values.keys() & {"fault", "name_fault", "category_fault"} else 200,
+        categories=await fetch_category_names(context),
+        category=context.form.text("category"),
         ids=ids,
         ready_made={name: text for name, text in READY_MADE.items() if name in ids},
         **values,

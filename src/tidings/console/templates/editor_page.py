@@ -50,7 +50,7 @@ async def editor_page(
     **values: Any,  # noqa: ANN401 - what a template shows
 ) -> Response[str]:
     """The editor with these `fields`."""
-    categories = await _fetch_category_names(context)
+    categories = await fetch_category_names(context)
     fields = with_all_fields(fields)
     values.setdefault("samples", sample_fields(fields.get("sample", "")))
     return context.render(
@@ -75,7 +75,7 @@ async def editor_page(
     )
 
 
-async def _fetch_category_names(context: RequestContext) -> dict[str, str]:
+async def fetch_category_names(context: RequestContext) -> dict[str, str]:
     """The names of the categories, by id. Without them, the id is typed."""
     return {
         one.id: f"{one.name} (cannot be turned off)" if one.required else one.name

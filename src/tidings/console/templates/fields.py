@@ -9,12 +9,12 @@ from functools import cache
 from typing import Any, Final, cast
 
 import msgspec
-from msgspec import UNSET, inspect
+from msgspec import inspect
 
 from tidings.console.layout.submitting import Rejection
 from tidings.console.layout.words import OTHERS
 from tidings.contracts.base import LONGEST_HTML, Incoming, given
-from tidings.contracts.codes import Channel, Reached, WhenAmbiguous
+from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SOURCE, LocalContent
 from tidings.contracts.email import PAGE_FIELDS, EmailContent
 from tidings.contracts.expiry import ExpiresAfter
@@ -47,7 +47,7 @@ _PAGE = re.compile(
 _IN_LANGUAGE = re.compile(r"\$(?:\.source)?\.content\.([\w-]+)(?:\.([a-z]+)(?:\.(\w+))?)?")
 _IN_BUTTON = re.compile(rf"\.{ACTIONS}\[(\d)\]\.(title|link)$")
 
-_USUAL_FALLBACK: Final = Fallback(channel=next(iter(Channel)), unless=Reached.REACHED)
+_USUAL_FALLBACK: Final = Fallback(channel=next(iter(Channel)))
 _USUAL_UNIT: Final = "minutes"
 
 BUTTON_PARTS: Final = ("title", "link")
@@ -77,7 +77,7 @@ def fields_of(template: Template | TemplateContent) -> dict[str, str]:
     """The text of each field. Each language has all fields, including empty ones."""
     fields = {
         "default_locale": template.default_locale,
-        "category": template.category,
+        "category": template.category or "",
         "when_ambiguous": template.when_ambiguous.value,
         "schema": "" if template.schema is None else pretty(template.schema),
         "sample": pretty(template.sample) if template.sample else "",
@@ -153,7 +153,7 @@ def content_of(fields: Fields) -> TemplateContent:
     whole = TemplateContent(
         default_locale=fields.get("default_locale") or "en",
         content=content,
-        category=fields.get("category", "").strip() or "general",
+        category=fields.get("category", "").strip() or None,
         when_ambiguous=WhenAmbiguous(when_ambiguous),
         **settings,
     )
@@ -297,8 +297,6 @@ def pretty(value: object) -> str:
 
 def channel_fields(template: Template | TemplateContent) -> dict[str, str]:
     """The text of each field for the channels. Without a fallback, its other fields have their defaults."""
-    if template.channels is UNSET:
-        return {}
     fallback = template.fallback or _USUAL_FALLBACK
     return {
         "channels": ", ".join(template.channels),
@@ -309,15 +307,13 @@ def channel_fields(template: Template | TemplateContent) -> dict[str, str]:
 
 
 def channels_in(fields: Mapping[str, str]) -> dict[str, Any]:
-    """`channels` and `fallback` for the API. A form without these fields leaves them as they are.
+    """`channels` and `fallback` for the API.
 
     Raises:
         UnreadableFields: a field cannot be read.
     """
-    if "channels" not in fields:
-        return {}
     try:
-        channels = [Channel(name) for name in fields["channels"].lower().replace(",", " ").split()]
+        channels = [Channel(name) for name in fields.get("channels", "").lower().replace(",", " ").split()]
     except ValueError as error:
         message = f"Enter some of these, with commas: {', '.join(Channel)}"
         raise UnreadableFields(SourceFault("channels", message)) from error
@@ -337,22 +333,19 @@ def channels_in(fields: Mapping[str, str]) -> dict[str, Any]:
 
 def _expiry_fields(template: Template | TemplateContent) -> dict[str, str]:
     """The text of each field for the expiry. Without an expiry, the amount is empty."""
-    if isinstance(template, TemplateContent) and template.expires_after is UNSET:
-        return {}
     amounts = template.expires_after.amounts if template.expires_after else {}
     unit, amount = next(iter(amounts.items()), (_USUAL_UNIT, ""))
     return {"expires_after": str(amount), "expires_unit": unit}
 
 
 def _expiry_in(fields: Fields) -> dict[str, ExpiresAfter | None]:
-    """`expires_after` for the API. A form without these fields leaves it as it is.
+    """`expires_after` for the API.
 
     Raises:
         UnreadableFields: the amount is neither a number nor a name.
     """
-    unit, amount = fields.get("expires_unit"), fields.get("expires_after", "").strip()
-    if not unit:
-        return {}
+    unit = fields.get("expires_unit") or _USUAL_UNIT
+    amount = fields.get("expires_after", "").strip()
     if not amount:
         return {"expires_after": None}
     try:

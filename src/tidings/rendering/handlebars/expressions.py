@@ -196,9 +196,9 @@ def _translate_format_date_helper(arguments: tuple[Value, ...], scope: NameScope
     texts = [each[1:-1] for each in literals if isinstance(each, str) and each[0] in "\"'"]
     if not isinstance(value, str) or len(texts) != len(literals) or len(texts) not in {1, 2}:
         raise ConvertError("`formatDate` is translated where its format is written in the template", line)
-    zone = f', "{_zone_for_offset(texts[1], line)}"' if texts[1:] else ""
+    zone = f'"{_zone_for_offset(texts[1], line)}"' if texts[1:] else "none"
     pattern = _translate_date_pattern(texts[0], line).replace('"', '\\"')
-    return f'{scope.find(value, line).required()}|datetime("{pattern}"{zone})'
+    return f'{scope.find(value, line).required()}|datetime("{pattern}", {zone})'
 
 
 def _translate_date_pattern(format_: str, line: int) -> str:

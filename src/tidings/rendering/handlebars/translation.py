@@ -18,9 +18,8 @@ from tidings.rendering.handlebars.go import GoTags, is_go, is_go_source
 from tidings.rendering.handlebars.scopes import NameScope, ValuePath
 from tidings.rendering.handlebars.splitting import split_complex_tags
 from tidings.rendering.handlebars.tokens import ConvertError, Token, strip_standalone_lines, tokenize
-from tidings.rendering.lint.listmonk import TRACK_LINK, translate_listmonk_value
+from tidings.rendering.lint.listmonk import translate_listmonk_value
 from tidings.rendering.lint.merge_tags import (
-    MAILCHIMP_TAG,
     PREFERENCES,
     UNSUBSCRIBE,
     format_link,
@@ -34,9 +33,6 @@ _ALIASES = re.compile(r"\bas\s++\|([^|]*+)\|\Z")
 _WORD = re.compile(r"(?<![@\w])\w++")
 _PARTIAL = re.compile(r"[\"']?([^\s\"'=()]++)[\"']?(?:\s++(?:this|\.)(?=\s|\Z))?+")
 _GIVEN = re.compile(r"\b(\w++)=(\"[^\"]*+\"|'[^']*+'|[^\s\"']++)")
-_LISTMONK = re.compile(
-    rf"{TRACK_LINK}\b|\.Subscriber\.[A-Z]|\{{\{{-?\s*+(?:ManageURL|TrackLink|TrackView|UnsubscribeURL)\b"
-)
 _ID = re.compile(r"\{#(?=[A-Za-z_-])")
 _LINKS = {"unsubscribe": UNSUBSCRIBE, "unsubscribe_preferences": PREFERENCES}
 _POSTMARK_LINK = re.compile(r"pm:unsubscribe(?:_url)?(?:\s+label=(?:\"([^\"]*+)\"|'([^']*+)'))?\Z")
@@ -50,13 +46,6 @@ def id_of(name: str) -> str:
 def dialect_of(source: str) -> Dialect:
     """The dialect of a source, recognised by tags that only Postmark has."""
     return "postmark" if _POSTMARK.search(source) else "sendgrid"
-
-
-def newsletter_service_of(source: str) -> str | None:
-    """The name of the newsletter service whose tags a source has, if there is one."""
-    if _LISTMONK.search(source):
-        return "listmonk"
-    return "Mailchimp" if MAILCHIMP_TAG.search(source) else None
 
 
 def translate(

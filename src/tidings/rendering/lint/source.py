@@ -24,8 +24,8 @@ from tidings.rendering.lint.mistakes import (
 from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
 from tidings.rendering.lint.unencoded_emails import has_unencoded_email
-from tidings.rendering.lint.unnamed_zones import find_unzoned_times, line_of_unnamed_zone
-from tidings.rendering.lint.usage import find_optional_objects, find_variable_uses, paths_in_links
+from tidings.rendering.lint.unnamed_zones import line_of_unnamed_zone, line_of_unzoned_time
+from tidings.rendering.lint.usage import find_optional_objects, find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
 
@@ -47,6 +47,10 @@ _NEVER_RIGHT = frozenset(
 )
 _USES_PARTIAL = re.compile(r"\{%[-+]?\s*(?:import|from|include|extends)\b")
 _TIME_FILTER = re.compile(r"\|\s*+(?:date\s*+\(|(?:date)?time\b)")
+_NO_ZONE = (
+    'a time of day needs a time zone after its format, as in `time("short", "Europe/London")`. Write '
+    "`recipient_time_zone` for the zone of the user, or `none` to keep the UTC offset that the value has"
+)
 _NUL = Mistake("it contains a NUL character, which cannot be stored")
 
 
@@ -72,11 +76,11 @@ class _Field(NamedTuple):
 class ShownTimes(NamedTuple):
     """The sorted paths of the variables that a template shows as times.
 
-    `zoned`: a filter converts them to a time zone. `unzoned`: they keep their UTC offset, which is not shown.
+    `zoned`: a filter converts them to a time zone.
     """
 
     zoned: list[Path]
-    unzoned: list[Path]
+    unzoned: tuple[Path, ...] = ()
 
 
 class TemplateReader:
@@ -161,9 +165,22 @@ class TemplateReader:
 
     def shown_times(self) -> ShownTimes:
         """The variables whose UTC offset decides which hour the recipient reads."""
-        zoned = sorted({use.path for use in self._all_variable_uses() if use.is_zoned})
-        sources = (*(field.source for field in self._fields), *self._partials.values())
-        return ShownTimes(zoned, find_unzoned_times(self._all_variable_uses(), sources))
+        return ShownTimes(sorted({use.path for use in self._all_variable_uses() if use.is_zoned}))
+
+    def unzoned_times(self) -> list[Fault]:
+        """Find fields and partials that show a time of day without the argument for its time zone.
+
+        The sources must compile. A partial's fault has the path of the first field that can load it.
+        """
+        places = [(one.path, f"{one.channel}.{one.name} ({one.locale})", one.source) for one in self._fields]
+        if self._partials:
+            path, place, _ = next((one for one in places if uses_partials(one[2])), places[0])
+            places += [(path, f"{place}, partial {name}", text) for name, text in self._partials.items()]
+        return [
+            Fault(path=path, message=f"{place}, line {line}: {_NO_ZONE}")
+            for path, place, source in places
+            if (line := line_of_unzoned_time(source))
+        ]
 
     def used_variables(self, source: str | None = None) -> set[str]:
         """The names that the template uses, or only one `source` of it, including its partials."""
@@ -171,21 +188,14 @@ class TemplateReader:
         partials = self._partials.values() if source is None or uses_partials(source) else ()
         return {use.path[0] for each in (*asked, *partials) for use in self._variable_uses(each)}
 
-    def value_paths(self, source: str | None = None) -> set[Path]:
-        """The paths of the values that the template reads, or only one `source`, even if they are optional.
+    def value_paths(self) -> set[Path]:
+        """The paths of the values that the template reads, even if they are optional.
 
         Values that are only conditions are left out, and so are the objects and lists around other values.
         """
-        uses = [*self._all_variable_uses()] if source is None else self._variable_uses(source)
+        uses = [*self._all_variable_uses()]
         containers = {use.path[:length] for use in uses for length in range(len(use.path))}
         return {use.path for use in uses if use.example is not True} - containers
-
-    def linked_paths(self) -> set[Path]:
-        """The paths of the values that the template or its partials print inside the address of a link."""
-        sources = filter(
-            self._variable_uses, (*(one.source for one in self._fields), *self._partials.values())
-        )
-        return {path for one in sources for path in paths_in_links(normalize_source(one, markup=False))}
 
     def unconditional_paths(self) -> set[Path]:
         """The paths of the values that the template's own fields always print, without another text."""

@@ -1,10 +1,10 @@
-"""Finds times of day that are shown without telling the reader which time zone they are in."""
+"""Finds times of day for which the author has chosen no time zone, or does not name it to the reader."""
 
 import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from tidings.rendering.syntax.expressions import Path, VariableUse
+from tidings.rendering.syntax.expressions import ExpressionReader
 from tidings.rendering.syntax.tags import STRING, tag_contents
 
 _ZONE: Final = "recipient_time_zone"
@@ -15,7 +15,7 @@ _FILTER: Final = re.compile(
 )
 _QUOTED: Final = re.compile(r"'[^']*+'")
 _ZONE_FIELD: Final = re.compile(r"[zZOvVxX]")
-_UTC: Final = re.compile(r"\b(?:UTC|GMT)\b")
+_HOUR: Final = re.compile(r"[HhKk]")
 _CLOCK: Final = re.compile(r"[HhKk].{0,20}[ma]")
 """An hour alone is left out, because templates use it to choose a greeting."""
 
@@ -33,12 +33,33 @@ def line_of_unnamed_zone(source: str, beside: Iterable[str]) -> int | None:
     return None
 
 
-def find_unzoned_times(uses: Iterable[VariableUse], sources: Iterable[str]) -> list[Path]:
-    """The sorted variables whose hour is shown at their own UTC offset, unless the template names a zone."""
-    formats = [(use.path, use.unzoned_format) for use in uses if use.unzoned_format]
-    if any(_shows_zone(format_) for _, format_ in formats) or any(map(_UTC.search, sources)):
-        return []
-    return sorted({path for path, format_ in formats if _shows_clock(format_)})
+def line_of_unzoned_time(source: str) -> int | None:
+    """The first line whose filter `time` or `datetime` shows an hour, and has no argument for the zone."""
+    for begin, code in tag_contents(source):
+        if "time" in code and _has_unzoned_time(ExpressionReader(code, {})):
+            return source.count("\n", 0, begin) + 1
+    return None
+
+
+def _has_unzoned_time(reader: ExpressionReader) -> bool:
+    while token := reader.next():
+        if token != "|" or reader.peek() not in {"time", "datetime"}:  # noqa: S105 - a token of the syntax
+            continue
+        reader.next()
+        if reader.peek() != "(":
+            return True
+        reader.next()
+        arguments = reader.read_arguments()
+        given = arguments.get("format", arguments.get(0))
+        if not arguments.keys() & {"zone", 1} and _may_show_hour(given.literal if given else None):
+            return True
+    return False
+
+
+def _may_show_hour(format_: object) -> bool:
+    if not isinstance(format_, str) or format_ in {"short", "medium", "long", "full"}:
+        return True
+    return _HOUR.search(_QUOTED.sub("", format_)) is not None
 
 
 def _may_name_zone(source: str) -> bool:

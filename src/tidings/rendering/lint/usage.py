@@ -4,24 +4,16 @@ import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
-from typing import Final
 
 from tidings.rendering.lint.guards import find_guarded_fields
 from tidings.rendering.syntax.expressions import ITEM, MAX_DEPTH, VALUE, ExpressionReader, Path, VariableUse
-from tidings.rendering.syntax.tags import TAGS, tag_contents
+from tidings.rendering.syntax.tags import tag_contents
 
 Names = Mapping[str, Path | None]
 """Names that a source defines, with the path of the value; None if the source calculates the value."""
 
 _DEFAULT = re.compile(r"""\|\s*+(?:default|d)\((?!\{\}|""|'')""")
 """A default that is not empty."""
-_ATTRIBUTE_VALUE: Final = r"""=\s*+(?:"[^"]*+|'[^']*+|[^\s>]*+)"""
-_ADDRESS: Final = re.compile(
-    rf"""\b(?:src|background){_ATTRIBUTE_VALUE}|\bhref=["']?(?:mailto|tel):"""  # these are skipped
-    rf"|(?P<link>\bhref\s?{_ATTRIBUTE_VALUE}"
-    r"""|(?:://|(?<=\0)/[a-z#]|(?<=\0)\?\w)[^\s<>"]*+)""",  # in a text, also after `{{ site }}`
-    re.IGNORECASE,
-)
 
 
 def find_variable_uses(source: str) -> list[VariableUse]:
@@ -39,7 +31,6 @@ def find_variable_uses(source: str) -> list[VariableUse]:
             printed = tag.read_expression().use
             has_alternative = tag.has_any({"or", "if"})  # `a and b` alone prints a missing `a`
             for use in tag.uses:
-                use.printed_at = begin
                 use.is_tested &= has_alternative
             if printed and len(tag.uses) == 1:
                 printed.is_unconditional = not (names.may_skip or printed.is_tested or _DEFAULT.search(code))
@@ -184,10 +175,3 @@ def _tolerates_missing_object(use: VariableUse) -> bool:
     is_replaced = use.has_fallback or (use.is_tested and not use.is_passed_on)
     is_optional = use.is_compared or (is_replaced and not use.needs_value)
     return len(use.path) > 1 and is_optional
-
-
-def paths_in_links(source: str) -> set[Path]:
-    """The paths of the values in the links of HTML or plain text. The source must compile."""
-    masked = TAGS.sub(lambda tag: "\0" * len(tag[0]), source)
-    inside = {at for found in _ADDRESS.finditer(masked) for at in range(*found.span("link"))}
-    return {use.path for use in find_variable_uses(source) if use.printed_at in inside}

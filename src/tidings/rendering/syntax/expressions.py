@@ -42,7 +42,6 @@ _PRINTING: Final = frozenset(
 )
 """Filters that print any value, in some form."""
 _OF_TIMES: Final = frozenset({"date", "datetime", "time"})
-_DEFAULT_CLOCK_FORMATS: Final = {"datetime": "medium", "time": "short"}
 _DEFAULTS: Final = frozenset({"default", "d", "text"})
 _FOR_MISSING: Final = {"|": _DEFAULTS, "is": frozenset({"defined", "undefined"})}
 """Filters and tests that work for a variable without a value."""
@@ -68,10 +67,9 @@ class VariableUse:
     `needs_value` means that a filter, method or calculation gets the value before any `default` or `or`.
     `is_zoned` means that a filter converts the value to a time zone that may differ from UTC. `default_from`
     is the path of the variable that a `default` uses instead, as in `name|default(person.name)`.
-    `printed_at` is the position of the `{{` around this place. `is_unconditional` means that this place
-    prints the value outside all conditions and loops, and has no other text for a missing one.
+    `is_unconditional` means that this place prints the value outside all conditions and loops, and has no
+    other text for a missing one.
     `differs_from` is the path of the variable before a `!=` that compares it with this one.
-    `unzoned_format` is the format of a filter `time` or `datetime` that is given no time zone.
     """
 
     path: Path
@@ -86,10 +84,8 @@ class VariableUse:
     needs_value: bool = False
     is_zoned: bool = False
     default_from: Path | None = None
-    printed_at: int | None = None
     is_unconditional: bool = False
     differs_from: Path | None = None
-    unzoned_format: str | None = None
 
     def require_value(self) -> None:
         """Record that the next step fails for a missing value, unless that has been replaced."""
@@ -105,6 +101,7 @@ class Operand(NamedTuple):
 
     use: VariableUse | None = None
     literal: Any = None
+    is_none: bool = False
 
     @property
     def path(self) -> Path | None:
@@ -233,7 +230,7 @@ class ExpressionReader:
         part = self.next()
         value = _UNKNOWN
         if part in _LITERALS:
-            value = Operand(literal=_LITERALS[part])
+            value = Operand(literal=_LITERALS[part], is_none=_LITERALS[part] is None)
         elif _NAME.match(part):
             path = self._names.get(part, (part,))
             if path and self.peek() != "(":
@@ -309,11 +306,7 @@ class ExpressionReader:
         if name in _FORMATS or name in _NUMERIC:
             use.example = _FORMATS.get(name, NUMBER)
         if name in _OF_TIMES and (zone := arguments.get("zone", arguments.get(1))):
-            use.is_zoned = zone.literal != "UTC"
-        elif name in _DEFAULT_CLOCK_FORMATS:
-            given = arguments.get("format", arguments.get(0))
-            format_ = given.literal if given else _DEFAULT_CLOCK_FORMATS[name]
-            use.unzoned_format = format_ if isinstance(format_, str) else None
+            use.is_zoned = zone.literal != "UTC" and not zone.is_none
         return Operand(use) if name in _PRINTING | _DEFAULTS | _NUMERIC else _UNKNOWN
 
 

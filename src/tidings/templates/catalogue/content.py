@@ -1,33 +1,42 @@
 """The content that an author wrote, without the fields that the service adds."""
 
-from msgspec import UNSET, structs
+from typing import Any, Final
+
+from msgspec import UNSET
 
 from tidings.contracts.templates import NewVersion, Template, TemplateContent
+from tidings.contracts.usual_categories import missing_category_error
+
+_FIELDS: Final = TemplateContent.__struct_fields__
 
 
-def content_of(template: Template | NewVersion) -> TemplateContent:
+def content_of(template: Template) -> TemplateContent:
     """A template's content, as an author would write it."""
-    content = TemplateContent(**{name: getattr(template, name) for name in TemplateContent.__struct_fields__})
-    # A stored version that leaves the field out has no expiry. A request that does so keeps it.
-    return with_expiry_of(None, content) if isinstance(template, Template) else content
+    return _build_content({name: getattr(template, name) for name in _FIELDS})
 
 
-def with_expiry_of(earlier: Template | None, content: TemplateContent) -> TemplateContent:
-    """The content with the `expires_after` of the `earlier` version, unless it has that field, even as null.
+def complete_content(new: NewVersion, earlier: Template | None) -> TemplateContent:
+    """The content of a request, with the fields that it keeps from the `earlier` version or draft.
 
-    Editors and clients that do not know the field would otherwise remove it.
+    Raises:
+        Unprocessable: `missing_category`.
     """
-    if content.expires_after is not UNSET:
-        return content
-    return structs.replace(content, expires_after=(earlier.expires_after or None) if earlier else None)
+    fields = {name: getattr(new, name) for name in _FIELDS}
+    content = _build_content(fields | kept_fields(new, earlier))
+    if content.category is None:
+        raise missing_category_error()
+    return content
 
 
-def with_channels_of(earlier: Template | None, content: TemplateContent) -> TemplateContent:
-    """The content with the `channels` and the `fallback` of the `earlier` version, unless it names channels.
+def kept_fields(new: NewVersion, earlier: Template | None) -> dict[str, Any]:
+    """The `earlier` values of the fields that a request leaves out. A fallback goes with its channels."""
+    kept = {name: getattr(earlier, name) for name in _FIELDS if earlier and getattr(new, name) is UNSET}
+    if new.channels is not UNSET and not new.channels:
+        kept.pop("fallback", None)
+    return kept
 
-    Editors and clients that do not know these fields would otherwise remove them.
-    """
-    if content.channels is not UNSET or earlier is None:
-        return structs.replace(content, channels=content.channels or [], fallback=content.fallback or None)
-    fallback = earlier.fallback if content.fallback is UNSET else content.fallback
-    return structs.replace(content, channels=earlier.channels, fallback=fallback)
+
+def _build_content(fields: dict[str, Any]) -> TemplateContent:
+    return TemplateContent(
+        **{name: value for name, value in fields.items() if value is not None and value is not UNSET}
+    )

@@ -6,14 +6,10 @@ from typing import Final
 from tidings.contracts.codes import WhenAmbiguous
 from tidings.contracts.contents import RenderWarning
 from tidings.contracts.expiry import ExpiresAfter
-from tidings.contracts.templates import ALWAYS_REQUIRED, DEFAULT_CATEGORY, TemplateContent
-from tidings.rendering.lint.secret_names import FROM_TIDINGS
-from tidings.rendering.lint.source import TemplateReader, field_path, iter_forms
+from tidings.contracts.templates import ALWAYS_REQUIRED, GENERAL_CATEGORY, TemplateContent
 from tidings.rendering.schemas.marks import dotted, is_within, write_only_marks
-from tidings.rendering.syntax.expressions import Path
 
 MAX_NAMED: Final = 10
-_WHOLE: Final = "$.content"
 
 _RISK_OF_DUPLICATES: Final = {
     WhenAmbiguous.GIVE_UP: 0,
@@ -24,12 +20,12 @@ _RISK_OF_DUPLICATES: Final = {
 
 
 def lost_protection(old: TemplateContent, new: TemplateContent) -> list[RenderWarning]:
-    """Warnings about each protection that `old` has and `new` lacks, even by leaving a field out."""
+    """Warnings about each protection that `old` has and `new` lacks."""
     losses = {
         "$.category": _describe_category_change(old.category, new.category),
         "$.schema": _describe_lost_secrets(old, new),
         "$.when_ambiguous": _when_ambiguous(old.when_ambiguous, new.when_ambiguous),
-        "$.expires_after": _describe_relaxed_expiry(old.expires_after or None, new.expires_after or None),
+        "$.expires_after": _describe_relaxed_expiry(old.expires_after, new.expires_after),
         "$.fallback": _describe_lost_fallback(old, new),
     }
     return [
@@ -39,8 +35,8 @@ def lost_protection(old: TemplateContent, new: TemplateContent) -> list[RenderWa
     ]
 
 
-def _describe_category_change(old: str, new: str) -> Iterator[str]:
-    if old in {new, DEFAULT_CATEGORY} or (old, new) == ("transactional", "security"):
+def _describe_category_change(old: str | None, new: str | None) -> Iterator[str]:
+    if old in {new, GENERAL_CATEGORY} or (old, new) == ("transactional", "security"):
         return
     if (old, new) == ("security", "transactional"):
         effect = "a complaint about another email can stop it"
@@ -58,49 +54,9 @@ def _describe_lost_secrets(old: TemplateContent, new: TemplateContent) -> Iterat
     lost = [path for path in before if path not in after and not is_within(path, after)]
     for path in lost[:MAX_NAMED]:
         yield (
-            f"`{dotted(path) or 'variables'}` is no longer secret. If requests contain it, everyone who may "
-            "read notifications sees its value. To keep it secret, give it `writeOnly: true` in the schema"
+            f"`{dotted(path) or 'variables'}` is no longer secret. If requests contain it, API keys with "
+            "`content:read` see its value. To keep it secret, give it `writeOnly: true` in the schema"
         )
-    if kept := [path for path in before if path not in lost]:
-        yield from _renamed_secrets(kept, old, new)
-
-
-def _renamed_secrets(secrets: list[Path], old: TemplateContent, new: TemplateContent) -> Iterator[str]:
-    """A message if a text no longer reads a secret, and reads a new variable that has no mark."""
-    before, after = _values_by_field(old), _values_by_field(new)
-    marks = write_only_marks(new.schema)
-    for field in sorted(before.keys() & after.keys()):
-        dropped = [
-            one
-            for one in secrets
-            if _reads_secret(before[field], one) and not _reads_secret(after[field], one)
-        ]
-        added = after[field] - before[_WHOLE]
-        unmarked = sorted(
-            path for path in added if path[0] not in FROM_TIDINGS and not is_within(path, marks)
-        )
-        if dropped and unmarked:
-            names = ", ".join(f"`{dotted(path)}`" for path in unmarked[:MAX_NAMED])
-            yield (
-                f"the text no longer reads the secret `{dotted(dropped[0])}`, and now reads {names}, which "
-                "everyone who may read notifications sees. If you have renamed the secret, give its new name "
-                "`writeOnly: true` in the schema"
-            )
-            return
-
-
-def _values_by_field(content: TemplateContent) -> dict[str, set[Path]]:
-    """The values that each field reads, and under `_WHOLE` those of all fields."""
-    reader = TemplateReader(content.content)
-    return {_WHOLE: reader.value_paths()} | {
-        field_path(locale, channel, name): reader.value_paths(source)
-        for locale, channel, form in iter_forms(content.content)
-        for name, source in form.fields().items()
-    }
-
-
-def _reads_secret(values: set[Path], secret: Path) -> bool:
-    return any(is_within(path, [secret]) for path in values)
 
 
 def _when_ambiguous(old: WhenAmbiguous, new: WhenAmbiguous) -> Iterator[str]:
@@ -144,7 +100,7 @@ def _is_longer(old: ExpiresAfter, new: ExpiresAfter) -> bool:
 
 
 def _describe_lost_fallback(old: TemplateContent, new: TemplateContent) -> Iterator[str]:
-    if old.fallback and not new.fallback and old.fallback.channel not in (new.channels or ()):
+    if old.fallback and not new.fallback and old.fallback.channel not in new.channels:
         yield (
             f"the fallback to {old.fallback.channel} is removed, so users whom the first channels do not "
             "reach get nothing. To keep it, set `fallback` again"

@@ -14,7 +14,13 @@ from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWar
 from tidings.contracts.email import PAGE_FIELDS
 from tidings.contracts.expiry import StoredExpiresAfter
 from tidings.contracts.secrets import value_at
-from tidings.contracts.templates import ALWAYS_REQUIRED, CompiledTemplate, StoredFallback, TemplateContent
+from tidings.contracts.templates import (
+    ALWAYS_REQUIRED,
+    GENERAL_CATEGORY,
+    CompiledTemplate,
+    StoredFallback,
+    TemplateContent,
+)
 from tidings.rendering import Fault, TemplateReader
 from tidings.rendering.faults import name_part, split_line_number
 from tidings.rendering.lint.source import field_path
@@ -68,14 +74,14 @@ class Compiled:
             id=template_id,
             version=version,
             default_locale=content.default_locale,
-            category=content.category,
+            category=content.category or GENERAL_CATEGORY,  # only a preview can lack one
             when_ambiguous=content.when_ambiguous,
             schema=content.schema,
             variables=self.required(content),
             forms=self.forms,
             partials=self.partials,
-            channels=content.channels or [],
-            fallback=msgspec.convert(content.fallback or None, StoredFallback | None, from_attributes=True),
+            channels=content.channels,
+            fallback=msgspec.convert(content.fallback, StoredFallback | None, from_attributes=True),
             expires_after=StoredExpiresAfter(**expiry.amounts) if expiry else msgspec.UNSET,
             provided=self.provided,
         )
@@ -95,7 +101,8 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
     forms = {locale: compiler.local(locale, local) for locale, local in sources.items()}
     imported = {name: compiler.expansion.used[name] for name in compiler.expansion.imported}
     reader = TemplateReader(forms, imported)
-    if faults := compiler.faults or reader.faults():
+    used = {name: parts[name] for name in sorted(compiler.expansion.used)}
+    if faults := compiler.faults or reader.faults() or TemplateReader(sources, used).unzoned_times():
         return faults
     return Compiled(
         forms=forms,
@@ -152,7 +159,7 @@ def prepared_source(source: str, *, markup: bool) -> str:
 class _Compiler:
     """Compiles field by field, and goes on after a fault so that all are named."""
 
-    def __init__(self, partials: Mapping[str, str], category: str) -> None:
+    def __init__(self, partials: Mapping[str, str], category: str | None) -> None:
         self._partials = partials
         self.expansion = Expansion(partials)
         self._pages = MarkdownPages(partials, self.expansion, required=category in ALWAYS_REQUIRED)

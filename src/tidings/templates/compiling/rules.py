@@ -40,18 +40,6 @@ def compile_checked(content: TemplateContent, partials: Mapping[str, str]) -> Co
     return compiled
 
 
-def check_kept_fields(content: TemplateContent, compiled: Compiled) -> None:
-    """Check only the fields that a version can keep from the one before, as `compile_checked` does."""
-    _refuse_invalid([*_unfit_channels(content), *_unfit_expiry(content, compiled)])
-
-
-def lacks_expiry_variable(content: TemplateContent, compiled: Compiled) -> bool:
-    """Whether `expires_after` names a variable that the template does not take from requests."""
-    name = content.expires_after.variable if content.expires_after else None
-    known = declared_variables(content.schema).union(*compiled.variables.values())
-    return name is not None and name not in known.difference(compiled.provided)
-
-
 def check_partial(source: str) -> None:
     """Let a partial through that some template could use.
 
@@ -112,7 +100,7 @@ def _find_content_faults(content: TemplateContent) -> Iterator[FieldFault]:
 
 
 def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
-    named = [(f"$.channels[{at}]", channel) for at, channel in enumerate(content.channels or ())]
+    named = [(f"$.channels[{at}]", channel) for at, channel in enumerate(content.channels)]
     if content.fallback:
         if not named:
             yield _build_fault("$.fallback", "a `fallback` needs `channels`. Name the channels to try first")
@@ -135,7 +123,8 @@ def _unfit_expiry(content: TemplateContent, compiled: Compiled) -> Iterator[Fiel
         yield _build_fault("$.expires_after", f"`expires_after` needs exactly one of {', '.join(UNITS)}")
         return
     field, name = f"$.expires_after.{next(iter(expiry.amounts))}", expiry.variable
-    if lacks_expiry_variable(content, compiled):
+    known = declared_variables(content.schema).union(*compiled.variables.values())
+    if name is not None and name not in known.difference(compiled.provided):
         advice = "Add it to the schema, or change `expires_after`"
         yield _build_fault(
             field, f"`expires_after` names `{name}`, which the template does not require. {advice}"

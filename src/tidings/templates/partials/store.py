@@ -1,6 +1,6 @@
 """SQL for partials, which have no versions."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
@@ -58,11 +58,6 @@ class PartialStore(SqlStore):
         row = await self._database.fetchrow(_FIND, name)
         return None if row is None else msgspec.convert(dict(row), Partial)
 
-    async def published_sources(self, name: str, template_ids: Sequence[str]) -> dict[str, str]:
-        """The sources of a partial in the newest versions of these templates, each with one such template."""
-        rows = await self._database.fetch(_PUBLISHED_SOURCES, name, template_ids)
-        return {row["source"]: row["id"] for row in rows}
-
     async def page(self, *, after: str | None, limit: int) -> list[Partial]:
         """At most `limit` partials by name."""
         rows = await self._database.fetch(_PAGE, after, limit)
@@ -92,12 +87,6 @@ _SAVE = """
     returning name, source, updated_at
 """
 _DELETE = "delete from partials where name = $1"
-_PUBLISHED_SOURCES = """
-    select v.partials ->> $1 as source, min(t.id) as id from templates t
-    join versions v on v.template_id = t.id and v.version = t.newest
-    where t.id = any($2) and v.partials ? $1
-    group by source order by id
-"""
 _USERS = f"""
     select t.id from templates t
     left join versions v on v.template_id = t.id and v.version = t.newest

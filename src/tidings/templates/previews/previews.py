@@ -14,8 +14,8 @@ from tidings.templates.catalogue.content import content_of
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.previews.client import TestEmails
+from tidings.templates.previews.defaults import missing_defaults
 from tidings.templates.previews.rendered import SOMEONE, digest_sample, is_for_digests, preview, preview_email
-from tidings.templates.previews.variables import variable_warnings
 from tidings.templates.processes import TemplateProcesses
 
 _UNSTORED = 0
@@ -48,7 +48,7 @@ class Previews:
         rendered = await self._processes.run(preview, template, variables, request.locale, provided)
         if not request.draft:
             return rendered
-        advice = await self._processes.run(variable_warnings, template, variables)
+        advice = await self._processes.run(missing_defaults, template, variables)
         return msgspec.structs.replace(rendered, warnings=[*rendered.warnings, *advice])
 
     async def email(

@@ -13,8 +13,8 @@ from tidings.rendering.schemas.secrets import has_secrets
 from tidings.templates.compiling.content import Compiled, declared_variables
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.advice import missing_links, size_warnings
+from tidings.templates.previews.defaults import missing_defaults
 from tidings.templates.previews.rendered import NO_LINK_EXPECTED, PLACEHOLDERS, with_provided
-from tidings.templates.previews.variables import variable_warnings
 
 
 def compile_with_advice(template_id: str, content: TemplateContent, partials: Mapping[str, str]) -> Compiled:
@@ -22,9 +22,8 @@ def compile_with_advice(template_id: str, content: TemplateContent, partials: Ma
     compiled = compile_checked(content, partials)
     template = compiled.template(template_id, 0, content)
     lengths = _too_long(template, content) if content.sample else ()
-    advice = variable_warnings(template, content.sample)
-    # A template that belongs in a required category needs that category, and no link.
-    links = () if any(one.code == "optional_category" for one in advice) else _link_warnings(template)
+    advice = missing_defaults(template, content.sample)
+    links = _link_warnings(template)
     return replace(compiled, warnings=[*compiled.warnings, *advice, *links, *lengths])
 
 

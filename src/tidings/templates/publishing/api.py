@@ -77,7 +77,8 @@ async def replace_template(
 ) -> Response[Template]:
     """Publishes the next version, unless the newest one has the same content and partials.
 
-    If there is no such template, it is created, unless you set `If-Match`.
+    A field that you leave out stays, and null removes it. If there is no such template, it is created, unless
+    you set `If-Match`.
     """
     known_id, actor = changeable_id_in(template_id, request.user), request.user.owner
     published, is_new = await publishing.put(known_id, data, if_match, actor=actor)
@@ -185,7 +186,8 @@ async def save_draft(
 ) -> Response[Template]:
     """Stores the content for the next version. It is checked like a version, but not used for sending.
 
-    If there is no draft yet, `If-Match` names the version that the draft is based on.
+    A field that you leave out stays, and null removes it. If there is no draft yet, `If-Match` names the
+    version that the draft is based on.
     """
     known_id, actor = changeable_id_in(template_id, request.user), request.user.owner
     draft, is_new = await publishing.save_draft(known_id, data, if_match, actor=actor)

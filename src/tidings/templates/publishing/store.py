@@ -151,10 +151,10 @@ def _build_column_values(template_id: str, content: TemplateContent, compiled: C
         "sample": content.sample,
         "variables": compiled.required(content),
         "partials": compiled.partials,
-        "chosen_channels": content.channels or [],
-        "fallback": content.fallback or None,
+        "chosen_channels": content.channels,
+        "fallback": content.fallback,
         "provided": compiled.provided,
-        "expires_after": content.expires_after or None,
+        "expires_after": content.expires_after,
     }
 
 

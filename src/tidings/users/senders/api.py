@@ -83,7 +83,7 @@ async def list_senders(
 
 @routes.put(
     "/{sender_id:str}",
-    summary="Add or replace a sender",
+    summary="Add or change a sender",
     operation_class=example_of(request=SHOP, response_body=EXAMPLE),
     responses={201: ResponseSpec(Sender, description="The sender was created")},
     errors={
@@ -145,7 +145,7 @@ async def read_default_brand(sender_store: Store) -> Brand:
 
 @routes.put(
     "/default/brand",
-    summary="Replace the brand of the default sender",
+    summary="Change the brand of the default sender",
     operation_class=example_of(request=BRAND, response_body=BRAND_EXAMPLE),
     errors={403: LIMITED, 422: "`invalid_request`: `errors` lists each invalid field"},
 )

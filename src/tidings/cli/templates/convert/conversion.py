@@ -36,7 +36,6 @@ class _Converted:
     files: dict[str, str]
     choices: list[str] = field(default_factory=list)
     warnings: list[FileFault] = field(default_factory=list)
-    has_unknown_purpose: bool = False
 
 
 def _check_category(_context: click.Context, _parameter: click.Parameter, value: str | None) -> str | None:
@@ -68,7 +67,7 @@ def _check_category(_context: click.Context, _parameter: click.Parameter, value:
     metavar="ID",
     callback=_check_category,
     help="Category of the templates, which decides whether users who have unsubscribed get them. "
-    "With security, their links and codes become secret. [default: chosen for each template, and printed]",
+    "Without it, add `category` to each template.yaml.",
 )
 @click.option(
     "--secret",
@@ -96,15 +95,14 @@ def convert(
 
     PATHS are html, txt or mjml files, responses of the providers' APIs as .json, or a folder from
     `postmark templates pull`. If something has no equivalent, this prints its line, does not write the
-    template, and exits with code 1.
+    template, and exits with code 1. A template without a category is written, but is an error too.
 
-    For each template, it prints the category, the secret variables, and where the values come from.
+    For each template, it prints where the values come from.
     """
     printer = Printer()
     output = Folder(folder)
     faults = list[FileFault]()
     written = list[str]()
-    unknown = list[str]()
     for export in read_exports(paths, partials=partials):
         try:
             converted = _convert_export(
@@ -127,12 +125,9 @@ def convert(
             printer.warning(warning)
         if not export.is_partial:
             written.append(export.id)
-        if converted.has_unknown_purpose:
-            unknown.append(export.id)
     faults += [fault for template_id in written for fault in _find_faults(output, template_id)]
     printer.faults(faults)
-    advice = f". Check the category of {', '.join(unknown)}" if unknown else ""
-    printer.remark(f"{counted(len(written), 'template')} written, {counted(len(faults), 'error')}{advice}")
+    printer.remark(f"{counted(len(written), 'template')} written, {counted(len(faults), 'error')}")
     exit_unless(not faults)
 
 
@@ -159,11 +154,9 @@ def _convert_export(
     else:
         sources = {**export.forms, "subject": _choose_subject(export, subject)}
         partials = {Path(name).stem: text for name, text in folder.texts(PARTIALS).items()}
-        content = _build_content(export, _translate_fields(sources, dialect, attributes=False), locale)
+        fields = _translate_fields(sources, dialect, attributes=chosen.is_for_contacts)
+        content = _build_content(export, fields, locale)
         purpose = purpose_of(export, content, partials, chosen)
-        if purpose.is_for_contacts:  # only the translated text shows this
-            content = _build_content(export, _translate_fields(sources, dialect, attributes=True), locale)
-            purpose = purpose_of(export, content, partials, chosen)
         converted = _with_purpose(export, content, folder, purpose)
     if existing := [path for path in converted.files if (folder.root / path).exists()]:
         raise InvalidFiles(*(FileFault(path, "already exists") for path in existing))
@@ -212,8 +205,7 @@ def _with_purpose(export: Export, content: TemplateContent, folder: Folder, purp
     else:
         settings = [*purpose.describe_settings(str(folder.root / export.id))]
     choices = [*settings, *purpose.describe_fields()]
-    is_unknown = purpose.is_unknown and not is_translation
-    return _Converted(files, choices, [*_find_warnings(export, purpose)], has_unknown_purpose=is_unknown)
+    return _Converted(files, choices, [*_find_warnings(export, purpose)])
 
 
 def _find_warnings(export: Export, purpose: Purpose) -> Iterator[FileFault]:

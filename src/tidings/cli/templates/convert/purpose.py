@@ -1,35 +1,21 @@
-"""Chooses the category and the secrets of a converted template, which the providers' exports do not have."""
+"""Adds the category and the secrets to a converted template, because the providers' exports have neither."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
 import msgspec
 
 from tidings.cli.templates.convert.exports import Export
 from tidings.cli.templates.files.faults import FileFault, InvalidFiles
-from tidings.contracts.templates import ALWAYS_REQUIRED, DEFAULT_CATEGORY, TemplateContent
+from tidings.contracts.templates import ALWAYS_REQUIRED, GENERAL_CATEGORY, TemplateContent
 from tidings.kit.errors import Unprocessable
-from tidings.rendering import PREFERENCE_LINKS, TemplateReader
-from tidings.rendering.handlebars.translation import newsletter_service_of
+from tidings.rendering import TemplateReader
 from tidings.rendering.lint.contact_fields import POSTAL_ADDRESS_PARTS
-from tidings.rendering.lint.receipts import is_receipt
-from tidings.rendering.lint.secret_names import is_for_signing_in, likely_secrets
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.schemas.marks import dotted, is_within, schema_marking
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path
 from tidings.templates.compiling.rules import compile_checked
-
-_AUDIENCES: Final = {
-    "security": "Users who have unsubscribed still get it",
-    "transactional": "Users who have unsubscribed still get it",
-    "marketing": "Users who have unsubscribed from marketing do not get it",
-    DEFAULT_CATEGORY: (
-        "Users who have only unsubscribed from marketing still get it, and users who have turned off "
-        f"{DEFAULT_CATEGORY} or all optional emails do not"
-    ),
-}
-_UNKNOWN: Final = "because the command could not tell what it is for"
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,32 +25,26 @@ class Chosen:
     category: str | None = None
     secrets: tuple[str, ...] = ()
 
+    @property
+    def is_for_contacts(self) -> bool:
+        """Whether it is marketing, or a category of the user's own, as that of a newsletter may be."""
+        return self.category not in {*ALWAYS_REQUIRED, GENERAL_CATEGORY, None} and not self.secrets
+
 
 @dataclass(frozen=True, slots=True)
 class Purpose:
-    """The purpose of a template. `reason` explains its category.
+    """The purpose of a template.
 
     `fallbacks` are its variables that the recipient or the sender fills in, and `unfilled` are the others.
     `required` are the secrets that every request must have.
     """
 
-    category: str
-    reason: str
+    category: str | None
     secrets: list[Path]
     required: list[Path]
     fallbacks: dict[str, Path]
     unfilled: list[str]
     address_parts: list[str]
-
-    @property
-    def is_unknown(self) -> bool:
-        """Whether the category is only the default."""
-        return self.reason == _UNKNOWN
-
-    @property
-    def is_for_contacts(self) -> bool:
-        """Whether it is marketing, or in a category of the user's own, as a newsletter may be."""
-        return self.category not in {*ALWAYS_REQUIRED, DEFAULT_CATEGORY} and not self.secrets
 
     def applied_to(self, content: TemplateContent) -> TemplateContent:
         """The content with the category and the secrets.
@@ -80,22 +60,16 @@ class Purpose:
 
     def describe_settings(self, folder: str) -> Iterator[str]:
         """Sentences about the category and the secrets, and how to change them in the template's `folder`."""
-        audience = f" {_AUDIENCES[self.category]}." if self.category in _AUDIENCES else ""
-        yield f"Category: {self.category}, {self.reason}.{audience}"
+        if self.category is None:
+            yield (
+                f"Category: none. Add it to {folder}/template.yaml. For a newsletter, delete {folder} "
+                "and convert it again with --category, which also fills in its contact fields."
+            )
         if self.secrets:
             yield f"Secret variables: {', '.join(map(dotted, self.secrets))}. Only the recipient sees them."
             if self.required:
                 yield f"Required: {', '.join(map(dotted, self.required))}. Requests without them get a 422."
             yield "Expiry: none, so a code or link can arrive when it no longer works. Set `expires_after`."
-        else:
-            yield "Secret variables: none, so everyone who may read notifications sees all values."
-        if self.is_unknown:
-            yield f"If it is one of these, delete {folder} and convert it again:"
-            yield "  a newsletter or an offer: --category marketing"
-            yield "  a password reset, a code or an invitation: --category security (hides links and codes)"
-            yield "  a receipt that everyone must get: --category transactional"
-        else:
-            yield f"To change this, delete {folder} and convert it again with --category or --secret."
 
     def describe_fields(self) -> Iterator[str]:
         """Sentences about where the values of the variables come from."""
@@ -112,46 +86,21 @@ class Purpose:
 def purpose_of(
     export: Export, content: TemplateContent, partials: Mapping[str, str], chosen: Chosen
 ) -> Purpose:
-    """The purpose of a converted email, including its layout. The values in `chosen` take precedence.
+    """The purpose of a converted email, including its layout.
 
     Raises:
         InvalidFiles: the email does not have a chosen secret.
     """
     reader = _build_reader(content, partials)
-    email = content.content[content.default_locale].email
-    subject = email.subject.lower() if email else ""
-    title = subject if is_for_signing_in(subject) else export.id
     used = reader.used_variables()
-    has_link = bool(used & PREFERENCE_LINKS)
-    service = newsletter_service_of("\n".join(source.text for source in export.forms.values()))
-    category = chosen.category
-    # SendGrid's editor puts an unsubscribe link into every design, so resets often have one too.
-    is_advertising = category == "marketing" if category else has_link or service is not None
     paths = reader.value_paths()
     fallbacks = reader.fallbacks()
-    linked = {path for path in reader.linked_paths() if path[0] not in {*fallbacks, *PROVIDED}}
-    likely = likely_secrets(title, paths, clear_only=is_advertising, linked=linked)
-    secrets = sorted({*likely, *_named_paths(export, chosen.secrets, paths)})
-    if category:
-        reason = "as you have chosen"
-    elif secrets or (is_for_signing_in(title) and not has_link):
-        category, reason = "security", "because it seems to let someone in"
-    elif has_link:
-        category, reason = "marketing", "because it has a link to unsubscribe"
-    elif service:
-        category, reason = "marketing", f"because it has tags of {service}"
-    elif is_receipt(export.id):
-        category, reason = "transactional", "because it seems to be about a payment"
-    else:
-        category, reason = DEFAULT_CATEGORY, _UNKNOWN
-    required = list[Path]()
-    if category == "security":
-        secrets = sorted({*secrets, *likely_secrets(title, paths, signs_in=True, linked=linked)})
-        printed = (path for path in reader.unconditional_paths() & paths if not {ITEM, VALUE} & {*path})
-        required = sorted(path for path in printed if is_within(path, secrets))
+    secrets = sorted(set(_named_paths(export, chosen.secrets, paths)))
+    printed = (path for path in reader.unconditional_paths() & paths if not {ITEM, VALUE} & {*path})
+    required = sorted(path for path in printed if is_within(path, secrets))
     unfilled = used.difference(fallbacks, PROVIDED, reader.provided_variables(), POSTAL_ADDRESS_PARTS)
     return Purpose(
-        category, reason, secrets, required, fallbacks, sorted(unfilled), sorted(used & POSTAL_ADDRESS_PARTS)
+        chosen.category, secrets, required, fallbacks, sorted(unfilled), sorted(used & POSTAL_ADDRESS_PARTS)
     )
 
 

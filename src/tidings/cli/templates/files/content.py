@@ -17,13 +17,14 @@ from tidings.contracts.email import PAGE_FIELDS, EmailContent
 from tidings.contracts.expiry import ExpiresAfter
 from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import TemplateContent
+from tidings.contracts.usual_categories import MISSING_CATEGORY
 
 T = TypeVar("T", bound=msgspec.Struct)
 
 
 class _About(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     default_locale: str = "en"
-    category: Slug = "general"
+    category: Slug | None = None
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
     channels: list[Channel] = []
     fallback: Fallback | None = None
@@ -54,13 +55,15 @@ def content_of(files: Mapping[str, str]) -> TemplateContent:
     Raises:
         Faulty: names every invalid file.
     """
-    faults = [] if ABOUT in files else [FileFault(ABOUT, "is missing. Add this file, which can be empty")]
+    faults = [] if ABOUT in files else [FileFault(ABOUT, "is missing. Add this file, with the `category`")]
     about: dict[str, Any] = {}
     content: dict[str, dict[str, Any]] = {}
     for name, text in sorted(files.items()):
         try:
             if name == ABOUT:
                 about = msgspec.to_builtins(_parse_yaml(name, text, _About))
+                if "category" not in about:
+                    faults.append(FileFault(ABOUT, f"has no category. {MISSING_CATEGORY}"))
             elif channel := short_channel(name):
                 content.setdefault(_parse_locale(name), {})[channel] = _parse_yaml(
                     name, text, SOURCE[channel]
@@ -100,13 +103,17 @@ def normal_lines(text: str) -> str:
 
 def _build_about_fields(content: TemplateContent) -> dict[str, Any]:
     """The fields of template.yaml."""
-    about: dict[str, Any] = {"default_locale": content.default_locale, "category": content.category}
+    about: dict[str, Any] = {"default_locale": content.default_locale}
+    if content.category:
+        about["category"] = content.category
     if content.when_ambiguous is not WhenAmbiguous.RETRY:
         about["when_ambiguous"] = content.when_ambiguous.value
     if content.channels:
         about["channels"] = msgspec.to_builtins(content.channels)
     if content.fallback:
-        about["fallback"] = msgspec.to_builtins(_without_defaults(content.fallback))
+        about["fallback"] = msgspec.to_builtins(
+            _without_defaults(content.fallback) | {"unless": content.fallback.unless}
+        )
     if content.expires_after:
         about["expires_after"] = content.expires_after.amounts
     if content.schema is not None:

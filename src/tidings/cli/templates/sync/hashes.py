@@ -1,16 +1,22 @@
 """The server's memory of the last push. With it, a fresh checkout can tell which side has changed."""
 
+import re
 from collections.abc import Mapping
 from hashlib import sha256
 from http import HTTPStatus
+from typing import Final
 
 import msgspec
 
 from tidings.cli.templates.files.folder import PARTIALS
+from tidings.cli.templates.files.names import ABOUT
 from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import RemoteProblem
 from tidings.contracts.template_hashes import MAX_HASHES, NewTemplateHashes
 from tidings.kit.formats.chunks import in_chunks
+
+_UNHASHED: Final = re.compile(r"^(fallback:\n(?:  .*\n)*?)  unless: displayed\n", re.MULTILINE)
+"""The hashes that servers keep were computed without this line."""
 
 
 def hash_of(content: str | Mapping[str, str]) -> str:
@@ -18,6 +24,9 @@ def hash_of(content: str | Mapping[str, str]) -> str:
 
     Servers keep it. If it changes for the same content, the next push takes all files for changed.
     """
+    if not isinstance(content, str):
+        about = _UNHASHED.sub(r"\1", content.get(ABOUT, ""))
+        content = {**content, ABOUT: about}
     return sha256(msgspec.json.encode(content, order="sorted")).hexdigest()[:32]
 
 

@@ -217,17 +217,9 @@ class TemplatePush:
         return made.etag, f"published as version {made.value.version}"
 
     def _content_for(self, change: Change) -> TemplateContent:
-        content = self.contents.templates[change.path]
-        before = self.server.templates.get(change.path)
-        if before is None:
-            return content
         if change.kind is Kind.OUTDATED and not self._is_in_folder(change.path):
-            return before.content
-        if before.content.channels and not content.channels:
-            content = msgspec.structs.replace(content, channels=[])  # the server would keep them
-        if before.content.expires_after and not content.expires_after:
-            content = msgspec.structs.replace(content, expires_after=None)
-        return content
+            return self.server.templates[change.path].content
+        return self.contents.templates[change.path]
 
     def _locate_faults(self, change: Change, problem: Problem) -> list[FileFault]:
         path = change.path

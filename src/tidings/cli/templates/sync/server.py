@@ -137,9 +137,9 @@ def _as_written(template: Template) -> TemplateContent:
         when_ambiguous=template.when_ambiguous,
         schema=template.schema,
         sample=template.sample,
-        channels=template.channels or msgspec.UNSET,
-        fallback=template.fallback or msgspec.UNSET,
-        expires_after=template.expires_after,
+        channels=template.channels,
+        fallback=template.fallback,
+        expires_after=template.expires_after or None,
     )
 
 
