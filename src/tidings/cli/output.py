@@ -1,6 +1,5 @@
 """The text output of commands: lines, aligned columns, times."""
 
-import sys
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from typing import TypeVar
@@ -20,11 +19,6 @@ def out(text: str, *, style: Style = None) -> None:
 def warn(text: str) -> None:
     """Print a warning to stderr, where scripts do not take it for the result."""
     click.secho(f"Warning: {text}", fg="yellow", err=True)
-
-
-def is_at_terminal() -> bool:
-    """Whether a person can see a question and answer it."""
-    return sys.stdin.isatty() and sys.stderr.isatty()
 
 
 def table(rows: Sequence[Sequence[str]], *, styles: Sequence[Style] | None = None) -> None:

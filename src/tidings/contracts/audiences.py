@@ -44,6 +44,13 @@ class Audience(Outgoing, frozen=True, kw_only=True):
     name: str
     filter: dict[str, Any] | None = None
     category: str | UnsetType = UNSET
+    list_category: Annotated[
+        str | UnsetType,
+        Meta(
+            description="If you read one filter without a `category`: that of a list that all its users are "
+            "on. Broadcasts to the filter have it"
+        ),
+    ] = UNSET
 
 
 class Audiences(Outgoing, frozen=True, kw_only=True):
@@ -173,8 +180,8 @@ class AudienceSlice(Outgoing, frozen=True, kw_only=True):
     """The next users of an audience, by id. `people` can be empty although more follow.
 
     To continue, send `next` as `after`. It is null at the end. `up_to` is the requested id, or by default the
-    greatest id of any user at this time. A first slice that others follow has the `definitions` of the
-    audience and of all audiences that its filter names.
+    greatest id of any user at this time. A first slice has the `definitions` of the audience and of all
+    audiences that its filter names.
     """
 
     people: list[AudienceMember]
@@ -186,7 +193,8 @@ class AudienceSlice(Outgoing, frozen=True, kw_only=True):
 class ReachableQuery(Incoming, frozen=True, kw_only=True):
     """A request for those of these users who can get a notification now.
 
-    `sender` is the one that the notification names, and `key_senders` are those of its API key.
+    `sender` is the one that the notification names, and `key_senders` are those of its API key. The users
+    were found in the `audience`, which then had the `definitions`.
     """
 
     user_ids: Annotated[list[UUID], Meta(max_length=MAX_SLICE)]
@@ -194,12 +202,18 @@ class ReachableQuery(Incoming, frozen=True, kw_only=True):
     category: str
     sender: str | None = None
     key_senders: list[str] = []
+    audience: str | None = None
+    definitions: dict[str, AudienceDefinition] | None = None
 
 
 class Reachable(Outgoing, frozen=True, kw_only=True):
-    """The users who can get a notification, each with the `address_key` of an `AudienceMember`."""
+    """The users who can get a notification, each with the `address_key` of an `AudienceMember`.
+
+    `unsubscribed` are the users whom the audience contains only through lists that they have left.
+    """
 
     address_keys: dict[UUID, str]
+    unsubscribed: list[UUID] = []
 
 
 class ReceiverChanges(Incoming, frozen=True, kw_only=True):
@@ -256,14 +270,12 @@ class AudienceReach(Outgoing, frozen=True, kw_only=True):
 
 
 class AudienceSummary(Outgoing, frozen=True, kw_only=True):
-    """The facts about an audience that a broadcast warns of. Unless `exact`, there may be more `one_off`.
+    """The facts about an audience that decide the category and the time zone of a broadcast.
 
     `default_time_zone` is that of the installation. If it has none, and the request has `local_time`,
-    `lacks_time_zones` says whether a short count has found users without their own.
+    `lacks_time_zones` is true unless a short search shows that all users have their own.
     """
 
     category: str | None = None
-    one_off: int = 0
-    exact: bool = True
     default_time_zone: str | None = None
     lacks_time_zones: bool = False

@@ -23,7 +23,8 @@ from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 
 MAX_PER_SECOND: Final = 10_000
-ONE_OFF_RECIPIENTS: Final = "one_off_recipients"
+USUAL_CATEGORY: Final = "marketing"
+"""The category of a broadcast if neither the request nor its audience has one."""
 
 # U+0000 cannot be stored.
 BroadcastName = Annotated[
@@ -109,6 +110,7 @@ class SkipReason(StrEnum):
     NO_ADDRESS = "no_address"
     SAME_ADDRESS = "same_address"
     TOO_LATE = "too_late"
+    OPTED_OUT = "opted_out"
     ERASED = "erased"
     STOPPED = "stopped"
     CANCELLED = "cancelled"
@@ -119,6 +121,7 @@ class BroadcastNotification(NotificationFields, frozen=True, kw_only=True):
 
     If the template uses the variable `person`, it contains each recipient's `attributes`, `name`, `email`,
     `locale` and `external_id`. In `content`, exactly `{{ unsubscribe_url }}` becomes the recipient's link.
+    Without a `category`, `content` has that of the audience's list, or else `marketing`.
     """
 
     needs_one_of: ClassVar = (("template_id", "content"),)
@@ -157,7 +160,7 @@ class NewBroadcast(Incoming, frozen=True, kw_only=True):
             TimeZone,
             Meta(
                 description="With `send_at_local`: for users without one. By default, that of the "
-                "installation, or UTC"
+                "installation"
             ),
         ]
         | None
@@ -181,12 +184,12 @@ class NewBroadcast(Incoming, frozen=True, kw_only=True):
         ),
     ] = False
     skip_one_off: Annotated[
-        bool,
+        bool | None,
         Meta(
-            description="Leave out one-off recipients: users who never signed up or subscribed, unless you "
-            "added or imported them"
+            description="One-off recipients are left out unless this is false. They never signed up or "
+            "subscribed, and you have not added or imported them"
         ),
-    ] = False
+    ] = None
     dry_run: bool = False
 
 
@@ -302,7 +305,7 @@ class Broadcast(Outgoing, frozen=True, kw_only=True):
     warm_up: WarmUp | None = None
     time_zone: str | None = None
     once_per: OncePer = OncePer.ADDRESS
-    skip_one_off: bool | UnsetType = UNSET
+    skip_one_off: bool = True
     stop_if_refused_over: float = 0.05
     progress: BroadcastProgress
     sandbox: bool = False

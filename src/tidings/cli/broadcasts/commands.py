@@ -20,14 +20,13 @@ from tidings.cli.broadcasts.options import (
     confirm_option,
     warm_up_of,
 )
-from tidings.cli.broadcasts.questions import ask_about_one_off, ask_for_category
 from tidings.cli.broadcasts.tables import plan_words, retry_words, show_broadcast, show_list, show_plan
 from tidings.cli.help_sections import SectionedCommand
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE
 from tidings.cli.notifications.options import CONTENT_SECTIONS, parse_variables, variable_options
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import EnumChoice, json_option, wanted_options
-from tidings.cli.output import is_at_terminal, out, print_result, warn
+from tidings.cli.output import out, print_result, warn
 from tidings.cli.target import Target, target_options, with_client
 from tidings.client.api.broadcasts import BroadcastsClient
 from tidings.client.http import RemoteProblem
@@ -112,9 +111,8 @@ def start(
 ) -> None:
     """Send a notification to everyone in an audience.
 
-    The command first shows how many users would get it and any warnings, and asks for confirmation. At a
-    terminal, it also asks for the category if your own text has none, and offers to leave out one-off
-    recipients.
+    The command first shows how many users would get it and any warnings, and asks for confirmation. Your
+    own text has the category of the audience's list, or else marketing, unless you give --category.
     """
     if dry_run or not yes:
         count = _count_all if complete else BroadcastsClient.plan
@@ -122,10 +120,6 @@ def start(
         if dry_run:
             print_result(plan, show_plan, as_json=as_json)
             return
-        answered = ask_about_one_off(ask_for_category(wanted, plan), plan) if is_at_terminal() else wanted
-        if answered != wanted:
-            wanted = answered
-            plan = target.call(Tidings, lambda client: count(client.broadcasts, wanted))
         show_warnings(plan.warnings)
         click.confirm(f"{plan_words(plan)}. Send it?", abort=True, err=True)
     started = target.call(Tidings, lambda client: client.broadcasts.send(wanted))

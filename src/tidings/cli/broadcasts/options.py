@@ -104,7 +104,7 @@ _OPTIONS: Final = [
         "--time-zone",
         metavar="ZONE",
         help="Time zone of --send-at-local for users without one, such as Europe/Lisbon. "
-        "[default: that of the installation, or UTC]",
+        "[default: that of the installation]",
     ),
     click.option(
         "--per-second",
@@ -121,9 +121,9 @@ _OPTIONS: Final = [
         help="Whether users who share an address get one notification together, or one each.",
     ),
     click.option(
-        "--skip-one-off",
-        is_flag=True,
-        help="Skip users who never signed up or subscribed, unless you added or imported them.",
+        "--skip-one-off/--include-one-off",
+        default=None,
+        help="Whether to skip users who only got a message such as a receipt. [default: skip]",
     ),
     confirm_option,
     options.request_id_option,

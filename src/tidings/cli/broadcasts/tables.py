@@ -23,7 +23,8 @@ def plan_words(plan: BroadcastPlan) -> str:
         reasons = ", ".join(f"{count:,} {reason}" for reason, count in plan.skipped.items())
         words += f", {sum(plan.skipped.values()):,} would not ({reasons})"
     if plan.one_off:
-        words += f". The audience has {counted(plan.one_off, 'one-off recipient')}"
+        one_off = counted(plan.one_off, "one-off recipient")
+        words += f". The audience has {one_off}, whom only --include-one-off adds"
     return words
 
 

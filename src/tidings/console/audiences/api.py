@@ -34,6 +34,7 @@ from tidings.contracts.audiences import (
     NewAudience,
 )
 from tidings.contracts.base import slug_of
+from tidings.contracts.broadcasts import USUAL_CATEGORY
 from tidings.contracts.scopes import Scope
 from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.http.routes import Routes
@@ -90,7 +91,7 @@ async def add_audience(context: SignedIn) -> Response[Any]:
         return await page.show(draft, faults={"id": fault})
     if draft.category == OWN_CATEGORY:
         # Changing the category copies the opt-outs, so addresses that have left `marketing` stay opted out.
-        first = NewAudience(name=draft.name, category="marketing")
+        first = NewAudience(name=draft.name, category=USUAL_CATEGORY)
         added = await submit(context.tidings.audiences.put(audience_id, first), only=INVALID)
         if not isinstance(added, Rejection):
             return await _give_own_category(context, await context.tidings.audiences.read(audience_id))

@@ -19,19 +19,18 @@ from tidings.console.variables.shapes import shape_of
 from tidings.console.variables.typed import JSON, ROOT, typed_of
 from tidings.contracts.base import is_slug
 from tidings.contracts.broadcast_drafts import draft_id_of, template_id_of
-from tidings.contracts.broadcasts import PERSON, Broadcast, BroadcastNotification
+from tidings.contracts.broadcasts import PERSON, USUAL_CATEGORY, Broadcast, BroadcastNotification
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE, InlineContent
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.scopes import Scope
-from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.contracts.templates import GENERAL_CATEGORY
 from tidings.contracts.users import Category
 from tidings.kit.ids import uuid_of
 
 LITERAL: Final = "literal"
 """The `source` of content that is sent unchanged, as the API's `content`. A written text has `own`."""
-USUAL_CATEGORY: Final = "marketing"
 FILLED_IN: Final = f"{ROOT}.{PERSON}"
 """The variable that Tidings fills in for each recipient."""
 _NAMES: Final = {
@@ -108,7 +107,7 @@ class BroadcastContent:
         options = self.saved.email
         if draft.sender or options:
             options = msgspec.structs.replace(options or EmailOptions(), sender=draft.sender or None)
-        is_unnamed = self.saved.category is None and self.category == DEFAULT_CATEGORY
+        is_unnamed = self.saved.category is None and self.category == GENERAL_CATEGORY
         hidden = template_id_of(self.draft_id) if self.written and self.draft_id else None
         return msgspec.structs.replace(
             self.saved,
@@ -145,14 +144,13 @@ async def _read_own_content(
     context: RequestContext, form: Form, saved: BroadcastNotification | None
 ) -> BroadcastContent:
     channel = next((one for one in context.channels if one == form.text("channel")), Channel.EMAIL)
+    is_new = saved is None
     saved = saved or BroadcastNotification(channel=channel)
     channel = saved.channel
     draft = replace(await draft_of(context, Form({**form.fields, "template": []})), channel=channel)
     if channel is not Channel.EMAIL:
         draft = replace(draft, senders={}, sender="")
-    categories = await categories_of(context)
-    usual = USUAL_CATEGORY if any(one.id == USUAL_CATEGORY for one in categories) else DEFAULT_CATEGORY
-    category = form.text("category").strip() or await _list_category(context, form) or usual
+    category, categories = await _choose_category(context, form, is_new=is_new)
     content = BroadcastContent(draft, saved, category=category, categories=categories)
     if form.text("source") == LITERAL:
         return replace(
@@ -170,13 +168,27 @@ def _read_literal_content(form: Form, channel: Channel, before: InlineContent) -
     return msgspec.structs.replace(before, **{channel: part})
 
 
+async def _choose_category(
+    context: RequestContext, form: Form, *, is_new: bool
+) -> tuple[str, list[Category]]:
+    """The category of a text, and those to choose from. A new broadcast follows a change of its audience."""
+    known = await categories_of(context)
+    of_list = await _list_category(context, form)
+    unfit = {one.id for one in known if of_list and one.id != of_list and not one.required} | {
+        GENERAL_CATEGORY
+    }
+    typed = form.text("category").strip()
+    category = typed if typed and not (is_new and typed in unfit) else of_list or USUAL_CATEGORY
+    return category, [one for one in known if one.id == category or one.id not in unfit]
+
+
 async def _list_category(context: RequestContext, form: Form) -> str | None:
-    """The category of the chosen audience, if it is a list that has one."""
+    """The category of the chosen audience, or of the list that its filter requires."""
     audience_id = form.text("audience").strip()
     if not is_slug(audience_id):
         return None
     audience = await or_none(context.tidings.audiences.read(audience_id))
-    return audience.category or None if audience else None
+    return (audience.category or audience.list_category or None) if audience else None
 
 
 async def content_fields(context: RequestContext, broadcast: Broadcast) -> dict[str, str]:
@@ -187,7 +199,7 @@ async def content_fields(context: RequestContext, broadcast: Broadcast) -> dict[
     if saved.template_id is None:
         part = saved.content.on(saved.channel) if saved.content else None
         texts = {f"{OWN}.{name}": getattr(part, name, None) or "" for name in CHANNELS[saved.channel].fields}
-        return fields | texts | {"source": LITERAL, "category": saved.category or DEFAULT_CATEGORY}
+        return fields | texts | {"source": LITERAL, "category": saved.category or GENERAL_CATEGORY}
     if written := await saved_text(context, broadcast):
         return fields | written.fields
     if found := await context.tidings.authoring.template(saved.template_id, version=version):

@@ -82,7 +82,7 @@ def _copy_settings(broadcast: Broadcast) -> dict[str, str]:
     settings = {
         "name": _name_of_copy(title_of(broadcast)),
         "audience": broadcast.audience,
-        "include_one_off": "" if broadcast.skip_one_off is True else "yes",
+        "include_one_off": "" if broadcast.skip_one_off else "yes",
         "personal": "yes" if broadcast.once_per is OncePer.PERSON else "",
         "left_out": listed(map(in_words, _without_field(broadcast.notification))),
     }

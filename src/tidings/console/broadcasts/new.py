@@ -88,7 +88,11 @@ async def show_count(count_id: FromPath[UUID], context: SignedIn) -> Response[st
     if context.region and run.status is DryRunStatus.RUNNING:
         await asyncio.sleep(COUNT_EVERY)
         run = await context.tidings.broadcasts.read_dry_run(count_id)
-    return context.render("broadcasts/count.html", run=run, skipped=skipped_in(run.plan))
+    includes_one_off = bool(context.query.get("include_one_off"))
+    skipped = skipped_in(run.plan, includes_one_off=includes_one_off)
+    return context.render(
+        "broadcasts/count.html", run=run, skipped=skipped, includes_one_off=includes_one_off
+    )
 
 
 async def _save_draft_if_needed(context: RequestContext, form: Form, action: str) -> DraftState:
@@ -166,7 +170,9 @@ async def step_page(
         hidden=[(name, value) for name, value in kept_fields(form) if not belongs_to(name, step)],
         lates=[(late.value, words) for late, words in LATE.items()],
         people=await _count_audience(context, form) if step == "who" else None,
-        skipped=skipped_in(shown.plan) if shown.plan else [],
+        skipped=skipped_in(shown.plan, includes_one_off=bool(form.text("include_one_off")))
+        if shown.plan
+        else [],
         default_time_zone=context.default_time_zone,
         local=wall_clock(typed.send_at_local),
         from_line=await from_line(context, typed.content) if step == "check" else "",

@@ -9,9 +9,9 @@ from tidings.console.layout.choices import categories_of
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import optional
 from tidings.contracts.broadcast_drafts import BroadcastPreview
+from tidings.contracts.broadcasts import USUAL_CATEGORY
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER, EXAMPLE_POSTAL_ADDRESS
-from tidings.contracts.templates import DEFAULT_CATEGORY
 
 _PRODUCT: Final = "Tidings"
 _LABELS: Final = {"name": "company name", "postal_address": "postal address"}
@@ -70,7 +70,7 @@ async def _usual_sender(context: RequestContext) -> tuple[str, str]:
     They depend on the API key and on a setting of the email service, which the API only shows in previews.
     """
     texts = {"subject": _ID_AND_ADDRESS, "html": "<p>-</p>"}
-    source = WrittenText(Channel.EMAIL, texts, DEFAULT_CATEGORY, USUAL_LANGUAGE).source()
+    source = WrittenText(Channel.EMAIL, texts, USUAL_CATEGORY, USUAL_LANGUAGE).source()
     rendered = await optional(context.tidings.broadcast_drafts.preview(BroadcastPreview(source=source)), None)
     sender_id, _, address = (rendered.email.subject if rendered and rendered.email else "").partition(" ")
     return sender_id or DEFAULT_SENDER, address

@@ -108,10 +108,9 @@ def shown(broadcast: Broadcast) -> dict[str, Any]:
     }
 
 
-def skipped_in(plan: BroadcastPlan) -> list[tuple[str, int]]:
+def skipped_in(plan: BroadcastPlan, *, includes_one_off: bool) -> list[tuple[str, int]]:
     """The reasons why people get nothing, each with their number."""
     skipped = [(why(reason), count) for reason, count in plan.skipped.items()]
-    includes_one_off = any(one.code == "one_off_recipients" for one in plan.warnings)
     if plan.one_off and not includes_one_off:
         skipped.append(("One-off recipients. You can include them in the first step", plan.one_off))
     return skipped

@@ -86,7 +86,7 @@ async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: Pa
     request_max_body_size=MAX_FILTER_BYTES,
     responses={201: ResponseSpec(Audience, description="The audience was created")},
     errors={
-        403: "`missing_scope`, `live_key_required` or `sender_not_allowed`",
+        403: "`missing_scope` or `sender_not_allowed`",
         409: "`too_many_audiences`, `too_many_categories`, `other_kind_of_audience` or `built_in_audience`",
         413: TOO_LARGE,
         422: f"`unknown_category` or {INVALID}",
@@ -104,7 +104,8 @@ async def put_audience(
     /audiences/{audience_id}/members`, or with an import.
 
     For a newsletter, send the list's own id as `category`. If that category is missing, it is created with
-    the list's name. If a list's category changes, users who have left the list stay unsubscribed.
+    the list's name, and is off for SMS until a user subscribes by SMS. If a list's category changes, users
+    who have left the list stay unsubscribed.
     """
     refuse([*id_faults(audience_id, field="$.audience_id"), *unstorable(data)])
     audience, is_new = await audience_store.put(audience_id, data, request.user)
@@ -130,7 +131,9 @@ async def put_audience(
 )
 async def read_audience(audience_id: FromPath[str], audience_store: Store) -> Audience:
     """Returns the name of an audience and its filter."""
-    return await audience_store.read(checked_audience_id(audience_id))
+    audience = await audience_store.read(checked_audience_id(audience_id))
+    of_list = None if audience.category else await audience_store.find_list_category(audience)
+    return msgspec.structs.replace(audience, list_category=of_list or msgspec.UNSET)
 
 
 @routes.delete(

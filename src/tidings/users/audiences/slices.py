@@ -1,7 +1,7 @@
 """Audiences for broadcasts. The gateway reads them in slices, and counts the users it can reach."""
 
 from collections import Counter
-from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from math import inf
 from time import monotonic
@@ -14,7 +14,6 @@ from litestar.params import FromPath, FromQuery, JSONBody
 
 from tidings.contracts.audiences import (
     AddressKeysQuery,
-    AudienceCount,
     AudienceMember,
     AudienceReach,
     AudienceReachQuery,
@@ -30,6 +29,7 @@ from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.sms import PHONE_NUMBER
 from tidings.contracts.users import Category, Contact
 from tidings.contracts.users.consent import ObstacleReason, find_refusal
+from tidings.kit.errors import NotFound
 from tidings.kit.formats.phone_numbers import country_of
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.routes import Routes
@@ -37,8 +37,9 @@ from tidings.kit.postgres.database import Database
 from tidings.kit.postgres.planner import BY_INDEX
 from tidings.kit.security.auth import only_services, requires
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
+from tidings.users.audiences.leavers import find_leavers
 from tidings.users.audiences.store import AudienceStore
-from tidings.users.audiences.walk import FIRST, LAST, Span, count_users, steps
+from tidings.users.audiences.walk import FIRST, Span, count_users, steps
 from tidings.users.categories.api import CATEGORY
 from tidings.users.categories.store import CategoryStore
 from tidings.users.contacts.cache import ContactFinder
@@ -94,9 +95,7 @@ class AudienceSlices:
         selection = _narrow_selection(selection, live=live, skip_one_off=query.skip_one_off)
         span = Span(start=query.after or FIRST, end=query.up_to or await self._fetch_greatest_id())
         found = await self._read_slice(selection, span, query)
-        if found.next is None or query.definitions:
-            return found
-        return msgspec.structs.replace(found, definitions=snapshot)
+        return found if query.definitions else msgspec.structs.replace(found, definitions=snapshot)
 
     async def reachable(
         self, query: ReachableQuery, finder: ContactFinder, senders: SenderStore
@@ -111,21 +110,35 @@ class AudienceSlices:
         if sender != DEFAULT_SENDER:
             SENDER.found(await senders.find(sender), sender)
         contacts, _ = await finder.find(query.user_ids)
-        # The contact of a merged user is that of the remaining user.
-        ids = {
-            user_id: contact.user_id
+        accepting = {
+            user_id: contact
             for user_id, contact in contacts.items()
             if _fate_of(contact, category, sender, query.channel) == "reachable"
         }
+        leavers = set[UUID]()
+        if query.audience:
+            with suppress(NotFound):  # a retry needs no audience
+                snapshot = query.definitions or await self.audiences.snapshot(query.audience)
+                leavers = await find_leavers(
+                    self.database,
+                    query.audience,
+                    snapshot,
+                    accepting.values(),
+                    category=category,
+                    channel=query.channel,
+                )
+        # The contact of a merged user is that of the remaining user.
+        ids = {UUID(bytes=asked.bytes): contact.user_id for asked, contact in accepting.items()}
         statement = _KEYS.format(
             key=_build_address_key_sql(query.channel), has_address=has_address(query.channel)
         )
         rows = await self.database.fetch_planned(
             BY_INDEX, statement, list(ids.values()), timeout=KEYS_TIMEOUT
         )
-        keys = {row[0]: row[1] for row in rows}
+        keys = {row[0]: row[1] for row in rows if row[0] not in leavers}
         return Reachable(
-            address_keys={UUID(bytes=asked.bytes): keys[one] for asked, one in ids.items() if one in keys}
+            address_keys={asked: keys[one] for asked, one in ids.items() if one in keys},
+            unsubscribed=[asked for asked, one in ids.items() if one in leavers],
         )
 
     async def reach(self, audience_id: str, query: AudienceReachQuery, *, live: bool) -> AudienceReach:
@@ -134,7 +147,8 @@ class AudienceSlices:
         Raises:
             NotFound: there is no such audience, or no such category.
         """
-        audience = _narrow_selection(await self.audiences.selection(audience_id), live=live)
+        snapshot = await self.audiences.snapshot(audience_id)
+        audience = _narrow_selection(await self.audiences.selection_in(audience_id, snapshot), live=live)
         selection = _narrow_selection(audience, skip_one_off=query.skip_one_off)
         category = CATEGORY.found(await self.categories.find(query.category), query.category)
         sender = query.sender or category.sender or DEFAULT_SENDER
@@ -153,8 +167,18 @@ class AudienceSlices:
             details = {person.user_id: person.details or {} for person in part.people}
             # A contact may have the installation's time zone, but that of a broadcast takes precedence.
             own_zones = {person.user_id: person.time_zone for person in part.people}
+            leavers = await find_leavers(
+                self.database,
+                audience_id,
+                snapshot,
+                contacts.values(),
+                category=category,
+                channel=query.channel,
+            )
             for user_id, contact in contacts.items():
                 fate = _fate_of(contact, category, sender, query.channel, query.topic)
+                if fate == "reachable" and user_id in leavers:
+                    fate = "opted_out"
                 fates[fate] += 1
                 if fate == "reachable":
                     zones[own_zones[user_id] or ""] += 1
@@ -162,7 +186,7 @@ class AudienceSlices:
                 if by_phone and contact.phone and fate == "reachable":
                     countries[country_of(contact.phone) or ""] += 1
             span = Span(start=after or FIRST, end=part.next or end)
-            fates["one_off"] += (await self._count_one_off(audience, span, query.channel, seconds=inf)).count
+            fates["one_off"] += await self._count_one_off(audience, span, query.channel)
             after = part.next
             if after is None or monotonic() >= until:
                 return AudienceReach(
@@ -175,55 +199,38 @@ class AudienceSlices:
                 )
 
     async def summarise(
-        self, audience_id: str, channel: Channel, *, live: bool, local_time: bool
+        self, audience_id: str, channel: Channel, *, live: bool, local_time: bool, skip_one_off: bool
     ) -> AudienceSummary:
-        """The category of an audience, and as many of its one-off recipients as a short count finds.
+        """The category of an audience and, for a `local_time`, whether its users may lack a time zone.
 
         Raises:
             NotFound: there is no such audience.
         """
-        selection = _narrow_selection(await self.audiences.selection(audience_id), live=live)
-        # The oldest users often come from an import, so a count that ends early would find none among them.
-        span = Span(start=LAST, end=FIRST, newest_first=True)
-        one_off = await self._count_one_off(selection, span, channel, seconds=SLICE_SECONDS)
-        category = await self._find_category(audience_id)
+        audience = await self.audiences.read(audience_id)
         zone = self.contacts.default_time_zone
+        lacks_time_zones = False
+        if local_time and not zone:
+            selection = await self.audiences.selection(audience_id)
+            selection = _narrow_selection(selection, live=live, skip_one_off=skip_one_off)
+            lacks_time_zones = await self._may_lack_time_zones(selection, channel)
         return AudienceSummary(
-            category=category,
-            one_off=one_off.count,
-            exact=one_off.exact,
+            category=audience.category or await self.audiences.find_list_category(audience),
             default_time_zone=zone,
-            lacks_time_zones=local_time and not zone and await self._lacks_time_zones(selection, channel),
+            lacks_time_zones=lacks_time_zones,
         )
 
-    async def _lacks_time_zones(self, selection: Selection, channel: Channel) -> bool:
-        """Whether a short count finds users without a time zone, apart from one-off recipients."""
-        selection = _narrow_selection(selection, skip_one_off=True)
+    async def _may_lack_time_zones(self, selection: Selection, channel: Channel) -> bool:
         condition = f"users.time_zone is null and {has_address(channel)} and {selection.condition}"
         without_zone = replace(selection, condition=condition, whole=False)
-        span = Span(start=FIRST, end=LAST)
-        return (await count_users(self.database, without_zone, span, seconds=SLICE_SECONDS)).count > 0
+        found = await count_users(self.database, without_zone, Span(), seconds=REACH_SECONDS)
+        return found.count > 0 or not found.exact
 
-    async def _find_category(self, audience_id: str) -> str | None:
-        """The audience's own category, or else the first among the lists that its filter requires."""
-        audience = await self.audiences.read(audience_id)
-        if audience.category:
-            return audience.category
-        for alternatives in _find_required_audiences(audience.filter or {}):
-            categories = {await self._find_category(one) for one in alternatives}
-            if len(categories) == 1 and None not in categories:
-                return categories.pop()
-        return None
-
-    async def _count_one_off(
-        self, selection: Selection, span: Span, channel: Channel, *, seconds: float
-    ) -> AudienceCount:
+    async def _count_one_off(self, selection: Selection, span: Span, channel: Channel) -> int:
         if selection.within is not None:
-            return AudienceCount(count=0, exact=True)
+            return 0
         condition = f"{IS_ONE_OFF} and {has_address(channel)} and {selection.condition}"
-        return await count_users(
-            self.database, replace(selection, condition=condition), span, seconds=seconds
-        )
+        one_off = replace(selection, condition=condition)
+        return (await count_users(self.database, one_off, span, seconds=inf)).count
 
     async def _read_slice(self, selection: Selection, span: Span, query: AudienceSliceQuery) -> AudienceSlice:
         members = _MEMBERS.format(
@@ -245,14 +252,6 @@ class AudienceSlices:
 
     async def _fetch_greatest_id(self) -> UUID:
         return await self.database.fetchval(_GREATEST) or FIRST
-
-
-def _find_required_audiences(condition: dict[str, Any]) -> Iterator[list[str]]:
-    """The ids in each `audience` condition that all users of a filter must meet."""
-    if condition.get("field") == "audience":
-        yield [condition["is"]] if "is" in condition else condition["in"]
-    for part in condition.get("all", ()):
-        yield from _find_required_audiences(part)
 
 
 def _narrow_selection(selection: Selection, *, live: bool = False, skip_one_off: bool = False) -> Selection:
@@ -311,9 +310,12 @@ async def read_summary(
     *,
     live: FromQuery[bool] = False,
     local_time: FromQuery[bool] = False,
+    skip_one_off: FromQuery[bool] = True,
 ) -> AudienceSummary:
-    """Returns the facts about an audience that a broadcast warns of."""
-    return await slices.summarise(audience_id, channel, live=live, local_time=local_time)
+    """Returns the category and the time zones of an audience. Broadcasts use this."""
+    return await slices.summarise(
+        audience_id, channel, live=live, local_time=local_time, skip_one_off=skip_one_off
+    )
 
 
 @routes.post("/reachable-users", status_code=200, opt=READS_ONLY)

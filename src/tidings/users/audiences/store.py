@@ -1,6 +1,6 @@
 """SQL for audiences and their filters."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 from uuid import UUID
 
@@ -90,6 +90,15 @@ class AudienceStore(SqlStore):
         row = await self._database.fetchrow(_READ, audience_id)
         return None if row is None else _to_audience(row)
 
+    async def find_list_category(self, audience: Audience) -> str | None:
+        """The first category among the audiences that all users of a filter must be in."""
+        for alternatives in _find_required_audiences(audience.filter or {}):
+            named = [await self.read(one) for one in alternatives]
+            categories = {one.category or await self.find_list_category(one) for one in named}
+            if len(categories) == 1 and None not in categories:
+                return categories.pop()
+        return None
+
     async def find_other_lists(
         self, audience_id: str, category: str, member: UUID | None = None
     ) -> list[str]:
@@ -104,7 +113,7 @@ class AudienceStore(SqlStore):
         Raises:
             Conflict: `too_many_audiences`, `too_many_categories`, `other_kind_of_audience` or
                 `built_in_audience`.
-            Forbidden: `live_key_required` or `sender_not_allowed`, if the category changes.
+            Forbidden: `sender_not_allowed`, if the category changes.
             Unprocessable: the filter is not valid, or `unknown_category`.
         """
         node = _parse_filter(new.filter)
@@ -179,7 +188,7 @@ class AudienceStore(SqlStore):
         Raises:
             NotFound: there is no such audience.
         """
-        return _parse_snapshot(await self.snapshot(audience_id))
+        return parse_snapshot(await self.snapshot(audience_id))
 
     async def snapshot(self, audience_id: str) -> dict[str, AudienceDefinition]:
         """The `definitions` of an audience, in a form that a caller can store.
@@ -202,7 +211,7 @@ class AudienceStore(SqlStore):
         gone = lists.keys() - {row["number"] for row in await self._database.fetch(_LISTS, list(lists))}
         if gone:
             raise NotFound(f"The list {lists[min(gone)]} has been deleted", code="unknown_audience")
-        return selection_of(member_of(audience_id), _parse_snapshot(snapshot))
+        return selection_of(member_of(audience_id), parse_snapshot(snapshot))
 
     async def named_by(self, node: Node) -> dict[str, Definition]:
         """The audiences on which a filter that is not stored depends, by id.
@@ -211,7 +220,7 @@ class AudienceStore(SqlStore):
             Unprocessable: the filter names an audience that does not exist.
         """
         async with self._database.connection() as connection:
-            definitions = _parse_snapshot(await _fetch_snapshot(connection, audiences_in(node)))
+            definitions = parse_snapshot(await _fetch_snapshot(connection, audiences_in(node)))
             await _check_broadcasts(connection, node)
         check_references(None, node, {name: definition.node for name, definition in definitions.items()})
         return definitions
@@ -226,9 +235,17 @@ async def _fetch_snapshot(connection: Connection, names: Collection[str]) -> dic
         new = {row["id"]: AudienceDefinition(number=row["number"], filter=row["filter"]) for row in rows}
         found |= new
         wanted = {
-            name for one in _parse_snapshot(new).values() for name in audiences_in(one.node)
+            name for one in parse_snapshot(new).values() for name in audiences_in(one.node)
         } - found.keys()
     return found
+
+
+def _find_required_audiences(condition: dict[str, Any]) -> Iterator[list[str]]:
+    """The ids in each `audience` condition that all users of a filter must meet."""
+    if condition.get("field") == "audience":
+        yield [condition["is"]] if "is" in condition else condition["in"]
+    for part in condition.get("all", ()):
+        yield from _find_required_audiences(part)
 
 
 async def _check_broadcasts(connection: Connection, node: Node) -> None:
@@ -239,7 +256,8 @@ async def _check_broadcasts(connection: Connection, node: Node) -> None:
         raise invalid_field(paths[min(unknown)], f"There is no broadcast {min(unknown)}")
 
 
-def _parse_snapshot(snapshot: Mapping[str, AudienceDefinition]) -> dict[str, Definition]:
+def parse_snapshot(snapshot: Mapping[str, AudienceDefinition]) -> dict[str, Definition]:
+    """The audiences of a snapshot, with their parsed filters."""
     return {name: Definition(one.number, _parse_filter(one.filter)) for name, one in snapshot.items()}
 
 

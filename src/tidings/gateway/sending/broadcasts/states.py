@@ -216,7 +216,7 @@ _STOP_CLOCK = """
 active_seconds = active_seconds + coalesce(extract(epoch from clock_timestamp() - active_since), 0),
 active_since = null
 """
-_END = f"finished_at = $3, due_at = null, {_STOP_CLOCK}"
+_END = f"finished_at = $3, due_at = null, definitions = null, {_STOP_CLOCK}"
 _COLUMNS = {
     PAUSE: f"round = round + 1, due_at = clock_timestamp(), {_STOP_CLOCK}",
     RESUME: """

@@ -87,15 +87,15 @@ class BroadcastStore(SqlStore):
             found = await read_broadcasts(connection, _BY_KEY, owner, key)
         return found[0] if found else None
 
-    async def find_use_by_other_key(self, caller: Principal, key: str, audience: str) -> datetime | None:
-        """The time at which another API key last used this `request_id` for a broadcast to the audience.
+    async def find_of_other_key(self, caller: Principal, key: str, audience: str) -> UUID | None:
+        """The id of the last broadcast to the audience that another API key created with this `request_id`.
 
         None if the caller has used it too, because the request then only returns the caller's broadcast.
         """
-        created_at: datetime | None = await self._database.fetchval(
+        found: UUID | None = await self._database.fetchval(
             _USED_BY_OTHER, caller.owner, key, caller.sandbox, audience
         )
-        return created_at
+        return found
 
     async def page(
         self,
@@ -123,10 +123,8 @@ class BroadcastStore(SqlStore):
 
 
 def stored_request(request: NewBroadcast) -> dict[str, Any]:
-    """Convert a broadcast's request to the JSON that is stored, in a form that older gateways can read."""
-    # Older gateways reject unknown fields, so leave out those that were not given or are stored elsewhere.
+    """Convert a broadcast's request to the JSON that is stored. `skip_one_off` has a column of its own."""
     stored: dict[str, Any] = msgspec.to_builtins(given(request))
-    stored["notification"].get("content", {}).pop("fill_unsubscribe_url", None)
     stored.pop("skip_one_off", None)
     return stored
 
@@ -184,7 +182,7 @@ def _broadcast_from_row(row: _BroadcastRow, counts: Counts) -> Broadcast:
         warm_up=request.warm_up,
         time_zone=request.time_zone,
         once_per=request.once_per,
-        skip_one_off=request.skip_one_off or msgspec.UNSET,
+        skip_one_off=request.skip_one_off is not False,
         stop_if_refused_over=request.stop_if_refused_over,
         progress=progress,
         sandbox=row.sandbox,
@@ -211,7 +209,7 @@ started_at is not null and (listing_at is null or looked_again) as complete,
 """
 _BY_KEY = f"select {SHOWN} from broadcasts where owner = $1 and key = $2"
 _USED_BY_OTHER = """
-select max(created_at) from broadcasts
+select (array_agg(id order by id desc))[1] from broadcasts
 where key = $2 and sandbox = $3 and request ->> 'audience' = $4 having not bool_or(owner = $1)
 """
 BY_ID: Final = f"select {SHOWN} from broadcasts where id = $1 and ($2::text is null or owner = $2)"

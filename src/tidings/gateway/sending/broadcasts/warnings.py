@@ -2,35 +2,26 @@
 
 import re
 from collections.abc import Collection, Iterator, Mapping
-from datetime import datetime
 from typing import Final
 
 import msgspec
 
 from tidings.contracts.audiences import MAX_DETAILS, AudienceSummary
 from tidings.contracts.broadcast_changes import OUTDATED_TEMPLATE
-from tidings.contracts.broadcasts import ONE_OFF_RECIPIENTS, PERSON, NewBroadcast
+from tidings.contracts.broadcasts import PERSON, NewBroadcast
 from tidings.contracts.codes import Channel
-from tidings.contracts.contents import SHORT, InlineContent
+from tidings.contracts.contents import SHORT
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.readings import FIRST_NAME
 from tidings.contracts.senders import DEFAULT_SENDER
-from tidings.contracts.templates import DEFAULT_CATEGORY, CompiledTemplate
+from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
 from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.sending.accept.template_warnings import (
-    brand_in,
-    example_brand_warnings,
-    warn_of_misleading_times,
-)
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
-from tidings.gateway.sending.time_zones import BROADCAST_IN_UTC
-from tidings.kit.errors import suggest
 from tidings.rendering.lint.empty_links import describe_empty_links
-from tidings.rendering.lint.merge_tags import find_merge_tags
 from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, PROVIDED, TemplateReader, uses_partials
 from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE, VariableUse
@@ -39,10 +30,7 @@ from tidings.rendering.syntax.tags import EXPANDED_FIRST_NAME, normalize_source,
 READ_ONLY: Final = RequestWarning(
     code="read_only", field="$", message="Only its creator and admins can change this broadcast"
 )
-MAX_QUOTED: Final = 5
-_ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
-_LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
-_PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){_LINK.pattern}")
+LINK_TAG: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
 _COMMENT: Final = re.compile(r"<!--.*?(?:-->|\Z)", re.DOTALL)
 _NULLABLE: Final = {"name", "locale", "external_id"}
 """Details that are null, and not missing, for users without them."""
@@ -58,43 +46,29 @@ _ZERO_DEFAULT: Final = re.compile(r"\|\s*+(?:default|d)\s*+\(\s*+0\s*+\)")
 
 
 def broadcast_warnings(
-    request: NewNotification, template: CompiledTemplate | None, category: Category, sender_id: str
+    request: NewNotification, template: CompiledTemplate | None, category: Category
 ) -> list[RequestWarning]:
     """The warnings about the notification of a broadcast. Reading a long template takes a while."""
     found = [*tag_warnings(request.content)] if request.content else []
-    if request.content:
-        found += _unfilled_tag_warnings(request.content, request.channels[0], {one.field for one in found})
     if template is not None:
-        found += example_brand_warnings(request, template, sender_id)
         found += _unset_variable_warnings(request, template)
-        reader = TemplateReader(template.forms, template.partials)
-        if reader.formats_times():
-            found += warn_of_misleading_times(request.variables, reader.shown_times())
     found += _empty_link_warnings(request, template)
     if not category.required:
         found += _unsubscribe_link_warnings(request, template)
-    if category.id == DEFAULT_CATEGORY:
-        message = (
-            f"The broadcast is in the default category, {category.id}. Users who turned off marketing get "
-            "it, and users who unsubscribe from it also lose your other notifications in this category. For "
-            f"news and offers, give the {'template' if template else 'notification'} a category such as "
-            "marketing"
-        )
-        field = "$.template_id" if template else "$.category"
-        found.append(RequestWarning(code="default_category", field=field, message=message))
     return [msgspec.structs.replace(one, field=nested_field_path(one.field)) for one in found]
 
 
 def shows_sender_address(request: NewNotification, template: CompiledTemplate) -> bool:
     """Whether a broadcast shows the postal address of its sender. Reading a long template takes a while."""
-    if request.channels[0] is not Channel.EMAIL or brand_in(request):
+    brand = request.variables.get("sender")
+    if request.channels[0] is not Channel.EMAIL or (isinstance(brand, dict) and "id" in brand):
         return False
-    sources = (source for source in _collect_sources(template, Channel.EMAIL) if "postal_address" in source)
+    sources = (source for source in collect_sources(template, Channel.EMAIL) if "postal_address" in source)
     uses = (use for source in sources for use in _uses_beside(request.variables, source))
     return any(use.path == ("sender", "postal_address") for use in uses)
 
 
-def _collect_sources(template: CompiledTemplate, channel: Channel) -> list[str]:
+def collect_sources(template: CompiledTemplate, channel: Channel) -> list[str]:
     """The fields of a template for one channel in all languages, and the partials if they load any."""
     forms = [form for local in template.forms.values() if (form := local.on(channel))]
     sources = [source for form in forms for source in form.fields().values()]
@@ -121,9 +95,7 @@ def missing_postal_address_warning(sender_id: str) -> RequestWarning:
 def audience_warnings(
     new: NewBroadcast, category: Category, audience: AudienceSummary
 ) -> Iterator[RequestWarning]:
-    """Warn about recipients who have not subscribed to the category of a broadcast, or have no time zone."""
-    if audience.lacks_time_zones:
-        yield BROADCAST_IN_UTC
+    """Warn about recipients who have not subscribed to the category of a broadcast."""
     if audience.category not in {None, category.id}:
         message = (
             f"The audience {new.audience} has the category {audience.category}, but the broadcast is in "
@@ -141,29 +113,6 @@ def audience_warnings(
             f"the category's default for {channel} off"
         )
         yield RequestWarning(code="channel_on_by_default", field="$.notification.channel", message=message)
-    yield from one_off_warnings(new, audience.one_off, exact=audience.exact)
-
-
-def one_off_warnings(new: NewBroadcast, count: int, *, exact: bool) -> Iterator[RequestWarning]:
-    """A warning if a broadcast includes one-off recipients, who never signed up or subscribed."""
-    if count and not new.skip_one_off:
-        recipients = "1 one-off recipient" if count == 1 else f"{count:,} one-off recipients"
-        skip = suggest("skip_one_off", "true", "set `skip_one_off`")
-        message = (
-            f"The audience includes {'' if exact else 'at least '}{recipients}, who only got a message such "
-            f"as a receipt or an invitation, and never subscribed. To leave them out, {skip}"
-        )
-        yield RequestWarning(code=ONE_OFF_RECIPIENTS, field="$.audience", message=message, remedies=(skip,))
-
-
-def used_request_id_warning(used_at: datetime) -> RequestWarning:
-    """The warning that another API key has created a broadcast with the same `request_id` and audience."""
-    message = (
-        f"Another API key used this `request_id` for a broadcast to this audience on {used_at:%Y-%m-%d}. A "
-        "`request_id` only counts for its own key, so users can get the broadcast twice. If it is the same "
-        "broadcast, do not send this one, or stop it. Otherwise, use a new `request_id`"
-    )
-    return RequestWarning(code="request_id_used_by_other_key", field="$.request_id", message=message)
 
 
 def outdated_template_warning(template_id: str, *, kept: int, newest: int) -> RequestWarning:
@@ -180,28 +129,6 @@ def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[Reques
     if warm_up and (periods := periods_for(recipients, warm_up, warm_up.limit)) > 1:
         message = f"The warm-up spreads {recipients:,} notifications over {periods:,} {warm_up.per}s"
         yield RequestWarning(code="waits_for_warm_up", field="$.warm_up", message=message)
-
-
-def _unfilled_tag_warnings(
-    content: InlineContent, channel: Channel, warned: set[str]
-) -> Iterator[RequestWarning]:
-    """Warn about placeholders in a broadcast without a template, which recipients would see unfilled.
-
-    This includes placeholders in the syntax of other services. In the fields in `warned`, unsubscribe
-    placeholders are skipped, because they already have a warning.
-    """
-    for name, value in (msgspec.to_builtins(content.on(channel)) or {}).items():
-        field = f"$.content.{channel}.{name}"
-        text = (value if isinstance(value, str) else msgspec.json.encode(value).decode()).replace(TAG, "")
-        is_warned = any(one.startswith(field) for one in warned)
-        found = (*_ANY_TAG.findall(text), *(tag for tag, _, _ in find_merge_tags(text)))
-        tags = dict.fromkeys(one for one in found if not (is_warned and "unsub" in one.lower()))
-        if tags:
-            message = (
-                f"Recipients see {', '.join(f'`{one}`' for one in list(tags)[:MAX_QUOTED])} unchanged, "
-                f"because only `{TAG}` is filled in without a template. Use a template for other tags"
-            )
-            yield RequestWarning(code="unfilled_tag", field=field, message=message)
 
 
 def _empty_link_warnings(
@@ -226,39 +153,34 @@ def _empty_link_warnings(
 def _unsubscribe_link_warnings(
     request: NewNotification, template: CompiledTemplate | None
 ) -> Iterator[RequestWarning]:
-    """Warnings about links to unsubscribe that are missing, hidden, or do not work."""
+    """Warnings about links to unsubscribe that are missing or hidden."""
     if template is not None:
         reader = TemplateReader(template.forms, template.partials)
         locales = []
-        sources = [*template.partials.values()]
         for locale, local in template.forms.items():
             if form := local.on(request.channels[0]):
-                fields = form.fields()
-                sources += fields.values()
-                html = fields.get("html", "")
-                is_hidden = not PREFERENCE_LINKS & reader.used_variables(_without_hidden_links(html))
+                html = form.fields().get("html", "")
+                is_hidden = not PREFERENCE_LINKS & reader.used_variables(without_hidden_links(html))
                 if reader.without_unsubscribe_link(form) or (html and is_hidden):
                     locales.append(locale)
         if locales:
             yield _missing_link_warning("$.template_id", f"The template {template.id} ({', '.join(locales)})")
-        yield from _broken_link_warnings("$.template_id", "\n".join(sources))
     elif request.content is not None and request.channels[0] not in SHORT:
         for name in BODIES:
             field = f"$.content.{request.channels[0]}.{name}"
             body = getattr(request.content.on(request.channels[0]), name)
             if body is not None:
-                visible = _without_hidden_links(body) if name == "html" else body
+                visible = without_hidden_links(body) if name == "html" else body
                 if not (request.content.fill_unsubscribe_url and TAG in visible):
                     yield _missing_link_warning(field, f"The {name}")
-                yield from _broken_link_warnings(field, visible)
 
 
-def _without_hidden_links(html: str) -> str:
+def without_hidden_links(html: str) -> str:
     """Remove the placeholders for unsubscribe and preference links from HTML comments, where they are hidden.
 
     Other tags stay, so that a template compiles.
     """
-    return _COMMENT.sub(lambda comment: _LINK.sub("", comment[0]), html)
+    return _COMMENT.sub(lambda comment: LINK_TAG.sub("", comment[0]), html)
 
 
 def _missing_link_warning(field: str, subject: str) -> RequestWarning:
@@ -267,12 +189,6 @@ def _missing_link_warning(field: str, subject: str) -> RequestWarning:
         f"Add a link to `{TAG}`"
     )
     return RequestWarning(code="missing_unsubscribe_link", field=field, message=message)
-
-
-def _broken_link_warnings(field: str, text: str) -> Iterator[RequestWarning]:
-    if found := _PREFIXED_LINK.search(text):
-        message = f"The link `{found[0]}` does not work, because the tag is a whole URL. Remove `{found[1]}`"
-        yield RequestWarning(code="broken_unsubscribe_link", field=field, message=message)
 
 
 def find_person_fields(
@@ -287,7 +203,7 @@ def find_person_fields(
     needs: dict[str, bool] = {}
     hides_details = False
     nested: list[str] = []
-    for source in _collect_sources(template, channel):
+    for source in collect_sources(template, channel):
         simplified = normalize_source(source, markup=False).replace(
             EXPANDED_FIRST_NAME, f"person.{_STAND_IN}|text"
         )

@@ -1,10 +1,11 @@
 """Turns filters into SQL. Each value becomes a parameter."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Final
+from uuid import UUID
 
 from babel.core import get_global
 
@@ -76,7 +77,7 @@ def selection_of(node: Node, definitions: Mapping[str, Definition]) -> Selection
     """The users who match a filter. `definitions` contains all audiences that it depends on."""
     parameters = Parameters()
     within = _list_around(node, definitions)
-    condition = _Compiler(definitions, parameters, within).sql(node)
+    condition = _Compiler(definitions, parameters.add, within).sql(node)
     return Selection(condition, parameters.values, within, whole=_is_list(node, definitions))
 
 
@@ -84,8 +85,21 @@ def checks_of(
     conditions: Iterable[Condition], definitions: Mapping[str, Definition], parameters: Parameters
 ) -> list[str]:
     """An SQL expression for each condition, which is true if a user meets it."""
-    compiler = _Compiler(definitions, parameters)
+    compiler = _Compiler(definitions, parameters.add)
     return [compiler.sql(condition) for condition in conditions]
+
+
+def condition_without_leavers(
+    node: Node,
+    definitions: Mapping[str, Definition],
+    leavers: Mapping[str, Sequence[UUID]],
+    parameters: Parameters,
+) -> str:
+    """The SQL condition of a filter, if no user matches through an audience that they have left.
+
+    Under `not`, the `leavers` of an audience still count as its members, so that leaving brings no messages.
+    """
+    return _Compiler(definitions, parameters.add, leavers=leavers).sql(node)
 
 
 def _is_list(node: Node | None, definitions: Mapping[str, Definition]) -> bool:
@@ -105,20 +119,20 @@ def _list_around(node: Node, definitions: Mapping[str, Definition]) -> int | Non
     return None
 
 
+@dataclass(frozen=True, slots=True)
 class _Compiler:
     """Writes SQL conditions. They only apply to users on the list `within`, if there is one."""
 
-    def __init__(
-        self, definitions: Mapping[str, Definition], parameters: Parameters, within: int | None = None
-    ) -> None:
-        self._definitions = definitions
-        self._value = parameters.add
-        self._within = within
+    definitions: Mapping[str, Definition]
+    add_value: Callable[[object, str], str]
+    within: int | None = None
+    leavers: Mapping[str, Sequence[UUID]] = field(default_factory=dict)
+    is_negated: bool = False
 
     def sql(self, node: Node) -> str:
         match node:
             case Not(part):
-                return f"not {self.sql(part)}"
+                return f"not {replace(self, is_negated=not self.is_negated).sql(part)}"
             case Group(every, parts):
                 joined = (" and " if every else " or ").join(map(self.sql, parts))
                 return f"({joined})" if parts else "true"
@@ -129,11 +143,11 @@ class _Compiler:
     def _compile_condition(self, condition: Condition) -> str:
         match condition.field:
             case Field.ATTRIBUTES:
-                return Attribute(condition.attribute, self._value).meets(condition)
+                return Attribute(condition.attribute, self.add_value).meets(condition)
             case Field.CREATED_AT:
                 return self._created_at(condition)
             case Field.DOMAIN:
-                return f"{DOMAIN} = any({self._value(condition.value, 'text[]')})"
+                return f"{DOMAIN} = any({self.add_value(condition.value, 'text[]')})"
             case Field.HAS:
                 return " or ".join(has_address(channel) for channel in condition.value)
             case Field.AUDIENCE | Field.BROADCAST:
@@ -142,7 +156,7 @@ class _Compiler:
 
     def _compile_membership(self, condition: Condition) -> str:
         if condition.field is Field.BROADCAST:
-            ids = self._value(condition.value, "uuid[]")
+            ids = self.add_value(condition.value, "uuid[]")
             numbers = f"select number from broadcast_lists where broadcast_id = any({ids})"  # noqa: S608 - a parameter
             return _is_member(f"any(array({numbers}))")
         return " or ".join(map(self._compile_audience, condition.value))
@@ -156,8 +170,8 @@ class _Compiler:
         if condition.field is Field.LOCALE:
             # `de` also means `de-AT`.
             tags = "|".join(map(locale_pattern, condition.value))
-            return f"{column} ~ {self._value(f'^({tags})(-|$)', 'text')}"
-        values = self._value(condition.value, "text[]")
+            return f"{column} ~ {self.add_value(f'^({tags})(-|$)', 'text')}"
+        values = self.add_value(condition.value, "text[]")
         if condition.field is Field.EXTERNAL_ID:
             merged = (
                 f"select merged_into from users where external_id = any({values}) and merged_into is not null"  # noqa: S608 - a parameter
@@ -169,15 +183,21 @@ class _Compiler:
         sign = "<" if condition.operator in {Operator.LESS, Operator.BEFORE_DAYS} else ">"
         in_days = condition.operator in {Operator.BEFORE_DAYS, Operator.AFTER_DAYS}
         moment = now() - condition.value if in_days else condition.value
-        return f"users.created_at {sign} {self._value(moment, 'timestamptz')}"
+        return f"users.created_at {sign} {self.add_value(moment, 'timestamptz')}"
 
     def _compile_audience(self, audience: str) -> str:
-        definition = self._definitions[audience]
+        is_member = self._compile_definition(audience)
+        if self.is_negated or not self.leavers.get(audience):
+            return is_member
+        return f"({is_member} and users.id <> all({self.add_value(self.leavers[audience], 'uuid[]')}))"
+
+    def _compile_definition(self, audience: str) -> str:
+        definition = self.definitions[audience]
         if definition.node:
             return self.sql(definition.node)
-        if definition.number == self._within:
+        if definition.number == self.within:
             return "true"
-        return _is_member(self._value(definition.number, "bigint"))
+        return _is_member(self.add_value(definition.number, "bigint"))
 
 
 @lru_cache(1_024)

@@ -68,12 +68,14 @@ SERVICE_DOWN = (
 )
 CONTENT = (
     "`invalid_request`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, `archived_template`, "
-    "`missing_variable`, `invalid_variables`, `unknown_category`"
+    "`missing_variable`, `invalid_variables`, `time_without_offset`, `unknown_category`, "
+    "`general_category`, `unfilled_tag`, `broken_unsubscribe_link`"
 )
 INVALID = (
     f"{CONTENT}, `missing_request_id`, `idempotency_key_reused`, `unknown_audience`, `required_category`, "
-    "`naive_time` or `too_far_ahead`: `errors` lists each invalid field"
+    "`missing_time_zone`, `naive_time` or `too_far_ahead`: `errors` lists each invalid field"
 )
+DUPLICATE = "`duplicate_broadcast`: Another API key has used this `request_id` for the same audience"
 NOT_EDITABLE = "`broadcast_running`, `redacted_broadcast`, `broadcast_changed` or `too_many_revisions`"
 UNFIT_VERSION = f"{CONTENT} or `required_category`: The newest version does not fit the broadcast"
 TOO_LARGE = "`body_too_large`: Put the text into a template, which is stored only once"
@@ -137,7 +139,7 @@ routes = Routes(
         )
     },
     opt={OWN_IDEMPOTENCY: True},
-    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: SERVICE_DOWN},
+    errors={403: SENDER_NOT_ALLOWED, 409: DUPLICATE, 413: TOO_LARGE, 422: INVALID, 503: SERVICE_DOWN},
 )
 async def send_broadcast(
     *,

@@ -19,8 +19,8 @@ from tidings.kit.security.auth import AuthenticatedRequest, requires
 
 DRY_RUN = Resource("dry run", code="unknown_dry_run")
 INVALID = (
-    f"{CONTENT}, `unknown_audience`, `required_category`, `naive_time` or `too_far_ahead`: `errors` lists "
-    "each invalid field"
+    f"{CONTENT}, `unknown_audience`, `required_category`, `missing_time_zone`, `naive_time` or "
+    "`too_far_ahead`: `errors` lists each invalid field"
 )
 _FINISHED = BroadcastDryRun(
     id=examples.BROADCAST.id,
@@ -55,7 +55,7 @@ routes = Routes(
     operation_class=example_of(request=examples.NEW, response_body=_STARTED),
     errors={
         403: SENDER_NOT_ALLOWED,
-        409: "`too_many_dry_runs`",
+        409: "`too_many_dry_runs` or `duplicate_broadcast`",
         413: TOO_LARGE,
         422: INVALID,
         503: SERVICE_DOWN,

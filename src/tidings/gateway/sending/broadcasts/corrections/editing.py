@@ -64,12 +64,11 @@ class BroadcastEditor:
         changes = {name: value for name, value in asdict(patch).items() if value is not UNSET}
         new = replace(old, **{name: changes[name] for name in changes.keys() - _NOT_IN_REQUEST})
         check_warm_up(new.warm_up)
-        edited = [name for name, value in asdict(new).items() if value != getattr(old, name)]
         revised = None
         if changes.keys() & {"notification", "template_version"}:
-            revised = await self._build_revision(
-                row, new, _choose_template_version(patch, old, new, message), caller
-            )
+            version = _choose_template_version(patch, old, new, message)
+            new, revised = await self._build_revision(row, new, version, caller)
+        edited = [name for name, value in asdict(new).items() if value != getattr(old, name)]
         if revised is None:
             edited = [name for name in edited if name != "notification"]
         elif "notification" not in edited:
@@ -90,25 +89,26 @@ class BroadcastEditor:
 
     async def _build_revision(
         self, row: _EditableBroadcast, new: NewBroadcast, version: int | None, caller: Principal
-    ) -> tuple[Any, Any] | None:
-        """Validate an edit of a broadcast, and return its new message and warnings, ready to be stored.
+    ) -> tuple[NewBroadcast, tuple[Any, Any] | None]:
+        """Validate an edit of a broadcast, and return its request, and its new message and warnings.
 
-        Returns None if the edit does not change the message.
+        The second value is None if the edit does not change the message.
         """
         old = row.message
         if new.notification.channel is not old.channel:
             text = f"The channel cannot change. Use {old.channel}, or send another broadcast"
             raise invalid_field("$.notification.channel", text)
-        message, warnings = await self._planner.revise(new, old, caller, version)
+        notification, message, warnings = await self._planner.revise(new, old, caller, version)
+        new = replace(new, notification=notification)
         if caller.senders:
             await self._planner.check_sender(message, caller)
         message = replace(message, notification_id=old.notification_id, accepted_at=old.accepted_at)
         if with_key_order(message) == with_key_order(old):
-            return None
+            return new, None
         if row.revision >= MAX_REVISIONS:
             text = f"A broadcast can have up to {MAX_REVISIONS} revisions. Stop it, and send another one"
             raise Conflict(text, code="too_many_revisions")
-        return with_key_order(message), msgspec.to_builtins(warnings)
+        return new, (with_key_order(message), msgspec.to_builtins(warnings))
 
     async def _store_edit(
         self,

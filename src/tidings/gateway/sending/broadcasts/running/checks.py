@@ -1,13 +1,13 @@
 """Checks a running broadcast before each of its steps, because its category and its users can change."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 from uuid import UUID
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import Details, UsersClient
-from tidings.contracts.audiences import ReachableQuery
+from tidings.contracts.audiences import AudienceDefinition, ReachableQuery
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
@@ -31,6 +31,17 @@ class PauseReason:
     because: str
 
 
+@dataclass(frozen=True, slots=True)
+class CheckedRecipients:
+    """The hash of the address of each user who can get a broadcast now.
+
+    `unsubscribed` have left the lists through which they are in its audience. No worker would notice that.
+    """
+
+    addresses: dict[UUID, UUID] = field(default_factory=dict)
+    unsubscribed: frozenset[UUID] = frozenset()
+
+
 class RunningChecks:
     """Asks the user service and the template service whether a broadcast can continue."""
 
@@ -50,16 +61,20 @@ class RunningChecks:
     async def _fetch_address_batch(self, wanted: list[tuple[DeliveryMessage, UUID]]) -> list[UUID | None]:
         found = {}
         for key, message in {one.notification_id: one for one, _ in wanted}.items():
-            present = await self.fetch_addresses(
+            present = await self.check_recipients(
                 message, [user for one, user in wanted if one.notification_id == key]
             )
-            found[key] = present if isinstance(present, dict) else {}
+            found[key] = present.addresses if isinstance(present, CheckedRecipients) else {}
         return [found[one.notification_id].get(user_id) for one, user_id in wanted]
 
-    async def fetch_addresses(
-        self, message: DeliveryMessage, user_ids: Sequence[UUID]
-    ) -> dict[UUID, UUID] | PauseReason:
-        """The hash of the address of each user who can get the message now.
+    async def check_recipients(
+        self,
+        message: DeliveryMessage,
+        user_ids: Sequence[UUID],
+        audience: str | None = None,
+        definitions: dict[str, AudienceDefinition] | None = None,
+    ) -> CheckedRecipients | PauseReason:
+        """Find the users who can get the message now. `definitions` are the `audience`'s at the start.
 
         The user service also caches the contacts. Otherwise, workers would request them a few at a time,
         which costs five times as much.
@@ -74,6 +89,8 @@ class RunningChecks:
             category=category,
             sender=parts.sender,
             key_senders=parts.key_senders,
+            audience=audience,
+            definitions=definitions,
         )
         try:
             found = await self._users.reachable(query)
@@ -83,7 +100,8 @@ class RunningChecks:
             return PauseReason(
                 f"{error.problem.detail}. Add it and resume the broadcast, or stop the broadcast"
             )
-        return {user_id: hash_address(key) for user_id, key in found.address_keys.items()}
+        addresses = {user_id: hash_address(key) for user_id, key in found.address_keys.items()}
+        return CheckedRecipients(addresses, frozenset(found.unsubscribed))
 
     async def fetch_person(self, user_id: str) -> Details | None:
         """A user's current details, for the template variable `person`. Concurrent calls share a request."""
