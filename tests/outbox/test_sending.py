@@ -183,7 +183,7 @@ async def test_secrets_leave_the_row(outbox):
         await outbox.value("alter table {} drop constraint own")
         await outbox.run("send")
     left = await outbox.value("select jsonb_agg(request) from {} where status = 'accepted'")
-    assert sorted(map(sorted, left)) == [["channel", "confidential", "to"], ["template_id", "to"]]
+    assert sorted(map(sorted, left)) == [["category", "channel", "confidential", "to"], ["template_id", "to"]]
     assert "Failing row" not in repr(lines)
     assert "sesame" not in repr(lines)
 

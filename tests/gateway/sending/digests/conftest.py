@@ -175,7 +175,7 @@ class Comments:
 async def new_comments(site: Site, every: str | None = "10m", **digest: Any) -> Comments:
     """A new category and a new user."""
     name = f"comments-{uuid4().hex}"
-    comments = Comments(site, name, await site.world.add_user(email=fresh_address()))
+    comments = Comments(site, name, await site.world.add_user(email=fresh_address(), time_zone="UTC"))
     await comments.set_digest(every, **digest)
     await site.world.templates.add("/templates", {"id": name, "category": name, "content": {"en": COMMENT}})
     return comments

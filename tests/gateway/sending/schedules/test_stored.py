@@ -29,29 +29,26 @@ def upgraded(add, admin, user_id):
 
 
 @pytest.mark.parametrize(
-    ("stored", "category", "confidential"),
+    ("stored", "expected"),
     [
-        ({"content": CONTENT}, "general", None),
-        ({"content": CONTENT, "category": None, "confidential": None}, "general", None),
-        ({"content": CONTENT, "category": "transactional"}, "transactional", None),
-        ({"content": CONTENT, "category": "marketting"}, "marketting", None),
-        ({"content": CONTENT, "category": "security"}, "security", False),
-        ({"content": CONTENT, "category": "security", "confidential": True}, "security", True),
-        ({"template_id": "welcome", "variables": {"name": "Ada"}}, None, None),
-        ({"template_id": "welcome", "variables": {"name": "Ada"}, "content": None}, None, None),
+        ({"content": CONTENT}, ("general", None)),
+        ({"content": CONTENT, "category": None, "confidential": None}, ("general", None)),
+        ({"content": CONTENT, "category": "transactional"}, ("transactional", None)),
+        ({"content": CONTENT, "category": "marketting"}, ("marketting", None)),
+        ({"content": CONTENT, "category": "security"}, ("security", False)),
+        ({"content": CONTENT, "category": "security", "confidential": True}, ("security", True)),
+        ({"template_id": "welcome", "variables": {"name": "Ada"}}, (None, None)),
+        ({"template_id": "welcome", "variables": {"name": "Ada"}, "content": None}, (None, None)),
     ],
 )
-async def test_stored_schedule_sends(upgraded, overdue, read, stored, category, confidential):
+async def test_stored_schedule_sends(upgraded, overdue, read, stored, expected):
     """It has the category and the protection that it had, and stays in UTC."""
     schedule_id = await upgraded(**stored)
     before = await read(schedule_id)
     await overdue(schedule_id, hours=1)
     after = await read(schedule_id)
     assert (after["made"], after["last_problem"], after["next_at"]) == (1, None, before["next_at"])
-    assert (after["notification"]["category"], after["notification"]["confidential"]) == (
-        category,
-        confidential,
-    )
+    assert (after["notification"]["category"], after["notification"]["confidential"]) == expected
 
 
 async def test_stored_topic_reaches_only_the_recipient(gateway, upgraded, overdue, world):
