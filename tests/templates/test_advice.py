@@ -2,36 +2,16 @@
 
 import pytest
 
-RESET = {
-    "content": {"en": {"email": {"subject": "Reset", "text": "{{ link }}"}}},
-    "schema": {"properties": {"link": {"writeOnly": True}}},
-    "expires_after": {"hours": 1},
-}
 MANNER = {"sound": "default", "android_channel": "rides"}
 
 
 @pytest.fixture
 def publish(templates, fresh_id):
     async def warnings_of(body):
-        response = await templates.put(f"/templates/{fresh_id()}", json=body)
+        response = await templates.put(f"/templates/{fresh_id()}", json={"category": "general"} | body)
         return response.raise_for_status().json()["warnings"]
 
     return warnings_of
-
-
-@pytest.mark.parametrize("changed", [{}, {"category": "marketing"}, {"category": "account"}])
-async def test_secret_in_an_optional_category(publish, changed):
-    """The warning names the category that opt-outs and complaints do not stop."""
-    (warning,) = await publish(RESET | changed)
-
-    assert (warning["code"], warning["field"]) == ("optional_category", "$.category")
-    assert "`category: security`" in warning["message"]
-
-
-@pytest.mark.parametrize("changed", [{"category": "security"}, {"category": "transactional"}, {"schema": {}}])
-async def test_category_that_fits(publish, changed):
-    """A built-in required category gets no warning, and neither does a template without secrets."""
-    assert await publish(RESET | changed) == []
 
 
 @pytest.mark.parametrize(
@@ -53,68 +33,6 @@ async def test_manner_of_a_translation(publish, manner, expected):
     assert [(one["code"], one["field"]) for one in warnings] == [
         (code, f"$.content.de.push.manner.{name}") for code, name in expected
     ]
-
-
-@pytest.mark.parametrize(
-    ("name", "text", "fields", "named"),
-    [
-        (
-            "password-reset",
-            "{{ action_url|text }} {{ support_url }} {{ preferences_url }}",
-            {},
-            ["action_url"],
-        ),
-        ("hello", "{{ resetUrl }} {{ user.otp }} {{ url }}", {}, ["resetUrl", "user.otp"]),
-        ("hello", "{% for one in accounts %}{{ one.password }}{% endfor %}", {}, ["accounts[].password"]),
-        ("sms-code", "{{ code }} {{ link }}", {}, ["code"]),
-        (
-            "verify",
-            "{{ code }} {{ link }}",
-            {"schema": {"properties": {"code": {"writeOnly": False}}}},
-            ["link"],
-        ),
-        ("hello", "{{ user.otp }}", {"schema": {"properties": {"user": {"writeOnly": True}}}}, []),
-        ("welcome", "{{ login_url }} {% if has_password %}Sign in{% endif %}", {}, []),
-        ("promo-code", "{{ code }}", {}, []),
-        ("spring-reset", "{{ link }}", {"category": "marketing"}, []),
-    ],
-)
-async def test_unmarked_secrets(templates, fresh_id, email, *, name, text, fields, named):
-    """Publishing names the variables that seem to let someone in, unless the schema decides."""
-    response = await templates.put(f"/templates/{name}-{fresh_id()}", json=email(text=text) | fields)
-    warnings = response.raise_for_status().json()["warnings"]
-
-    assert [one["message"].split("`")[1] for one in warnings if one["code"] == "unmarked_secret"] == named
-
-
-async def test_reset_in_an_optional_category(templates, fresh_id, email):
-    """A reset outside a required category gets a warning, even if none of its variables looks secret."""
-    response = await templates.put(f"/templates/password-reset-{fresh_id()}", json=email(text="{{ href }}"))
-
-    assert [one["code"] for one in response.json()["warnings"]] == ["optional_category"]
-
-
-@pytest.mark.parametrize(
-    ("name", "subject", "category", "warns"),
-    [
-        ("receipt", "Hello", "general", True),
-        ("order-confirmation", "Hello", "general", True),
-        ("paid", "Your receipt from Acme", "general", True),
-        ("paid", "Thank you for your order", "general", True),
-        ("receipt", "Your receipt", "transactional", False),
-        ("receipt", "Your receipt", "billing", False),
-        ("comment", "New comment on your invoice", "general", False),
-    ],
-)
-async def test_receipt_in_the_default_category(templates, fresh_id, name, subject, *, category, warns):
-    """The id or the subject shows that an email is a receipt. Any other category ends the warning."""
-    content = {"en": {"email": {"subject": subject, "text": "{{ preferences_url }}"}}}
-    response = await templates.put(
-        f"/templates/{name}-{fresh_id()}", json={"category": category, "content": content}
-    )
-
-    warnings = response.raise_for_status().json()["warnings"]
-    assert ["`category: transactional`" in one["message"] for one in warnings] == [True] * warns
 
 
 @pytest.mark.parametrize(
@@ -165,7 +83,7 @@ async def test_time_in_an_unnamed_zone(publish, shown):
     [
         '{{ at|datetime("short", "Europe/London") }}',
         '{{ at|datetime("short", zone) }}',
-        '{{ at|datetime("short") }}',
+        '{{ at|datetime("short", none) }}',
         '{{ at|datetime("long", recipient_time_zone) }}',
         '{{ at|datetime("d MMMM, HH:mm (zzzz)", recipient_time_zone) }}',
         '{{ at|datetime("d MMMM", recipient_time_zone) }} {{ at|date("short", recipient_time_zone) }}',

@@ -21,7 +21,7 @@ PUSHED = f"p-{uuid4()}"
 
 
 def content(subject: str) -> dict[str, Any]:
-    return {"content": {"en": {"email": {"subject": subject, "text": "Text"}}}}
+    return {"category": "general", "content": {"en": {"email": {"subject": subject, "text": "Text"}}}}
 
 
 async def a_template(client: httpx.AsyncClient, *, draft: bool = False) -> dict[str, str]:

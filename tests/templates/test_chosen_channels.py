@@ -20,14 +20,14 @@ def choice_in(response):
 
 @pytest.fixture
 async def path(templates, fresh_id):
-    created = await templates.post("/templates", json={"id": fresh_id(), "content": CONTENT, **CHOICE})
+    created = await templates.post("/templates", json={"id": fresh_id(), "category": "general", "content": CONTENT, **CHOICE})
     assert choice_in(created) == CHOICE
     return f"/templates/{created.json()['id']}"
 
 
 async def test_channels_belong_to_the_version(templates, path):
     """A change of the channels is a new version, the diff shows it, and a rollback restores them."""
-    changed = await templates.put(path, json={"content": CONTENT, "channels": ["push"]})
+    changed = await templates.put(path, json={"content": CONTENT, "channels": ["push"], "fallback": None})
     diff = (await templates.get(f"{path}/diff", params={"from": 1, "to": 2})).json()
 
     assert choice_in(changed) == {"channels": ["push"], "fallback": None}
@@ -43,6 +43,21 @@ async def test_client_without_channels_keeps_them(templates, path):
 
     assert (same.json()["version"], published.json()["version"]) == (1, 2)
     assert choice_in(same) == choice_in(draft) == choice_in(published) == CHOICE
+
+
+async def test_other_channels_keep_the_fallback(templates, path):
+    """A version that changes only `channels` keeps its fallback, with the `unless` that it had."""
+    changed = await templates.put(path, json={"content": CONTENT, "channels": ["push"]})
+
+    assert choice_in(changed) == {"channels": ["push"], "fallback": FALLBACK}
+
+
+async def test_fallback_waits_until_the_user_is_reached(templates, path):
+    """A fallback without `unless` gets `reached`. An earlier version still has what it was published with."""
+    await templates.put(path, json={"content": CONTENT, "fallback": {"channel": "email"}})
+    versions = [await templates.get(f"{path}/compiled", params={"version": one}) for one in (1, 2)]
+
+    assert [one.json()["fallback"]["unless"] for one in versions] == ["displayed", "reached"]
 
 
 async def test_kept_channels_need_content(templates, path):
@@ -63,7 +78,7 @@ async def test_removing_channels_is_breaking(templates, path):
 
 async def test_added_channel_with_other_variables_is_breaking(templates, path):
     """The diff names the variables that requests need because of a newly chosen channel."""
-    await templates.put(path, json={"content": CONTENT, "channels": ["push"]})
+    await templates.put(path, json={"content": CONTENT, "channels": ["push"], "fallback": None})
     diff = (await templates.get(f"{path}/diff", params={"from": 2, "to": 1})).json()
 
     assert [one["field"] for one in diff["breaking"]] == ["$.variables.link"]
@@ -81,7 +96,7 @@ async def test_added_channel_with_other_variables_is_breaking(templates, path):
 )
 async def test_unfit_channels_are_rejected(templates, fresh_id, choice, field):
     """Each channel needs content and is named once, and a fallback needs channels."""
-    refused = await templates.post("/templates", json={"id": fresh_id(), "content": CONTENT, **choice})
+    refused = await templates.post("/templates", json={"id": fresh_id(), "category": "general", "content": CONTENT, **choice})
 
     assert (refused.status_code, refused.json()["code"]) == (422, "invalid_template")
     assert [one["field"] for one in refused.json()["errors"]] == [field]

@@ -10,7 +10,7 @@ async def test_link_without_an_address(templates, fresh_id, target, is_warned):
     """The link that the editor's button inserts gets a warning until it has an address."""
     content = {"en": {"email": {"subject": "Hello", "markdown": f"[link text]({target})"}}}
     warnings = (
-        (await templates.put(f"/templates/{fresh_id()}", json={"content": content}))
+        (await templates.put(f"/templates/{fresh_id()}", json={"category": "general", "content": content}))
         .json()
         .get("warnings", [])
     )

@@ -50,14 +50,11 @@ async def test_client_without_expiry_keeps_it(templates, path, fresh_id):
 
 
 async def test_kept_expiry_needs_its_variable(templates, path):
-    """A client that does not know the field can drop its variable. The expiry ends, with a warning."""
+    """A version or draft cannot drop the variable of an expiry that it keeps. The error says what to send."""
     own = CODE | {"schema": {"properties": {"code": {"writeOnly": True}}}}
     for response in (await templates.put(f"{path}/draft", json=own), await templates.put(path, json=own)):
-        assert (expiry_in(response), warnings_in(response)) == (
-            "left out",
-            ["less_protection", "missing_expiry"],
-        )
-        assert response.json()["variables"]["push"] == ["code"]
+        assert [one["field"] for one in response.json()["errors"]] == ["$.expires_after.minutes"]
+        assert "keeps its `expires_after` unless you send another value, or null" in response.json()["detail"]
 
 
 @pytest.mark.parametrize(

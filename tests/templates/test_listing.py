@@ -94,7 +94,7 @@ async def test_listing_with_sources(stocked: httpx.AsyncClient) -> None:
     """Templates are the same as when read one by one, on pages of some MiB."""
     for number in range(3):
         text = {"email": {"subject": "s", "text": str(number) * 450_000}}
-        body = {"id": f"list-{number}", "content": {"en": text, "de": text}}
+        body = {"id": f"list-{number}", "category": "general", "content": {"en": text, "de": text}}
         assert (await stocked.post("/templates", json=body)).status_code == 201
     found, cursors = list[dict[str, Any]](), [""]
     while (cursor := cursors[-1]) is not None:

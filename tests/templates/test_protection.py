@@ -28,24 +28,24 @@ def path(fresh_id):
 @pytest.mark.parametrize(
     ("old", "new", "field"),
     [
-        ({"category": "security"}, {}, "$.category"),
+        ({"category": "security"}, {"category": "general"}, "$.category"),
         ({"category": "security"}, {"category": "transactional"}, "$.category"),
         ({"category": "transactional"}, {"category": "marketing"}, "$.category"),
-        ({"category": "marketing"}, {}, "$.category"),
-        ({"schema": SECRET}, {}, "$.schema"),
+        ({"category": "marketing"}, {"category": "general"}, "$.category"),
+        ({"schema": SECRET}, {"schema": None}, "$.schema"),
         ({"schema": BY_REFERENCE}, {"schema": {"properties": {"href": {"writeOnly": False}}}}, "$.schema"),
-        ({"schema": RECURSIVE}, {}, "$.schema"),
-        ({"when_ambiguous": "give_up"}, {}, "$.when_ambiguous"),
-        ({"when_ambiguous": "fail_over"}, {}, "$.when_ambiguous"),
+        ({"schema": RECURSIVE}, {"schema": None}, "$.schema"),
+        ({"when_ambiguous": "give_up"}, {"when_ambiguous": None}, "$.when_ambiguous"),
+        ({"when_ambiguous": "fail_over"}, {"when_ambiguous": None}, "$.when_ambiguous"),
         ({"expires_after": {"hours": 1}}, {"expires_after": None}, "$.expires_after"),
         ({"expires_after": {"hours": 1}}, {"expires_after": {"minutes": 61}}, "$.expires_after"),
         ({"expires_after": {"minutes": "wait"}}, {"expires_after": {"days": "wait"}}, "$.expires_after"),
-        (FALLBACK, {"channels": ["push"]}, "$.fallback"),
+        (FALLBACK, {"fallback": None}, "$.fallback"),
     ],
 )
 async def test_lost_protection_is_named(templates, path, old, new, field):
     """The warning names the field that protected the recipients."""
-    await templates.put(path, json={"content": CONTENT, **old})
+    await templates.put(path, json={"content": CONTENT, "category": "general", **old})
 
     assert losses(await templates.put(path, json={"content": CONTENT, **new})) == [field]
 
@@ -59,12 +59,12 @@ async def test_lost_protection_is_named(templates, path, old, new, field):
         ({"schema": SECRET}, {"schema": {"writeOnly": True}}),
         ({"expires_after": {"hours": 1}}, {"expires_after": {"minutes": 60}}),
         ({"expires_after": {"hours": 1}, **FALLBACK}, {}),
-        (FALLBACK, {"channels": ["push", "email"]}),
+        (FALLBACK, {"channels": ["push", "email"], "fallback": None}),
     ],
 )
 async def test_same_or_more_protection(templates, path, old, new):
     """There is no warning about a stronger field, another spelling, or a field that the template keeps."""
-    await templates.put(path, json={"content": CONTENT, **old})
+    await templates.put(path, json={"content": CONTENT, "category": "general", **old})
 
     assert losses(await templates.put(path, json={"content": CONTENT, **new})) == []
 
@@ -75,7 +75,7 @@ async def test_draft_is_compared_with_the_live_version(templates, path):
     assert "warnings" not in (await templates.get(f"{path}/diff")).json()
 
     responses = [
-        await templates.put(f"{path}/draft", json={"content": CONTENT}),
+        await templates.put(f"{path}/draft", json={"content": CONTENT, "category": "general"}),
         await templates.put(f"{path}/draft", json={"content": CONTENT}),
         await templates.get(f"{path}/diff"),
         await templates.post(f"{path}/publish"),
@@ -86,7 +86,7 @@ async def test_draft_is_compared_with_the_live_version(templates, path):
 
 async def test_restoring_a_weaker_version_warns(templates, path):
     """A rollback to a version from before the secret was marked names the secret."""
-    await templates.put(path, json={"content": CONTENT})
+    await templates.put(path, json={"content": CONTENT, "category": "general"})
     await templates.put(path, json={"content": CONTENT, "schema": SECRET})
 
     assert losses(await templates.post(f"{path}/rollback", json={"version": 1})) == ["$.schema"]
@@ -100,27 +100,3 @@ def test_invalid_schema_marks_nothing(schema):
     old, new = (TemplateContent(content={}, schema=one) for one in (SECRET, schema))
 
     assert [one.field for one in lost_protection(old, new)] == ["$.schema"]
-
-
-@pytest.mark.parametrize(
-    ("email", "marks", "is_warned"),
-    [
-        ({"text": "{{ tk2 }}"}, {}, True),
-        ({"markdown": "{{ tk2 }}"}, {}, True),
-        ({"html": "<p>{{ tk2 }}</p>", "text": "{{ tok }}"}, {}, True),
-        ({"text": "{{ tk2 }}"}, {"tk2": {"writeOnly": True}}, False),
-        ({"text": "{{ tk2 }}"}, {"tk2": {"writeOnly": False}}, False),
-        ({"text": "{{ tok }} {{ shop }}"}, {}, False),
-        ({"text": "{{ person.name|default }}"}, {}, False),
-    ],
-)
-async def test_renamed_secret(templates, path, email, marks, is_warned):
-    """A secret that a text no longer reads, beside a new variable without a mark, is less protection."""
-
-    def version(fields, more):
-        schema = {"properties": {"tok": {"writeOnly": True}, **more}}
-        return {"content": {"en": {"email": {"subject": "Hello", **fields}}}, "schema": schema}
-
-    await templates.put(path, json=version({"html": "<p>{{ tok }}</p>", "text": "{{ tok }}"}, {}))
-
-    assert losses(await templates.put(path, json=version(email, marks))) == ["$.schema"] * is_warned

@@ -20,7 +20,7 @@ VARIABLES = {"name": "Ada <3", "link": "https://example.com", "user": {"city": "
 async def path(templates: httpx.AsyncClient, fresh_id: Callable[[], str]) -> str:
     """The path to render a template with an email in two languages and a push notification in one."""
     template_id = fresh_id()
-    answer = await templates.post("/templates", json={"id": template_id, "content": CONTENT})
+    answer = await templates.post("/templates", json={"id": template_id, "category": "general", "content": CONTENT})
     assert answer.status_code == 201, answer.text
     return f"/templates/{template_id}/render"
 
@@ -114,7 +114,7 @@ async def test_unusable_value(templates: httpx.AsyncClient, fresh_id: Callable[[
     """The error names the field, its line and the reason."""
     template_id = fresh_id()
     content = {"en": {"push": {"title": "each\n{{ total / people }}"}}}
-    await templates.post("/templates", json={"id": template_id, "content": content})
+    await templates.post("/templates", json={"id": template_id, "category": "general", "content": content})
     assert await errors_of(
         templates, f"/templates/{template_id}/render", variables={"total": 1, "people": 0}
     ) == (
@@ -129,7 +129,7 @@ async def test_rendering_with_the_sample(templates: httpx.AsyncClient, fresh_id:
     template_id = fresh_id()
     content = {"en": {"push": {"title": "{{ name }}", "body": "{{ city }}"}}}
     for name in ("Ada", "Bia"):
-        body = {"content": content, "sample": {"name": name, "city": "Faro"}}
+        body = {"category": "general", "content": content, "sample": {"name": name, "city": "Faro"}}
         await templates.put(f"/templates/{template_id}", json=body)
     path = f"/templates/{template_id}/render"
     assert (await templates.post(path, json={})).json()["push"]["title"] == "Bia"
@@ -173,7 +173,7 @@ async def test_values_that_do_not_match_the_schema(
         "properties": {"count": {"type": "integer"}, "name": {"type": "string"}},
         "required": ["name"],
     }
-    body = {"id": template_id, "schema": schema, "content": {"en": {"push": {"title": "{{ name }}"}}}}
+    body = {"id": template_id, "schema": schema, "category": "general", "content": {"en": {"push": {"title": "{{ name }}"}}}}
     assert (await templates.post("/templates", json=body)).status_code == 201
     status, code, errors = await errors_of(
         templates, f"/templates/{template_id}/render", variables={"count": "two"}

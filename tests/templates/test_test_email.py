@@ -51,7 +51,7 @@ async def templates(
 @pytest.fixture
 async def path(templates: httpx.AsyncClient, fresh_id: Callable[[], str]) -> str:
     """The path to test a template with an email in two languages and a sample."""
-    body = {"id": fresh_id(), "content": CONTENT, "sample": {"name": "Ada"}}
+    body = {"id": fresh_id(), "category": "general", "content": CONTENT, "sample": {"name": "Ada"}}
     answer = await templates.post("/templates", json=body)
     assert answer.status_code == 201, answer.text
     return f"/templates/{body['id']}/test"
@@ -149,7 +149,7 @@ async def test_template_without_an_email(
     templates: httpx.AsyncClient, email_service: Remote, fresh_id: Callable[[], str]
 ) -> None:
     """A template with only push notifications is rejected before the email service is called."""
-    body = {"id": fresh_id(), "content": {"en": {"push": {"title": "t"}}}}
+    body = {"id": fresh_id(), "category": "general", "content": {"en": {"push": {"title": "t"}}}}
     await templates.post("/templates", json=body)
     answer = await templates.post(f"/templates/{body['id']}/test", json={"to": "me@example.com"})
     assert (answer.status_code, answer.json()["code"]) == (422, "template_lacks_channel")
