@@ -13,7 +13,9 @@ def render(templates, fresh_id):
 
     async def publish_and_render(chat=ORDER, **variables):
         name = fresh_id()
-        published = await templates.post("/templates", json={"id": name, "category": "general", "content": {"en": {"chat": chat}}})
+        published = await templates.post(
+            "/templates", json={"id": name, "category": "general", "content": {"en": {"chat": chat}}}
+        )
         assert published.status_code == 201, published.text
         return await templates.post(
             f"/templates/{name}/render", json={"variables": {"name": "7", **variables}}
@@ -55,7 +57,9 @@ async def test_invalid_link_from_a_variable(render, url):
 async def test_invalid_fixed_link(templates, fresh_id):
     """A link without variables is checked when the template is published."""
     content = {"en": {"chat": {"title": "Hello", "link": "example.com"}}}
-    answer = await templates.post("/templates", json={"id": fresh_id(), "category": "general", "content": content})
+    answer = await templates.post(
+        "/templates", json={"id": fresh_id(), "category": "general", "content": content}
+    )
     assert [one["field"] for one in answer.json()["errors"]] == ["$.content.en.chat.link"]
 
 

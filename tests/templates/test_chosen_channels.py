@@ -20,7 +20,9 @@ def choice_in(response):
 
 @pytest.fixture
 async def path(templates, fresh_id):
-    created = await templates.post("/templates", json={"id": fresh_id(), "category": "general", "content": CONTENT, **CHOICE})
+    created = await templates.post(
+        "/templates", json={"id": fresh_id(), "category": "general", "content": CONTENT, **CHOICE}
+    )
     assert choice_in(created) == CHOICE
     return f"/templates/{created.json()['id']}"
 
@@ -96,7 +98,9 @@ async def test_added_channel_with_other_variables_is_breaking(templates, path):
 )
 async def test_unfit_channels_are_rejected(templates, fresh_id, choice, field):
     """Each channel needs content and is named once, and a fallback needs channels."""
-    refused = await templates.post("/templates", json={"id": fresh_id(), "category": "general", "content": CONTENT, **choice})
+    refused = await templates.post(
+        "/templates", json={"id": fresh_id(), "category": "general", "content": CONTENT, **choice}
+    )
 
     assert (refused.status_code, refused.json()["code"]) == (422, "invalid_template")
     assert [one["field"] for one in refused.json()["errors"]] == [field]

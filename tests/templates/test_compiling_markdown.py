@@ -392,7 +392,12 @@ async def test_markdown_in_the_api(templates, fresh_id):
 
     async def put(**fields):
         return await templates.put(
-            path, json={"category": "general", "content": {"de": {"email": {"subject": "s", **fields}}}, "default_locale": "de"}
+            path,
+            json={
+                "category": "general",
+                "content": {"de": {"email": {"subject": "s", **fields}}},
+                "default_locale": "de",
+            },
         )
 
     assert "markdown" not in (await put(text="a", markdown=None)).json()["content"]["de"]["email"]

@@ -45,7 +45,9 @@ async def test_new_template_needs_a_category(templates, fresh_id, category):
 
     for response in responses:
         assert (response.status_code, response.json()["code"]) == (422, "missing_category")
-        assert all(f"`{one}`" in response.text for one in ("security", "transactional", "general", "marketing"))
+        assert all(
+            f"`{one}`" in response.text for one in ("security", "transactional", "general", "marketing")
+        )
     assert (await templates.get(f"/templates/{name}/draft")).json()["code"] == "unknown_template"
 
 

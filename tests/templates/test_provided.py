@@ -88,7 +88,11 @@ async def test_field_without_a_default(templates, fresh_id, email, subject, name
 
 async def test_email_address_needs_a_default_on_other_channels(templates, fresh_id):
     """Recipients of a push notification need not have an email address."""
-    body = {"id": fresh_id(), "category": "general", "content": {"en": {"push": {"title": "For {{ person.email }}"}}}}
+    body = {
+        "id": fresh_id(),
+        "category": "general",
+        "content": {"en": {"push": {"title": "For {{ person.email }}"}}},
+    }
     (warning,) = (await templates.post("/templates", json=body)).json()["warnings"]
 
     assert (warning["code"], warning["field"]) == ("missing_default", "$.content.en.push.title")

@@ -90,7 +90,9 @@ async def test_incomplete_template(
     templates: httpx.AsyncClient, fresh_id: Callable[[], str], content: object, fields: list[str]
 ) -> None:
     """If some readers would get nothing, the template is rejected, and the error names the missing part."""
-    answer = await templates.post("/templates", json={"id": fresh_id(), "category": "general", "content": content})
+    answer = await templates.post(
+        "/templates", json={"id": fresh_id(), "category": "general", "content": content}
+    )
     assert refusal(answer) == (422, "invalid_template", fields)
 
 
@@ -140,7 +142,9 @@ async def test_malformed_body(templates: httpx.AsyncClient, body: bytes) -> None
 async def test_too_large_template(templates: httpx.AsyncClient, fresh_id: Callable[[], str]) -> None:
     """A template of 2 MiB is rejected."""
     content = {"en": {"push": {"title": "t", "body": "x" * 2 * 1024 * 1024}}}
-    answer = await templates.post("/templates", json={"id": fresh_id(), "category": "general", "content": content})
+    answer = await templates.post(
+        "/templates", json={"id": fresh_id(), "category": "general", "content": content}
+    )
     assert refusal(answer)[:2] == (413, "body_too_large")
 
 
@@ -241,6 +245,8 @@ async def test_unicode_in_templates(
 
 async def test_content_without_a_language(templates: httpx.AsyncClient) -> None:
     """The error shows where the language goes."""
-    answer = await templates.post("/templates", json={"id": "plain", "category": "general", "content": {"email": {"subject": "Hi"}}})
+    answer = await templates.post(
+        "/templates", json={"id": "plain", "category": "general", "content": {"email": {"subject": "Hi"}}}
+    )
     assert refusal(answer) == (422, "invalid_request", ["$.content"])
     assert "under its language" in answer.json()["detail"]

@@ -20,7 +20,9 @@ VARIABLES = {"name": "Ada <3", "link": "https://example.com", "user": {"city": "
 async def path(templates: httpx.AsyncClient, fresh_id: Callable[[], str]) -> str:
     """The path to render a template with an email in two languages and a push notification in one."""
     template_id = fresh_id()
-    answer = await templates.post("/templates", json={"id": template_id, "category": "general", "content": CONTENT})
+    answer = await templates.post(
+        "/templates", json={"id": template_id, "category": "general", "content": CONTENT}
+    )
     assert answer.status_code == 201, answer.text
     return f"/templates/{template_id}/render"
 
@@ -173,7 +175,12 @@ async def test_values_that_do_not_match_the_schema(
         "properties": {"count": {"type": "integer"}, "name": {"type": "string"}},
         "required": ["name"],
     }
-    body = {"id": template_id, "schema": schema, "category": "general", "content": {"en": {"push": {"title": "{{ name }}"}}}}
+    body = {
+        "id": template_id,
+        "schema": schema,
+        "category": "general",
+        "content": {"en": {"push": {"title": "{{ name }}"}}},
+    }
     assert (await templates.post("/templates", json=body)).status_code == 201
     status, code, errors = await errors_of(
         templates, f"/templates/{template_id}/render", variables={"count": "two"}

@@ -50,7 +50,10 @@ async def url(templates_settings: TemplatesSettings, service_database) -> AsyncI
 
 async def stock(url: str, token: str) -> None:
     """Create data, so that half of the requests find something."""
-    content = {"content": {"en": {"email": {"subject": "s", "text": "{% include 'known' %}"}}}}
+    content = {
+        "category": "general",
+        "content": {"en": {"email": {"subject": "s", "text": "{% include 'known' %}"}}},
+    }
     headers = {"Authorization": f"Bearer {token}"}
     async with httpx.AsyncClient(base_url=url, headers=headers, timeout=TIMEOUT) as http:
         for method, path, body in (

@@ -54,7 +54,12 @@ async def test_text_with_too_many_parts(render):
 async def test_publishing_shows_the_parts(templates, fresh_id, length, words):
     """The response to a publication warns about several parts, also if there are more than allowed."""
     text = {"text": "{{ name }}" + "x" * length, "manner": {"max_parts": 2}}
-    new = {"id": fresh_id(), "category": "general", "content": {"en": {"sms": text}}, "sample": {"name": "Ada"}}
+    new = {
+        "id": fresh_id(),
+        "category": "general",
+        "content": {"en": {"sms": text}},
+        "sample": {"name": "Ada"},
+    }
     (warning,) = (await templates.post("/templates", json=new)).raise_for_status().json()["warnings"]
     assert (warning["code"], warning["field"]) == ("several_parts", "$.content.en.sms.text")
     assert words in warning["message"]

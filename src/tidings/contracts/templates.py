@@ -18,7 +18,6 @@ that the next request finds the change everywhere."""
 
 GENERAL_CATEGORY: Final = "general"
 """The optional category that exists without being stored."""
-DEFAULT_CATEGORY: Final = GENERAL_CATEGORY
 ALWAYS_REQUIRED: Final = frozenset({"security", "transactional"})
 """The built-in categories. Only the user service knows whether another category is required."""
 MUTE_URL: Final = "mute_url"

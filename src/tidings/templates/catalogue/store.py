@@ -101,6 +101,10 @@ class TemplateStore(SqlStore):
         """The ids of templates in use that have secret variables, but no expiry."""
         return [row["id"] for row in await self._database.fetch(_WITHOUT_EXPIRY)]
 
+    async def formatting_times(self) -> list[str]:
+        """The ids of templates in use that may have a filter `time` or `datetime`."""
+        return [row["id"] for row in await self._database.fetch(_FORMATTING_TIMES)]
+
     async def sources(self, template_ids: Sequence[str], *, limit_bytes: int) -> dict[str, StoredSource]:
         """The newest versions of the given templates, in the same order.
 
@@ -186,7 +190,9 @@ _COMPILED = """
 """
 # Only an email shows which release compiled it. No build before 1.0 can run beside the last migration of 1.1.
 _MAY_PREDATE_1_0 = """
-    select coalesce(predates_1_0(forms), created_at < (select run_at from migrations where number = '0013'))
+    select coalesce(
+        predates_1_0(forms), created_at < (select run_at from applied_migrations where number = '0013')
+    )
     from versions where template_id = $1 and version = $2
 """
 _PAGE = f"""
@@ -211,6 +217,11 @@ _WITHOUT_EXPIRY = f"""
     select id from templates join versions on template_id = id and version = newest
     where archived_at is null and expires_after is null and strpos(schema::text, '"writeOnly": true') > 0
       and {IS_LISTED}
+    order by id
+"""
+_FORMATTING_TIMES = rf"""
+    select id from templates join versions on template_id = id and version = newest
+    where archived_at is null and concat(content, partials) ~ '\|(\s|\\[nrt])*(date)?time' and {IS_LISTED}
     order by id
 """
 _HISTORY = """
