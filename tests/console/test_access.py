@@ -141,30 +141,26 @@ async def test_stopping_the_work_of_a_key(page, tidings, receiver, check, is_lat
     await tidings.callbacks.delete(endpoint.id)
 
 
-async def test_test_key_only_changes_live_data_by_choice(page, tidings, check):
-    """Both forms need the checkbox. A key that has such scopes shows it as selected."""
-    choice = page.get_by_label("Let this test key change real users")
-    fault = page.get_by_role("alert").filter(has_text="With the role developer, this test key could change")
+async def test_reading_texts_beside_a_role(page, tidings, check):
+    """A checkbox adds `content:read` to a role, and removes it again."""
+    choice = page.get_by_label("Also read the texts")
     await page.goto("/access/new")
-    await page.get_by_label("Name", exact=True).fill("staging")
-    await page.get_by_role("radio", name="Developer").check()
-    await page.get_by_role("radio", name="a test key").check()
-    await page.get_by_role("button", name="Create key").click()
-    await fault.wait_for()
+    await page.get_by_label("Name", exact=True).fill("support")
     await choice.check()
     await page.get_by_role("button", name="Create key").click()
     await page.get_by_role("link", name="Permissions of this key").click()
-    await page.get_by_text("But it can change real users or templates").wait_for()
+    await page.get_by_text("This key can also read the texts").wait_for()
+    await check()
+    key_id = UUID(page.url.rpartition("/")[2])
+    key = await tidings.api_keys.read(key_id)
+    assert (key.role, "content:read" in key.scopes) == ("viewer", True)
     await page.get_by_role("link", name="Edit key").click()
     assert await choice.is_checked()
-
-    key = await tidings.api_keys.create(NewApiKey(name="ci", role=Role.VIEWER, mode="test"))
-    await page.goto(f"/access/{key.id}/edit")
-    await page.get_by_role("radio", name="Developer").check()
+    await choice.uncheck()
     await page.get_by_role("button", name="Save key").click()
-    await fault.wait_for()
-    await check()
-    assert (await tidings.api_keys.read(key.id)).role == "viewer"
+    await page.get_by_role("link", name="Edit key").wait_for()
+    key = await tidings.api_keys.read(key_id)
+    assert (key.role, "content:read" in key.scopes) == ("viewer", False)
 
 
 async def test_making_emails_over_smtp_confidential(page, tidings):

@@ -30,24 +30,25 @@ async def test_built_in_categories(users: httpx.AsyncClient) -> None:
     assert all(category["email"] and category["push"] and category["name"] for category in found.values())
 
 
-async def test_adding_and_replacing_a_category(users: httpx.AsyncClient) -> None:
-    """PUT returns 201 for a new category, and 200 for one that it replaces completely."""
-    added = await users.put("/categories/news", json=NEWS)
-    read = await users.get("/categories/news")
-    replaced = await users.put("/categories/news", json={"name": "The news"})
-    assert (added.status_code, added.json()) == (201, {"id": "news", **NEWS})
-    assert read.json() == added.json()
-    defaults = {"description": "", "required": False, "email": True, "push": True, "inbox": True}
-    defaults |= {"sms": True, "chat": True}
-    expected = {
-        "id": "news",
-        "name": "The news",
-        "translations": {},
-        "sender": None,
-        "digest": None,
-        **defaults,
-    }
-    assert (replaced.status_code, replaced.json()) == (200, expected)
+async def test_adding_and_changing_a_category(users: httpx.AsyncClient) -> None:
+    """PUT returns 201 for a new category, and 200 for a change. A left-out field stays, and null removes it."""
+    whole = NEWS | {"sender": "default", "digest": {"template_id": "news", "every": "day", "per_topic": True}}
+    added = await users.put("/categories/news", json=whole)
+    renamed = await users.put("/categories/news", json={"name": "The news"})
+    removed = dict.fromkeys(("description", "translations", "sender", "digest"))
+    emptied = await users.put("/categories/news", json=removed)
+    assert (added.status_code, added.json()) == (201, {"id": "news", **whole})
+    assert (renamed.status_code, renamed.json()) == (200, added.json() | {"name": "The news"})
+    assert emptied.json() == renamed.json() | removed | {"description": "", "translations": {}}
+    assert (await users.get("/categories/news")).json() == emptied.json()
+
+
+async def test_renamed_category_stays_required(users: httpx.AsyncClient) -> None:
+    """A change is checked together with the fields that stay."""
+    await users.put("/categories/terms", json={"name": "Terms", "required": True})
+    assert (await users.put("/categories/terms", json={"name": "Legal"})).json()["required"] is True
+    refused = await users.put("/categories/terms", json={"push": False})
+    assert (refused.status_code, refused.json()["errors"][0]["field"]) == (422, "$.push")
 
 
 async def test_deleting_a_category(users: httpx.AsyncClient) -> None:
@@ -66,9 +67,9 @@ async def test_built_in_categories_cannot_be_deleted(users: httpx.AsyncClient, n
     """They can be renamed, but neither deleted nor made optional."""
     refused = [
         await users.delete(f"/categories/{name}"),
-        await users.put(f"/categories/{name}", json={"name": "Other"}),
+        await users.put(f"/categories/{name}", json={"required": False}),
     ]
-    renamed = await users.put(f"/categories/{name}", json={"name": "Your safety", "required": True})
+    renamed = await users.put(f"/categories/{name}", json={"name": "Your safety"})
     assert [(a.status_code, a.json()["code"]) for a in refused] == [(409, "built_in_category")] * 2
     assert renamed.status_code == 200
 
@@ -76,7 +77,9 @@ async def test_built_in_categories_cannot_be_deleted(users: httpx.AsyncClient, n
 @pytest.mark.parametrize(
     ("path", "category", "fields"),
     [
-        ("news", {}, ["$.name"]),
+        ("nameless", {}, ["$.name"]),
+        ("news", {"name": None}, ["$.name"]),
+        ("news", {"name": "News", "push": None}, ["$.push"]),
         ("news", {"name": ""}, ["$.name"]),
         ("news", {"name": "nul\0", "description": "\0"}, ["$.name", "$.description"]),
         ("news", {"name": "News", "fax": True}, ["$.fax"]),

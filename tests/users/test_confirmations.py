@@ -8,9 +8,7 @@ from uuid import uuid4
 import asyncpg
 import pytest
 
-from support.servers import SERVICE_SECRET
 from tidings.kit.ids import now
-from tidings.kit.security.auth import ServiceTokens
 from users.conftest import fresh_phone
 from users.test_one_person import by_post, by_put, by_to
 from users.test_recipients import BY_ADDRESS, ask, fresh, ids_of, people_at, person
@@ -251,11 +249,7 @@ async def test_dry_runs_and_test_keys_merge_nothing(users, name, email, guest):
     await ask(users, to, dry_run=True)
     wanted = {"to": to, "actor": "test", "sandbox": True}
     (await users.post("/recipients", json={"recipients": [wanted]})).raise_for_status()
-    token = ServiceTokens("tests", SERVICE_SECRET).sign("users", ["*"], on_behalf_of="key", sandbox=True)
-    as_test = {"headers": {"Authorization": f"Bearer {token}"}, "auth": None}
-    response = await users.post("/users/identify", json=to, **as_test)
-    assert response.json()["unmerged_guests"] == [{"id": guest, "reason": "test_key"}]
-    assert (await users.post("/users/confirm", json={}, **as_test)).json()["code"] == "live_key_required"
+    assert (await person(users, name))["merged_ids"] == []
     await ask(users, to)
     assert (await person(users, name))["merged_ids"] == [guest]
 

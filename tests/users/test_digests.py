@@ -34,9 +34,9 @@ async def every(users: httpx.AsyncClient, user_id: str) -> str | None:
 
 
 async def test_digest_of_a_category(users: httpx.AsyncClient) -> None:
-    """Workers and the gateway get the digest with the contacts. A PUT without it removes it."""
+    """Workers and the gateway get the digest with the contacts. Null removes it."""
     await users.put("/categories/likes", json={"name": "Likes", "digest": DIGEST})
-    assert (await users.put("/categories/likes", json={"name": "Likes"})).json()["digest"] is None
+    assert (await users.put("/categories/likes", json={"digest": None})).json()["digest"] is None
     known = (await users.post("/contacts", json={"user_ids": []})).json()["categories"]
     assert known["comments"]["digest"] == DIGEST
 
@@ -57,7 +57,7 @@ async def test_period(users: httpx.AsyncClient, period: str, status: int) -> Non
     """A digest waits from 10 seconds to 7 days."""
     body = {"name": "General", "digest": {**DIGEST, "every": period}}
     assert (await users.put("/categories/general", json=body)).status_code == status
-    await users.put("/categories/general", json={"name": "General"})
+    await users.put("/categories/general", json={"digest": None})
 
 
 async def test_required_category(users: httpx.AsyncClient, add_user: AddUser) -> None:

@@ -8,7 +8,6 @@ import pytest
 
 from support.world import fresh_address
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER
-from tidings.kit.security.auth import ServiceTokens
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
 from users.test_recipients import ids_of
@@ -359,17 +358,3 @@ async def test_unsubscribing_erasure_leaves_no_opt_out_at_erased_addresses(users
     await erase(users, external_id=ada["external_id"], addresses=[email], unsubscribe=True)
     returned = await identify(users, external_id=ada["external_id"], email=email, confirmed=True)
     assert [await channels_off(users, one["id"]) for one in (other, returned)] == [[], []]
-
-
-async def test_unsubscribing_erasure_needs_a_live_key(users, users_settings):
-    """A test key erases nothing if it also asks to unsubscribe."""
-    ada = await identify(users, email=fresh_address())
-    token = ServiceTokens("gateway", *users_settings.service_secrets).sign(
-        "users", ["users:write"], sandbox=True
-    )
-    body = {"external_id": ada["external_id"], "unsubscribe": True}
-    response = await users.post(
-        "/users/erase", json=body, headers={"Authorization": f"Bearer {token}"}, auth=None
-    )
-    assert (response.status_code, response.json()["code"]) == (403, "live_key_required")
-    assert not await is_erased(users, ada["id"])

@@ -7,8 +7,6 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from support.servers import SERVICE_SECRET
-from tidings.kit.security.auth import ServiceTokens
 from users.conftest import fresh_phone
 from users.test_import_consent import fresh_address, stored
 
@@ -430,55 +428,6 @@ async def test_opt_out_from_another_category_ends_no_subscription(users: httpx.A
     (await users.post("/audiences/returning/subscribe", json={"to": ada})).raise_for_status()
     result = await imported(users, f"email\n{ada}\n", means="unsubscribes", category="updates")
     assert (result["updated"], result["warnings"]) == (1, "")
-
-
-async def send_with_test_key(
-    users: httpx.AsyncClient, content: str, kind: str = "text/csv", **query: Any
-) -> httpx.Response:
-    token = ServiceTokens("tests", SERVICE_SECRET).sign("users", ["*"], on_behalf_of="key", sandbox=True)
-    headers = {"Content-Type": kind, "Authorization": f"Bearer {token}"}
-    return await users.post("/users/import", content=content, headers=headers, params=query)
-
-
-@pytest.mark.parametrize(
-    ("file", "kind", "query"),
-    [
-        ("email\nADDRESS", "text/csv", {"means": "unsubscribes"}),
-        ('["ADDRESS"]', JSON, {"means": "unsubscribes", "category": "newsletter"}),
-        ("email,reason\nADDRESS,unsubscribe", "text/csv", {"means": "bounces"}),
-        ("email,unsubscribed\nADDRESS,yes", "text/csv", {}),
-        ("email,unsubscribed,time_zone\nADDRESS,yes,rejected", "text/csv", {}),
-        ("email,news\nADDRESS,no", "text/csv", {"column": "news=category.newsletter"}),
-        ('{"email": "ADDRESS", "unsubscribed": true}', NDJSON, {"other_columns": "ignore"}),
-    ],
-)
-async def test_opt_outs_need_a_live_key(users: httpx.AsyncClient, file: str, kind: str, query: Any) -> None:
-    """A test key imports users and tries any file, but stores no opt-out."""
-    ada = fresh_address()
-    file = file.replace("ADDRESS", ada)
-    await send_with_test_key(users, f"email,unsubscribed\n{ada},no")
-    assert await stored(users, ada)
-    tried = await send_with_test_key(users, file, kind, dry_run=True, **query)
-    assert json.loads(tried.content.splitlines()[-1])["summary"]["opted_out"] == 1
-    refused = await send_with_test_key(users, file, kind, **query)
-    assert (refused.status_code, refused.json()["code"]) == (403, "live_key_required")
-    assert await arriving(users, ada) == ALL
-
-
-@pytest.mark.parametrize(("place", "columns"), [(500, 0), (0, 97)])
-async def test_opt_out_ends_begun_import_of_test_key(
-    users: httpx.AsyncClient, place: int, columns: int
-) -> None:
-    """If the response began with a batch or a survey of columns, an error names the first unstored line."""
-    ada = fresh_address()
-    header = ",".join(["email", "unsubscribed", *(f"attributes.a{number}" for number in range(columns))])
-    rows = [f"{fresh_address()},no{',' * columns}" for _ in range(510)]
-    rows[place] = f"{ada},yes{',' * columns}"
-    response = await send_with_test_key(users, "\n".join([header, *rows]))
-    *_, ended, last = map(json.loads, response.content.splitlines())
-    assert (ended["error"]["line"], last["summary"]["created"]) == (place + 2, place)
-    assert "Use a live key" in ended["error"]["message"]
-    assert await arriving(users, ada) == ALL
 
 
 @pytest.mark.long

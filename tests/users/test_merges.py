@@ -301,14 +301,11 @@ async def test_impossible_merges_change_nothing(users, add_user, suffix):
     assert await export_of(users, user_id) == before
 
 
-async def test_test_key_can_only_preview_a_merge(users, add_user):
+async def test_preview_of_a_merge_without_the_scope_to_read(users, add_user):
     """Without `users:read`, the response has no details."""
-    token = ServiceTokens("gateway", SERVICE_SECRET).sign(
-        "users", ["users:write"], on_behalf_of="key", sandbox=True
-    )
+    token = ServiceTokens("gateway", SERVICE_SECRET).sign("users", ["users:write"], on_behalf_of="key")
     path = f"/users/{await add_user()}/merge"
     request = {"json": {"from": await add_user()}, "headers": {"Authorization": f"Bearer {token}"}}
-    assert (await users.post(path, **request)).json()["code"] == "live_key_required"
     preview = (await users.post(f"{path}/dry-run", **request)).json()
     assert (preview["user"]["email"], preview["discarded"]) == (None, [])
 

@@ -14,6 +14,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.users import NewUser
 from tidings.kit.postgres.database import Database
 from tidings.users.app import open_app
+from tidings.users.contacts.store import ContactStore
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.preferences.store import PreferencesStore
@@ -73,7 +74,7 @@ OPT_OUTS = OptOuts([SERVICE_SECRET], nobody_to_tell)
 
 async def test_reading_preferences(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """All choices are stored, and are also in the user and the contact."""
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     before = await users.get(f"/users/{user_id}/preferences")
     answer = await users.put(f"/users/{user_id}/preferences", json=EVERYTHING)
     read = await users.get(f"/users/{user_id}/preferences")
@@ -88,7 +89,7 @@ async def test_reading_preferences(users: httpx.AsyncClient, add_user: AddUser) 
 
 async def test_replacing_preferences(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """Fields that the new preferences leave out return to the default, and the user counts as changed."""
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     await users.put(f"/users/{user_id}/preferences", json=EVERYTHING)
     before = (await users.get(f"/users/{user_id}")).json()
     answer = await users.put(f"/users/{user_id}/preferences", json={"push": False})
@@ -100,7 +101,7 @@ async def test_replacing_preferences(users: httpx.AsyncClient, add_user: AddUser
 
 async def test_preferences_of_an_erased_user(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """They can neither be read nor stored."""
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     await users.delete(f"/users/{user_id}")
     path = f"/users/{user_id}/preferences"
     answers = [await users.get(path), await users.put(path, json={})]
@@ -131,7 +132,7 @@ async def test_invalid_preferences(
     users: httpx.AsyncClient, add_user: AddUser, wish: dict[str, Any], field: str
 ) -> None:
     """Each error is a 422 that names the field, and nothing is stored."""
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     answer = await users.put(f"/users/{user_id}/preferences", json={"push": False, **wish})
     assert answer.status_code == 422, answer.text
     assert answer.json()["code"] == "invalid_request"
@@ -142,7 +143,9 @@ async def test_invalid_preferences(
 async def test_unknown_category_in_preferences(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """All errors are reported together, with the known categories."""
     wishes = {"weather": {"email": False}, "security": {"email": False, "push": False}}
-    answer = await users.put(f"/users/{await add_user()}/preferences", json={"categories": wishes})
+    answer = await users.put(
+        f"/users/{await add_user(time_zone='Asia/Tokyo')}/preferences", json={"categories": wishes}
+    )
     unknown, *required = answer.json()["errors"]
     assert "marketing, security, transactional" in unknown["message"]
     assert [fault["field"] for fault in required] == [
@@ -155,7 +158,7 @@ async def test_stored_preferences_can_be_sent_back(users: httpx.AsyncClient, add
     """This works even if a category was deleted or has become required."""
     for name in ("gone", "fixed"):
         await users.put(f"/categories/{name}", json={"name": name})
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     path = f"/users/{user_id}/preferences"
     wishes = {"gone": {"email": False}, "fixed": {"push": False}}
     await users.put(path, json={"categories": wishes})
@@ -172,7 +175,7 @@ async def test_stored_preferences_can_be_sent_back(users: httpx.AsyncClient, add
 
 async def test_concurrent_preferences_are_not_mixed(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """The last stored preferences are returned as a whole."""
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     path = f"/users/{user_id}/preferences"
     others = [DEFAULTS | {"frequency_caps": [{"most": n, "per": "day", "channel": None}]} for n in range(6)]
     answers = await asyncio.gather(*(users.put(path, json=wishes) for wishes in others))
@@ -187,7 +190,7 @@ async def test_concurrent_preferences_are_not_mixed(users: httpx.AsyncClient, ad
 async def test_concurrent_opt_outs_are_all_stored(database: Database) -> None:
     """A user who unsubscribes from several categories at the same time gets none of them any more."""
     user = (await user_writer(database, nobody_to_tell, OPT_OUTS).add_user(NewUser(), actor="test")).user
-    store = PreferencesStore(database, nobody_to_tell, OPT_OUTS)
+    store = PreferencesStore(database, nobody_to_tell, OPT_OUTS, ContactStore(database, OPT_OUTS))
     turns = [("marketing", channel) for channel in Channel] + [(None, Channel.PUSH)]
     await asyncio.gather(
         *(
@@ -211,7 +214,7 @@ async def test_changed_preferences_while_redis_is_down(
     """The next look-up returns them."""
     valkey = ValkeyNode()
     settings = msgspec.structs.replace(users_settings, cache_url=valkey.url)
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     try:
         async with (
             open_app(settings, background=False) as app,

@@ -10,10 +10,9 @@ import asyncpg
 import msgspec
 import pytest
 
-from support.servers import SERVICE_SECRET, client_of
+from support.servers import client_of
 from support.world import fresh_address
 from tidings.kit.ids import now
-from tidings.kit.security.auth import ServiceTokens
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
 
@@ -337,19 +336,12 @@ async def test_confirming_send_ends_a_tried_bounce(users, address, add_user, has
     assert (await users.get(f"/users/{guest}")).json()["external_id"] == address
 
 
-@pytest.mark.parametrize("way", ["send", "identify"])
-async def test_test_key_does_not_end_a_tried_bounce(users, address, way):
+async def test_test_key_does_not_end_a_tried_bounce(users, address):
     """The entry also stops live emails."""
     await report(users, address, "hard_bounce")
     assert await try_email(users, address) is None
-    if way == "send":
-        await send_confirmed(users, address, sandbox=True)
-    else:
-        token = ServiceTokens("tests", SERVICE_SECRET).sign("users", ["*"], on_behalf_of="key", sandbox=True)
-        account = {"external_id": address, "email": address, "confirmed": True}
-        headers = {"Authorization": f"Bearer {token}"}
-        await users.post("/users/identify", json=account, headers=headers, auth=None)
-    assert (await users.get(f"/users/{address}")).json()["confirmed"] == {"email": True}
+    await send_confirmed(users, address, sandbox=True)
+    assert (await users.get(f"/users/{address}")).json()["confirmed"] == {"email": False}
     assert len(await entries(users, address)) == 1
 
 

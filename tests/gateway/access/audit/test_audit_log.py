@@ -42,7 +42,7 @@ async def test_changes_of_api_keys_are_audited(gateway: httpx.AsyncClient, new_k
 
 async def test_new_signing_keys_are_audited(fresh: httpx.AsyncClient) -> None:
     """The first signing key is created by the gateway, the next one by the caller who requested it."""
-    await fresh.post("/v1/tokens", json={})
+    await fresh.post("/v1/tokens", json={"scopes": ["*"]})
     rotated = (await fresh.post("/v1/tokens/rotate-keys")).json()
     second, first = await entries(fresh, action="signing_key.created")
     assert (first["actor"], first["detail"]) == ("gateway", {"replaces": None})

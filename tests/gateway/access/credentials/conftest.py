@@ -30,9 +30,11 @@ def new_key(gateway: httpx.AsyncClient) -> NewKey:
 
 @pytest.fixture(scope="module")
 def new_token(gateway: httpx.AsyncClient) -> NewToken:
-    """Exchanges a key for an access token, with the given body."""
+    """Exchanges a key for an access token, by default with all its scopes."""
 
     async def make(key: str, **body: object) -> str:
+        if not body.keys() & {"scopes", "recipient"}:
+            body["scopes"] = (await gateway.get("/v1/api-keys/current", headers=bearer(key))).json()["scopes"]
         answer = await gateway.post("/v1/tokens", json=body, headers=bearer(key))
         assert answer.status_code == 200, answer.text
         return str(answer.json()["access_token"])

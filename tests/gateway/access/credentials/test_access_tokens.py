@@ -21,6 +21,8 @@ from tidings.kit.ids import now
 from tidings.users.app import open_app as open_users
 from tidings.users.settings import UsersSettings
 
+READING = {"scopes": ["users:read"]}
+
 
 @pytest.fixture(scope="module")
 async def users(settings: GatewaySettings, shared_world: World) -> AsyncIterator[httpx.AsyncClient]:
@@ -69,6 +71,25 @@ async def test_token_with_fewer_scopes(gateway: httpx.AsyncClient) -> None:
     assert status_and_code(await gateway.get("/v1/api-keys", headers=bearer(token))) == (403, "missing_scope")
 
 
+@pytest.mark.parametrize(
+    ("body", "code"),
+    [
+        ({}, "missing_scopes"),
+        ({"seconds": 60, "scopes": None}, "missing_scopes"),
+        ({"scopes": []}, "invalid_request"),
+        ({"preferences": True}, "invalid_request"),
+        ({"recipient": None}, "invalid_request"),
+        ({"recipient": ""}, "invalid_request"),
+        ({"recipient": {}}, "invalid_request"),
+        ({"recipient": None, "scopes": ["users:read"]}, "invalid_request"),
+    ],
+    ids=str,
+)
+async def test_token_needs_scopes_or_a_recipient(gateway: httpx.AsyncClient, body: object, code: str) -> None:
+    """A request that has lost its recipient gets no token for all users."""
+    assert status_and_code(await gateway.post("/v1/tokens", json=body)) == (422, code)
+
+
 async def test_token_with_more_scopes_than_its_key(gateway: httpx.AsyncClient, new_key: NewKey) -> None:
     """A scope that the key does not have is a 403 that names it."""
     key = (await new_key("users:read"))["key"]
@@ -80,7 +101,7 @@ async def test_token_with_more_scopes_than_its_key(gateway: httpx.AsyncClient, n
 async def test_token_cannot_be_exchanged_for_a_token(gateway: httpx.AsyncClient, new_token: NewToken) -> None:
     """Only an API key can be exchanged."""
     token = await new_token(API_KEY)
-    assert status_and_code(await gateway.post("/v1/tokens", json={}, headers=bearer(token))) == (
+    assert status_and_code(await gateway.post("/v1/tokens", json=READING, headers=bearer(token))) == (
         403,
         "api_key_required",
     )
@@ -89,9 +110,9 @@ async def test_token_cannot_be_exchanged_for_a_token(gateway: httpx.AsyncClient,
 async def test_lifetime_of_a_token(gateway: httpx.AsyncClient, new_key: NewKey) -> None:
     """A token is valid between a second and an hour, and no longer than its key."""
     for seconds, status in ((0, 422), (1, 200), (3_600, 200), (3_601, 422)):
-        assert (await gateway.post("/v1/tokens", json={"seconds": seconds})).status_code == status
+        assert (await gateway.post("/v1/tokens", json=READING | {"seconds": seconds})).status_code == status
     key = (await new_key("users:read", expires_at=(now() + timedelta(seconds=90)).isoformat()))["key"]
-    answer = await gateway.post("/v1/tokens", json={"seconds": 3_600}, headers=bearer(key))
+    answer = await gateway.post("/v1/tokens", json=READING | {"seconds": 3_600}, headers=bearer(key))
     assert answer.json()["expires_in"] <= 90
 
 

@@ -94,7 +94,9 @@ async def test_token_expires_with_the_secret(gateway: httpx.AsyncClient, new_key
     """If an old secret is valid for another minute, its tokens are too."""
     made = await new_key("users:read")
     await gateway.post(f"{KEYS}/{made['id']}/rotate", json={"overlap_seconds": 60})
-    token = await gateway.post("/v1/tokens", json={"seconds": 3_600}, headers=bearer(made["key"]))
+    token = await gateway.post(
+        "/v1/tokens", json={"seconds": 3_600, "scopes": made["scopes"]}, headers=bearer(made["key"])
+    )
     assert token.json()["expires_in"] <= 60
 
 

@@ -20,7 +20,7 @@ from support.ports import free_port
 pytestmark = pytest.mark.expensive
 
 SIGN_IN = "/v1/sessions/openid"
-ROLES = ("support=operator", "admins=admin")
+ROLES = ("support=operator", "admins=admin", "leads=viewer", "leads=content:read", "legal=content:read")
 
 
 @pytest.fixture(scope="module")
@@ -64,6 +64,25 @@ async def test_role_from_groups(gateway: httpx.AsyncClient, provider: OpenIdProv
     ]
     assert (await gateway.delete("/v1/sessions/current", headers=ada)).status_code == 204
     assert status_and_code(await gateway.get("/v1/sessions/current", headers=ada)) == (401, "unknown_api_key")
+
+
+@pytest.mark.parametrize(
+    ("groups", "role", "reads_texts"),
+    [(["support"], "operator", False), (["support", "legal"], "operator", True), (["leads"], "viewer", True)],
+)
+async def test_scope_for_texts_from_groups(gateway, provider, groups, role, reads_texts):
+    """A group can add `content:read` to a role."""
+    name = uuid4().hex
+    await provider.add(name, email=f"{name}@example.com", groups=groups)
+    headers = bearer((await sign_in(gateway, await provider.id_token(name))).json()["token"])
+    session = (await gateway.get("/v1/sessions/current", headers=headers)).json()
+    assert (session["role"], "content:read" in session["scopes"]) == (role, reads_texts)
+
+
+async def test_scope_for_texts_is_not_a_role(gateway, provider):
+    """It does not let a person sign in."""
+    await provider.add("lou", email="lou@example.com", groups=["legal"])
+    assert status_and_code(await sign_in(gateway, await provider.id_token("lou"))) == (403, "no_role")
 
 
 async def test_keys_of_people_without_a_role(

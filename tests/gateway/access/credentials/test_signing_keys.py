@@ -30,7 +30,11 @@ async def fresh_admin(postgres_admin_url: str, fresh_url: str) -> AsyncIterator[
 
 
 async def token_of(client: httpx.AsyncClient) -> str:
-    return str((await client.post("/v1/tokens", json={}, headers=bearer(API_KEY))).json()["access_token"])
+    return str(
+        (await client.post("/v1/tokens", json={"scopes": ["*"]}, headers=bearer(API_KEY))).json()[
+            "access_token"
+        ]
+    )
 
 
 async def published(client: httpx.AsyncClient) -> list[str]:

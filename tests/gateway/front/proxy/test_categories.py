@@ -2,28 +2,10 @@
 
 from uuid import uuid4
 
-CONTENT = {"en": {"push": {"title": "Hello"}}}
-
 
 def codes(answer):
     assert answer.is_success, answer.text
     return [(one["code"], one["field"]) for one in answer.json()["warnings"]]
-
-
-async def test_unknown_category_is_reported_until_it_exists(gateway):
-    """Every way to store the template warns, and keeps the entity tag."""
-    name = f"t-{uuid4()}"
-    path, body = f"/v1/templates/{name}", {"category": name, "content": CONTENT}
-    answers = [
-        await gateway.post("/v1/templates", json={"id": f"{name}-2", **body}),
-        await gateway.put(path, json=body),
-        await gateway.put(f"{path}/draft", json=body),
-        await gateway.post(f"{path}/publish"),
-    ]
-    assert [codes(one) for one in answers] == [[("unknown_category", "$.category")]] * 4
-    assert answers[-1].headers["ETag"] == (await gateway.get(path)).headers["ETag"]
-    (await gateway.put(f"/v1/categories/{name}", json={"name": "News"})).raise_for_status()
-    assert codes(await gateway.put(path, json=body)) == []
 
 
 async def test_required_category_needs_no_link_to_unsubscribe(gateway):
@@ -34,5 +16,7 @@ async def test_required_category_needs_no_link_to_unsubscribe(gateway):
     for required in (False, True):
         category = {"name": "Terms", "required": required}
         (await gateway.put(f"/v1/categories/{name}", json=category)).raise_for_status()
-        found.append(codes(await gateway.put(f"/v1/templates/{name}", json=body)))
+        stored = await gateway.put(f"/v1/templates/{name}", json=body)
+        found.append(codes(stored))
+    assert stored.headers["ETag"] == (await gateway.get(f"/v1/templates/{name}")).headers["ETag"]
     assert found == [[("missing_unsubscribe_link", "$.content.en.email.text")], []]

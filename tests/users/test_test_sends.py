@@ -1,0 +1,103 @@
+"""A send with a test key changes no user whom a live key has stored."""
+
+from uuid import uuid4
+
+import pytest
+
+from users.conftest import fresh_phone
+from users.test_recipient_destinations import room
+from users.test_recipients import ask, fresh, ids_of, person
+
+
+def device():
+    return {"provider": "fcm", "token": uuid4().hex}
+
+
+def details():
+    return {
+        "email": fresh(),
+        "phone": fresh_phone(),
+        "name": "Tester",
+        "locale": "de",
+        "time_zone": "Asia/Tokyo",
+        "attributes": {"plan": "test"},
+        "device": device(),
+        "destinations": [room()],
+    }
+
+
+def as_test(to):
+    return {"to": to, "actor": "staging", "sandbox": True}
+
+
+async def look_up(users, *wanted):
+    response = await users.post("/recipients", json={"recipients": wanted})
+    return response.raise_for_status().json()["recipients"]
+
+
+@pytest.mark.parametrize("confirmed", [None, False, True])
+@pytest.mark.parametrize("way", ["identify", "send", "earlier release"])
+async def test_live_account_stays(users, connection, way, confirmed):
+    """The test finds the account, and names its own address."""
+    account = {"external_id": uuid4().hex, "email": fresh()}
+    if way == "identify":
+        await users.post("/users/identify", json=account)
+    (user_id,) = await ids_of(users, account)
+    if way == "earlier release":
+        await connection.execute("update users set origin = null where id = $1", user_id)
+    before = await person(users, user_id)
+    to = account | details() | {"confirmed": confirmed}
+    (found,) = await look_up(users, as_test(to))
+    assert (found["user_id"], found["email"], found["phone"]) == (user_id, to["email"], to["phone"])
+    assert await person(users, user_id) == before
+
+
+@pytest.mark.parametrize("confirmed", [None, False, True])
+async def test_live_guest_stays(users, confirmed):
+    """The guest gets no details, is neither taken over nor merged, and the address still means the guest."""
+    address = fresh()
+    (guest,) = await ids_of(users, address)
+    before = await person(users, guest)
+    await look_up(users, as_test({"email": address, "name": "Tester", "device": device()}))
+    account = {"external_id": uuid4().hex, "email": address, "confirmed": confirmed}
+    (found,) = await look_up(users, as_test(account))
+    assert found["user_id"] != guest
+    assert await ids_of(users, address) == [guest]
+    assert await person(users, guest) == before
+
+
+@pytest.mark.parametrize("has_id", [True, False])
+async def test_live_device_stays_with_its_user(users, has_id):
+    """A test that names the device with a new id neither moves it nor takes over its user."""
+    phone = device()
+    (owner,) = await ids_of(users, {"device": phone, "external_id": uuid4().hex if has_id else None})
+    before = await person(users, owner)
+    (found,) = await look_up(users, as_test({"external_id": uuid4().hex, "device": phone}))
+    assert found["user_id"]
+    assert await person(users, owner) == before
+
+
+@pytest.mark.parametrize("test_first", [True, False])
+async def test_simultaneous_live_send_gets_no_details_of_a_test(users, test_first):
+    """The gateway looks up the recipients of several callers together."""
+    account = {"external_id": uuid4().hex, "email": fresh()}
+    wanted = [{"to": account, "actor": "shop"}, as_test(account | details())]
+    first, second = await look_up(users, *(reversed(wanted) if test_first else wanted))
+    assert first["user_id"] == second["user_id"]
+    user = await person(users, first["user_id"])
+    assert (user["email"], user["phone"], user["name"]) == (account["email"], None, None)
+    assert (user["tokens"], user["destinations"]) == ([], [])
+
+
+async def test_users_of_tests_change_until_a_live_key_names_them(users):
+    """Tests store and update their own users, with devices and destinations."""
+    name = {"external_id": uuid4().hex}
+    await look_up(users, as_test(name | details()))
+    later = name | details()
+    (found,) = await look_up(users, as_test(later))
+    user = await person(users, found["user_id"])
+    assert (user["email"], len(user["tokens"]), len(user["destinations"])) == (later["email"], 2, 2)
+    live = name | {"email": fresh()}
+    await ask(users, live)
+    await look_up(users, as_test(later))
+    assert (await person(users, found["user_id"]))["email"] == live["email"]
