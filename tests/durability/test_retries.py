@@ -64,7 +64,7 @@ async def test_retried_notification(pair, installation, address, way):
 async def test_first_notification_needs_no_barrier(installation, address):
     """An ordinary request is accepted while the tables of both services' barriers are locked."""
     holder = await connect(installation.world.database_url)
-    await holder.execute("begin; lock table gateway.migrations, users.migrations")
+    await holder.execute("begin; lock table gateway.applied_migrations, users.applied_migrations")
     try:
         for to in (address, fresh_address(), [address]):
             body = {**WELCOME, "request_id": str(uuid4()), "to": to}
