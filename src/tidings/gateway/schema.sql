@@ -4,6 +4,9 @@
 
 CREATE SEQUENCE callback_sequence;
 CREATE SEQUENCE event_numbers;
+CREATE VIEW migrations AS
+ SELECT number
+   FROM refuse_release_1() number(number);
 
 
 CREATE TABLE alembic_version (
@@ -32,6 +35,13 @@ CREATE TABLE api_keys (
     smtp_confidential boolean DEFAULT false NOT NULL,
     CONSTRAINT api_keys_digest_key UNIQUE (digest),
     CONSTRAINT api_keys_pkey PRIMARY KEY (id)
+);
+
+
+CREATE TABLE applied_migrations (
+    number text CONSTRAINT migrations_number_not_null NOT NULL,
+    run_at timestamptz DEFAULT now() CONSTRAINT migrations_run_at_not_null NOT NULL,
+    CONSTRAINT migrations_pkey PRIMARY KEY (number)
 );
 
 
@@ -348,29 +358,10 @@ CREATE TABLE dedupe_keys (
     key text NOT NULL,
     notification_id uuid NOT NULL,
     expires_at timestamptz NOT NULL,
-    request_key text,
-    CONSTRAINT dedupe_keys_pkey PRIMARY KEY (owner, key)
+    user_id text NOT NULL,
+    CONSTRAINT dedupe_keys_pkey PRIMARY KEY (owner, key, user_id)
 );
 CREATE INDEX dedupe_keys_expired ON dedupe_keys (expires_at);
-
-
-CREATE TABLE dedupe_recipients (
-    first_id uuid NOT NULL,
-    user_id text NOT NULL,
-    notification_id uuid NOT NULL,
-    expires_at timestamptz NOT NULL,
-    CONSTRAINT dedupe_recipients_pkey PRIMARY KEY (first_id, user_id)
-);
-CREATE INDEX dedupe_recipients_expired ON dedupe_recipients (expires_at);
-
-
-CREATE TABLE dedupe_warnings (
-    owner text NOT NULL,
-    key text NOT NULL,
-    expires_at timestamptz NOT NULL,
-    CONSTRAINT dedupe_warnings_pkey PRIMARY KEY (owner, key, expires_at)
-);
-CREATE INDEX dedupe_warnings_expired ON dedupe_warnings (expires_at);
 
 
 CREATE TABLE digest_changes (
@@ -499,13 +490,6 @@ CREATE TABLE merges (
 );
 CREATE INDEX merges_by_remaining_user ON merges (merged_into);
 CREATE INDEX merges_by_time ON merges (merged_at);
-
-
-CREATE TABLE migrations (
-    number text NOT NULL,
-    run_at timestamptz DEFAULT now() NOT NULL,
-    CONSTRAINT migrations_pkey PRIMARY KEY (number)
-);
 
 
 CREATE TABLE notifications (
@@ -766,7 +750,7 @@ CREATE TABLE replay_jobs (
     created_at timestamptz NOT NULL,
     finished_at timestamptz,
     due_at timestamptz NOT NULL,
-    to_current_address boolean DEFAULT false NOT NULL,
+    to_current_address boolean,
     CONSTRAINT replay_jobs_pkey PRIMARY KEY (id)
 );
 CREATE INDEX replay_jobs_running ON replay_jobs (due_at) WHERE (state = 'running');
@@ -882,6 +866,7 @@ CREATE TABLE sessions (
     ends_at timestamptz NOT NULL,
     secret_digest bytea,
     owner text,
+    scopes text[] DEFAULT '{}'::text[] NOT NULL,
     CONSTRAINT sessions_digest_key UNIQUE (digest),
     CONSTRAINT sessions_pkey PRIMARY KEY (id),
     CONSTRAINT sessions_api_key_id_fkey FOREIGN KEY (api_key_id) REFERENCES api_keys(id) ON DELETE CASCADE
@@ -1256,7 +1241,7 @@ $$;
 
 CREATE FUNCTION receipts_of(owners text[], keys text[]) RETURNS TABLE(owner text, key text, fingerprint bytea,
         notification_id uuid, accepted_at timestamptz, request_id text, expires_at timestamptz, deduplicated
-        boolean, scheduled boolean, other_recipient boolean, response bytea)
+        boolean, scheduled boolean, response bytea)
     LANGUAGE plpgsql STABLE
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
@@ -1267,9 +1252,6 @@ begin
     select k.owner, k.key, k.fingerprint, k.notification_id, k.accepted_at, k.request_id, k.expires_at,
         k.deduplicated,
         (select n.send_at from notifications n where n.id = k.notification_id limit 1) is not null,
-        k.deduplicated and (
-            select true from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
-        ) is not null,
         (select r.response from stored_responses r where (r.owner, r.key, r.expires_at) = (k.owner, k.key, k.expires_at))
     from unnest(owners, keys) as wanted (owner, key), lateral (
         select * from idempotency_keys i where (i.owner, i.key) = (wanted.owner, wanted.key) limit 1
@@ -1317,6 +1299,15 @@ begin
     raise exception 'audit_log is append only';
 end
 $$;
+
+
+CREATE FUNCTION refuse_release_1() RETURNS text
+    LANGUAGE plpgsql
+    AS $$ begin
+    raise invalid_catalog_name using message =
+        'This database belongs to Tidings 2.0 or later, and 1.x cannot use it. Start the newer release. '
+        'To go back, restore the backup from before the upgrade into another database';
+end $$;
 
 
 CREATE FUNCTION remember_removal() RETURNS trigger

@@ -2,6 +2,18 @@
 -- Partitions are left out. This file is only for reading. `make reference` writes it from migrations/.
 
 
+CREATE VIEW migrations AS
+ SELECT number
+   FROM refuse_release_1() number(number);
+
+
+CREATE TABLE applied_migrations (
+    number text CONSTRAINT migrations_number_not_null NOT NULL,
+    run_at timestamptz DEFAULT now() CONSTRAINT migrations_run_at_not_null NOT NULL,
+    CONSTRAINT migrations_pkey PRIMARY KEY (number)
+);
+
+
 CREATE TABLE audit_log (
     id uuid NOT NULL,
     at timestamptz NOT NULL,
@@ -94,13 +106,6 @@ CREATE INDEX merges_by_remaining_user ON merges (merged_into);
 CREATE INDEX merges_due ON merges (number) WHERE is_due;
 
 
-CREATE TABLE migrations (
-    number text NOT NULL,
-    run_at timestamptz DEFAULT now() NOT NULL,
-    CONSTRAINT migrations_pkey PRIMARY KEY (number)
-);
-
-
 CREATE TABLE presses (
     user_id uuid NOT NULL,
     item_id uuid NOT NULL,
@@ -154,3 +159,12 @@ begin
     raise exception 'audit_log is append only';
 end
 $$;
+
+
+CREATE FUNCTION refuse_release_1() RETURNS text
+    LANGUAGE plpgsql
+    AS $$ begin
+    raise invalid_catalog_name using message =
+        'This database belongs to Tidings 2.0 or later, and 1.x cannot use it. Start the newer release. '
+        'To go back, restore the backup from before the upgrade into another database';
+end $$;

@@ -2,9 +2,21 @@
 -- Partitions are left out. This file is only for reading. `make reference` writes it from migrations/.
 
 
+CREATE VIEW migrations AS
+ SELECT number
+   FROM refuse_release_1() number(number);
+
+
 CREATE TABLE alembic_version (
     version_num character varying(32) NOT NULL,
     CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num)
+);
+
+
+CREATE TABLE applied_migrations (
+    number text CONSTRAINT migrations_number_not_null NOT NULL,
+    run_at timestamptz DEFAULT now() CONSTRAINT migrations_run_at_not_null NOT NULL,
+    CONSTRAINT migrations_pkey PRIMARY KEY (number)
 );
 
 
@@ -56,13 +68,6 @@ CREATE TABLE installation (
     id uuid DEFAULT gen_random_uuid() NOT NULL,
     before_1_0_until timestamptz,
     CONSTRAINT installation_pkey PRIMARY KEY (id)
-);
-
-
-CREATE TABLE migrations (
-    number text NOT NULL,
-    run_at timestamptz DEFAULT now() NOT NULL,
-    CONSTRAINT migrations_pkey PRIMARY KEY (number)
 );
 
 
@@ -154,6 +159,15 @@ begin
     raise exception 'audit_log is append only';
 end
 $$;
+
+
+CREATE FUNCTION refuse_release_1() RETURNS text
+    LANGUAGE plpgsql
+    AS $$ begin
+    raise invalid_catalog_name using message =
+        'This database belongs to Tidings 2.0 or later, and 1.x cannot use it. Start the newer release. '
+        'To go back, restore the backup from before the upgrade into another database';
+end $$;
 
 
 CREATE FUNCTION titles_of(content jsonb) RETURNS text

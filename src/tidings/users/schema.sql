@@ -3,6 +3,9 @@
 
 
 CREATE SEQUENCE contact_cache_paused_until;
+CREATE VIEW migrations AS
+ SELECT number
+   FROM refuse_release_1() number(number);
 
 
 CREATE TABLE address_salt (
@@ -15,6 +18,13 @@ CREATE UNIQUE INDEX address_salt_by_salt ON address_salt (salt);
 CREATE TABLE alembic_version (
     version_num character varying(32) NOT NULL,
     CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num)
+);
+
+
+CREATE TABLE applied_migrations (
+    number text CONSTRAINT migrations_number_not_null NOT NULL,
+    run_at timestamptz DEFAULT now() CONSTRAINT migrations_run_at_not_null NOT NULL,
+    CONSTRAINT migrations_pkey PRIMARY KEY (number)
 );
 
 
@@ -210,13 +220,6 @@ CREATE TABLE merges (
     CONSTRAINT merges_user_id_key UNIQUE (user_id)
 );
 ALTER TABLE merges ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
-
-
-CREATE TABLE migrations (
-    number text NOT NULL,
-    run_at timestamptz DEFAULT now() NOT NULL,
-    CONSTRAINT migrations_pkey PRIMARY KEY (number)
-);
 
 
 CREATE TABLE moves (
@@ -1043,6 +1046,15 @@ begin
     raise exception 'audit_log is append only';
 end
 $$;
+
+
+CREATE FUNCTION refuse_release_1() RETURNS text
+    LANGUAGE plpgsql
+    AS $$ begin
+    raise invalid_catalog_name using message =
+        'This database belongs to Tidings 2.0 or later, and 1.x cannot use it. Start the newer release. '
+        'To go back, restore the backup from before the upgrade into another database';
+end $$;
 
 
 CREATE FUNCTION search_form(written text) RETURNS text
