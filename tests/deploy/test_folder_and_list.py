@@ -10,7 +10,13 @@ from simulator.running import running, settings_in
 from support.commands import folder_for_homes, run_command
 from support.polling import eventually
 
-TEXT = {"request_id": "1", "channel": "sms", "to": "+447900900123", "content": {"sms": {"text": "Hello"}}}
+TEXT = {
+    "request_id": "1",
+    "channel": "sms",
+    "to": "+447900900123",
+    "category": "transactional",
+    "content": {"sms": {"text": "Hello"}},
+}
 CORE = [service for service in PORTS if service not in {"inbox", "sms", "chat"}]
 
 
@@ -62,12 +68,12 @@ async def send_text(installation: Installation, request_id: str) -> None:
 
 
 async def test_one_process(installation: Installation) -> None:
-    """A listed service sends, commands need no further settings, and only a misspelt file is reported."""
+    """A listed service joins the inbox, commands need no settings, and only a misspelt file is reported."""
     env = variables(installation, "sms")
     code, shown = await run_command("migrate", env=env)
-    assert (code, "users: up to date" in shown, "inbox" in shown) == (0, True, False), shown
+    assert (code, "users: up to date" in shown, "inbox: up to date" in shown) == (0, True, True), shown
     await installation.spawn("all", **env)
-    await installation.until_ready(*CORE, "sms")
+    await installation.until_ready(*CORE, "inbox", "sms")
     await send_text(installation, "together")
     for command in ("health all --ready", "init templates", "search"):
         code, shown = await run_command(*command.split(), env=env)

@@ -115,7 +115,7 @@ async def test_seven_variables(command):
         ),
         ("USERS_SENDER", "Shop Ltd", added_with(USERS_SENDER=None)),
         ("PUSH_VAPID_SUBJECT", "https://shop.example", added_with(PUSH_VAPID_SUBJECT=None)),
-        ("PUSH_PROVIDERS", 'providers.expo = {kind = "expo"}', added_with(PUSH_VAPID_SUBJECT=None)),
+        ("PUSH_PROVIDERS", 'providers.expo = {kind = "expo"}', added_with()),
     ],
     ids=lambda value: value if isinstance(value, str) and value.isupper() else "",
 )

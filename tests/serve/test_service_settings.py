@@ -199,23 +199,45 @@ def test_firebase_beside_web_push():
     ],
 )
 def test_setting_for_a_missing_push_provider(changes, kind, advised):
-    """Beside a providers file, the single variables would have no effect."""
+    """The advice names the place where the installation lists its providers."""
     assert advised in load("push", **changes).remedy(kind)
 
 
-@pytest.mark.parametrize(
-    ("service", "providers", "names"),
-    [
-        ("email", 'providers.dry = {kind = "console"}', ["SMTP_HOST", "SMTP_USERNAME", "SMTP_PASSWORD"]),
-        ("push", EXPO, ["FCM_CREDENTIALS", "VAPID_PRIVATE_KEY", "VAPID_SUBJECT"]),
-    ],
-)
-def test_variables_beside_providers(service, providers, names):
-    """The providers replace them, and a warning names each."""
-    variables = {f"{service.upper()}_{name}": f"value of {name}" for name in names}
-    settings = load(service, **variables, **{f"{service.upper()}_PROVIDERS": providers})
+def test_mail_server_beside_providers():
+    """The providers replace its variables, and a warning names each."""
+    variables = {f"EMAIL_SMTP_{name}": f"value of {name}" for name in ("HOST", "USERNAME", "PASSWORD")}
+    settings = load("email", **variables, EMAIL_PROVIDERS='providers.dry = {kind = "console"}')
     concern = settings.concerns()["ignored_settings"]
     assert [name for name in variables if name not in concern] == []
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (EXPO, ["expo", "fcm", "webpush"]),
+        (f'{EXPO}\nlanes.normal = ["expo"]\nlanes.bulk = ["expo"]', ["expo", "fcm", "webpush"]),
+        ('providers.own = {kind = "webpush", subject = "https://shop.example"}', ["own", "fcm"]),
+        ('providers.own = {kind = "fcm", credentials_file = "/run/own.json"}', ["own", "webpush"]),
+    ],
+)
+def test_push_providers_add_to_the_built_in_ones(text, expected):
+    """Only a table of the same kind replaces one. Every lane uses them."""
+    providers = load(
+        "push",
+        PUSH_FCM_CREDENTIALS_FILE="/run/fcm.json",
+        PUSH_VAPID_PRIVATE_KEY="key",
+        PUSH_VAPID_SUBJECT="mailto:ops@shop.example",
+        PUSH_PROVIDERS=text,
+    ).providers()
+    assert providers.configs.keys() == set(expected)
+    for lane in providers.lanes.values():
+        assert [name for step in lane for name, _ in step] == expected
+
+
+def test_generated_key_alone_adds_no_web_push():
+    """`tidings init secrets` always writes the key, also for installations that only have apps."""
+    settings = load("push", PUSH_VAPID_PRIVATE_KEY="key", PUSH_PROVIDERS=EXPO)
+    assert list(settings.providers().configs) == ["expo"]
 
 
 def test_web_push_alone():

@@ -1,10 +1,12 @@
 """Settings of the push service."""
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated
 from urllib.parse import urlsplit
 
-from tidings.delivery.ignored_settings import ignored_settings_concern
+from msgspec import structs
+
 from tidings.delivery.providers_file import (
     ProviderConfig,
     Providers,
@@ -28,7 +30,7 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
     providers_file: Annotated[
         str | None,
         about(
-            "TOML file with several providers, instead of one FCM project and VAPID key",
+            "TOML file with further providers; one of the kind `fcm` or `webpush` replaces the built-in one",
             "/etc/tidings/push-providers.toml",
         ),
     ] = None
@@ -76,14 +78,6 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
         subjects = [one.subject for one in providers.configs.values() if isinstance(one, WebPushConfig)]
         domains = [urlsplit(one).hostname or one.rpartition("@")[2] for one in subjects]
         concerns = {**super().concerns(), **simulator_concerns(providers)}
-        replaceable = {
-            "TIDINGS_PUSH_FCM_CREDENTIALS_FILE": self.fcm_credentials_file,
-            # `tidings init secrets` always generates a key, so only a subject shows that it should be used.
-            "TIDINGS_PUSH_VAPID_PRIVATE_KEY": self.vapid_subject and self.vapid_private_key,
-            "TIDINGS_PUSH_VAPID_SUBJECT": self.vapid_subject,
-        }
-        if self.providers_file is not None:
-            concerns |= ignored_settings_concern(providers, replaceable)
         if any(map(is_reserved, domains)):
             concerns["vapid_subject"] = (
                 "it is an example, and push services may refuse it. Set TIDINGS_PUSH_VAPID_SUBJECT to an "
@@ -98,32 +92,29 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
             return f'add a table with kind = "{kind}" to {place}'
         if kind in _VARIABLES:
             return f"set {_VARIABLES[kind]}"
-        return (
-            f'name one with kind = "{kind}" in TIDINGS_PUSH_PROVIDERS or push_providers.toml, beside '
-            "those that are set up now"
-        )
+        return f'name one with kind = "{kind}" in TIDINGS_PUSH_PROVIDERS or push_providers.toml'
 
     def providers(self) -> Providers:
-        """The providers from the providers file, or FCM and Web Push if they have keys.
+        """The providers from the providers file, and FCM and Web Push if they have keys and no table there.
 
         Raises:
             SettingsError: there is no provider, or the file is malformed.
         """
-        if self.providers_file is not None:
-            return read_providers(Path(self.providers_file), PUSH_KINDS.config_type)
         configs: dict[str, ProviderConfig] = {}
         if self.fcm_credentials_file is not None:
             configs["fcm"] = FcmConfig(
                 credentials_file=self.fcm_credentials_file, url=self.fcm_url, seconds=self.fcm_seconds
             )
-        if self.vapid_private_key is not None:
-            if self.vapid_subject is None:
-                raise CannotStart(
-                    "push",
-                    "TIDINGS_PUSH_VAPID_SUBJECT is not set: where a push "
-                    "service complains, for example mailto:ops@example.com",
-                )
+        if self.vapid_private_key is not None and self.vapid_subject is not None:
             configs["webpush"] = WebPushConfig(subject=self.vapid_subject, private_key=self.vapid_private_key)
+        if self.providers_file is not None:
+            return _add_built_in(read_providers(Path(self.providers_file), PUSH_KINDS.config_type), configs)
+        if self.vapid_private_key is not None and self.vapid_subject is None:
+            raise CannotStart(
+                "push",
+                "TIDINGS_PUSH_VAPID_SUBJECT is not set: where a push "
+                "service complains, for example mailto:ops@example.com",
+            )
         if not configs:
             raise CannotStart(
                 "push",
@@ -133,6 +124,15 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
                 "save push_providers.toml (TIDINGS_PUSH_PROVIDERS_FILE)",
             )
         return providers_in_order(configs)
+
+
+def _add_built_in(providers: Providers, built_in: Mapping[str, ProviderConfig]) -> Providers:
+    """Add the providers of kinds that the file lacks, at the end of each lane."""
+    kinds = {type(config) for config in providers.configs.values()}
+    added = {name: config for name, config in built_in.items() if type(config) not in kinds}
+    steps = providers_in_order(added).lanes
+    lanes = {priority: lane + steps[priority] for priority, lane in providers.lanes.items()}
+    return structs.replace(providers, configs={**added, **providers.configs}, lanes=lanes)
 
 
 _VARIABLES = {

@@ -63,7 +63,7 @@ def _database_defaults(environ: Mapping[str, str]) -> dict[str, str | None]:
 def _sender_defaults(environ: Mapping[str, str]) -> dict[str, str | None]:
     sender = read_setting("email_sender", environ)
     defaults = {"users_sender": sender}
-    if not is_given("push", ["providers_file", "vapid_subject"], environ):
+    if not is_given("push", ["vapid_subject"], environ):
         with suppress(UnusableAddress):  # the email service explains this
             defaults["push_vapid_subject"] = f"mailto:{sender_address(sender or '').address}"
     return defaults

@@ -9,12 +9,12 @@ from tidings.kit.secrets_folder import UnreadableFile, open_folder
 from tidings.kit.settings import SettingsError
 
 LIST_VARIABLE = "TIDINGS_OPTIONAL_SERVICES"
-_REMOVALS = {"no-console": "console", "no-intake": "intake"}
+_REMOVALS = {"no-console": "console", "no-intake": "intake", "no-inbox": "inbox"}
 """The entries that turn off a service which runs by default."""
 
 
 def listed(environ: Mapping[str, str]) -> frozenset[str] | None:
-    """The entries of the list; None if it is not set.
+    """The entries of the list; None if it is not set. It implies the inbox, unless that has an address.
 
     Raises:
         SettingsError: an entry is unknown.
@@ -26,9 +26,9 @@ def listed(environ: Mapping[str, str]) -> frozenset[str] | None:
         names = ", ".join(sorted(unknown)).encode("unicode_escape").decode()  # shows invisible characters
         raise SettingsError(
             f"{LIST_VARIABLE} is malformed: there is no service {names}. "
-            f"List any of {', '.join([*ENABLED_BY, *_REMOVALS])}, for example inbox,sms"
+            f"List any of {', '.join([*ENABLED_BY, *_REMOVALS])}, for example sms,chat"
         )
-    return entries
+    return entries if "none" in entries or _has_address("inbox", environ) else entries | {"inbox"}
 
 
 def removed(environ: Mapping[str, str]) -> set[str]:
@@ -39,19 +39,22 @@ def removed(environ: Mapping[str, str]) -> set[str]:
 
 def enabled_services(environ: Mapping[str, str]) -> tuple[str, ...]:
     """The services of the installation, wherever they run. An address also turns its service on."""
-    return tuple(one for one in TOGETHER if _is_chosen(one, environ) or _has_address(one, environ))
+    return tuple(one for one in _allowed(environ) if _is_chosen(one, environ) or _has_address(one, environ))
 
 
 def services_together(environ: Mapping[str, str]) -> tuple[str, ...]:
     """The services that `tidings run all` starts."""
-    return tuple(
-        one for one in TOGETHER if _is_chosen(one, environ) or (one == "inbox" and _keeps_inbox(environ))
-    )
+    kept = {"inbox"} if _keeps_inbox(environ) else set()
+    return tuple(one for one in _allowed(environ) if one in kept or _is_chosen(one, environ))
+
+
+def _allowed(environ: Mapping[str, str]) -> list[str]:
+    return [one for one in TOGETHER if one not in removed(environ)]
 
 
 def _is_chosen(service: str, environ: Mapping[str, str]) -> bool:
     if service not in ENABLED_BY:
-        return service not in removed(environ)
+        return True
     return service in (listed(environ) or ()) or is_set(ENABLED_BY[service], environ)
 
 

@@ -186,7 +186,10 @@ def _unresponsive_finding(subject: Subject, variable: str, reports: Iterable[Pro
     remedy += f"If it runs, check whether {variable} is its address"
     if setting or subject.name in _FRONT_ENDS:
         remedy += ". If you do not use it, remove that variable, and "
-        remedy += "take it off the list" if setting else f"add no-{subject.name} to TIDINGS_OPTIONAL_SERVICES"
+        is_opt_in = bool(setting) and subject.name != "inbox"
+        remedy += (
+            "take it off the list" if is_opt_in else f"add no-{subject.name} to TIDINGS_OPTIONAL_SERVICES"
+        )
     return subject.error("It is not responding", remedy)
 
 
