@@ -1,7 +1,7 @@
 """The version of all packages. It is in this folder, so that a copy of the Python client can be built alone.
 
-A release has the plain number, such as `1.0.0`. `1.0.1.dev20270131090000` is a build after it, from the
-commit of that time (UTC). Neither needs tags or history. BUILD_VERSION replaces both.
+A release has the plain number, such as `1.0.0`. `1.1.0.dev20270131090000` is a build on the way to the next,
+from the commit of that time (UTC). Neither needs tags or history. BUILD_VERSION replaces both.
 """
 
 import os
@@ -12,8 +12,10 @@ from pathlib import Path
 
 RELEASE = "1.4.0"
 """The newest release."""
+NEXT_RELEASE = "2.0.0"
+"""The release that later commits lead to."""
 IS_RELEASE = False
-"""True only in the commit of that release. A tag such as `v1.0.0` has the same effect."""
+"""True only in the commit of the newest release. A tag such as `v1.0.0` has the same effect."""
 
 _ARCHIVED = "$Format:%ct,%D$"
 """`git archive` writes the time and the tags of its commit here (.gitattributes)."""
@@ -36,8 +38,7 @@ def version() -> str:
 
 
 def _version_after_release(changed: float) -> str:
-    minor, _, patch = RELEASE.rpartition(".")
-    return f"{minor}.{int(patch) + 1}.dev{time.strftime('%Y%m%d%H%M%S', time.gmtime(changed))}"
+    return f"{NEXT_RELEASE}.dev{time.strftime('%Y%m%d%H%M%S', time.gmtime(changed))}"
 
 
 def _read_commit() -> str:

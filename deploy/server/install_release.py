@@ -254,7 +254,7 @@ class Release:
         self._turned_on = settings.find_services(folder)
 
     def migrate(self) -> None:
-        """Migrate the schemas for the release. The running services can use them, too."""
+        """Migrate the schemas for the release. Running services of its major version can use them, too."""
         if storing := [name for name in STORING if self._runs_here(name)]:
             _run([self._folder / "bin/tidings", "migrate", *storing], self._settings.variables())
 
@@ -298,7 +298,10 @@ def _deploy(home: Path, config: Path, processes: Processes, patience: float) -> 
     if is_first and before and not any(_listens(before, settings.port(name)) for name in PORTS):
         before = None  # it was installed, but does not run
     folder = _install(home, config)
+    is_major = before is not None and _major_version(before) != _major_version(folder)
     try:
+        if before and is_major:
+            _require_stopped(before, folder, settings)
         if is_first:
             _initialise(folder, settings)
         release = Release(folder, settings, processes)
@@ -314,6 +317,11 @@ def _deploy(home: Path, config: Path, processes: Processes, patience: float) -> 
         print(f"{failure}\nThe reason is in the log, such as `journalctl -u 'tidings@*'`.", flush=True)
         if before is None:
             raise Failure("There is no previous release to restore.") from failure
+        if is_major:
+            raise Failure(
+                f"{before.name} cannot use the same data. Correct the cause, and deploy again. "
+                "To go back, restore your backup (docs/upgrading.md)."
+            ) from failure
         print(f"restoring {before.name}", flush=True)
         _lead(current, before)
         processes.revert()
@@ -330,6 +338,19 @@ def _deploy(home: Path, config: Path, processes: Processes, patience: float) -> 
     for old in sorted((home / "releases").iterdir(), key=lambda path: path.stat().st_mtime)[:-KEPT]:
         if old.resolve() != before:
             shutil.rmtree(old)
+
+
+def _major_version(release: Path) -> str:
+    return release.name.partition(".")[0]
+
+
+def _require_stopped(before: Path, new: Path, settings: Settings) -> None:
+    if any(_listens(before, settings.port(name)) for name in PORTS):
+        raise Failure(
+            f"{before.name} is running, and {new.name} cannot run beside it. Nothing has changed. "
+            "Stop Tidings on every server, with `systemctl stop tidings.target` or your own command. "
+            "Then take a backup, and deploy again (docs/upgrading.md)."
+        )
 
 
 def _install_only(home: Path, config: Path) -> None:

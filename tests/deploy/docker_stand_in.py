@@ -2,6 +2,7 @@
 
 It only supports the commands of Docker and Compose that the scripts in `deploy/compose` use, with the effects
 in their manuals. The image `broken` is never healthy, `missing` does not exist, and `1.0` is that release.
+The image `major` has the next major version.
 An override file with the name of a service, such as `database.yaml`, adds that service.
 """
 
@@ -24,6 +25,11 @@ image = os.environ.get("TIDINGS_IMAGE", "tidings")
 def of(*services):
     """The ids of the services' containers."""
     return [name for name, one in containers.items() if one["service"] in services]
+
+
+def version_of(name):
+    """The output of `tidings --version` in an image."""
+    return "tidings 2.0.0" if name == "major" else "tidings 1.4.0"
 
 
 def stop(name):
@@ -94,6 +100,10 @@ match sys.argv[1:]:
         succeeded = compose(words)
     case ["run", "--rm", "--network", "none", name, *_, "--help"]:
         sys.exit({"missing": "Unable to find image", "1.0": "Error: No such command."}.get(name))
+    case ["run", "--rm", "--network", "none", name, "--version"]:
+        sys.stdout.write(version_of(name))
+    case ["exec", name, "tidings", "--version"] if name in containers:
+        sys.stdout.write(version_of(containers[name]["image"]))
     case ["ps", "--all", "--quiet", *_, "--filter", service]:
         sys.stdout.write("\n".join(of(service.removeprefix("label=com.docker.compose.service="))))
     case ["inspect", "--format", "{{.State.Status}} {{.State.Health.Status}}", name] if name in containers:

@@ -191,6 +191,18 @@ def test_stopped_installation_changes_its_release(server):
         assert {(one["image"], one["healthy"]) for one in containers} == {(image, True)}
 
 
+def test_major_version_needs_a_stop(server):
+    """The running containers stay, and the message has the command. After it, the upgrade works."""
+    server.start()
+    done = server.run(UPGRADE, image="major")
+    assert (done.returncode, server.state["least"]) == (1, {})
+    assert "`docker compose -f compose.production.yaml stop`, take a backup" in done.stderr
+    for service in SERVICES:
+        server.run("docker", "compose", "--file", "compose.production.yaml", "stop", service)
+    assert server.run(UPGRADE, image="major").returncode == 0
+    assert [set(server.images(one)) for one in SERVICES] == [{"major"}] * len(SERVICES)
+
+
 @pytest.mark.parametrize(
     ("options", "reason"),
     [({"image": "missing"}, "Unable to find image"), ({"clone": "staging"}, "belong to the installation in")],

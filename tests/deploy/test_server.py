@@ -90,6 +90,20 @@ def broken(release):
     return folder / release.name
 
 
+def with_version(release, version):
+    """The same release with another number."""
+    folder = release.parent.with_name(version)
+    folder.mkdir()
+    shutil.copy(release.with_name("requirements.txt"), folder)
+    own = release.name.split("-")[1]
+    wheel = folder / release.name.replace(own, version)
+    with zipfile.ZipFile(release) as whole, zipfile.ZipFile(wheel, "w") as copy:
+        for name in whole.namelist():
+            content = whole.read(name).replace(own.encode(), version.encode())
+            copy.writestr(name.replace(own, version), content)
+    return wheel
+
+
 @pytest.fixture
 async def server(service_database, own_valkey_url, tmp_path):
     """The folders of a server that is to run the user or the template service, and its port."""
@@ -142,6 +156,11 @@ def test_a_release_goes_live_or_is_taken_back(ssh_config, release, server):
     assert (home / "current").resolve() == good
     assert list((home / "releases").iterdir()) == [good]
     subprocess.run([good / "bin/python", "-c", "import acme"], check=True)
+
+    # Another major version is refused before it migrates.
+    done = deploy(with_version(release, "99.0.0"))
+    assert (done.returncode, "cannot run beside it" in done.stderr) == (1, True), done.stdout + done.stderr
+    assert (is_ready(), list((home / "releases").iterdir())) == (True, [good])
 
     # The version is the same, and the old process stays healthy.
     options = ["--home", home, "--config", config, "--services", "users", "--patience", "1"]
