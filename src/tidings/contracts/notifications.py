@@ -281,7 +281,7 @@ class NewNotification(TimedFields, frozen=True, kw_only=True):
     `content` with its `category`.
     """
 
-    needs_one_of: ClassVar = (("to", "user_id"), ("template_id", "content"))
+    needs_one_of: ClassVar = (("to", "user_id"), ("template_id", ("content", "category")))
 
     request_id: RequestId | None = None
     dedupe_key: DedupeKey | None = None

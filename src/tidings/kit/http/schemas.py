@@ -25,7 +25,8 @@ class StructSchemas(OpenAPISchemaPlugin):
 
     A struct can adjust its schema with class attributes. `shown_first` lists the fields to put first, and
     `undescribed` those to hide. `needs_one_of` lists groups of fields, each of which needs at least one field
-    set. `also_takes` adds a type to a field's union, for input that the API parses outside of the struct.
+    set; a tuple in a group names fields that only count together. `also_takes` adds a type to a field's
+    union, for input that the API parses outside of the struct.
     """
 
     def is_plugin_supported_field(self, field_definition: FieldDefinition) -> bool:
@@ -67,20 +68,26 @@ class StructSchemas(OpenAPISchemaPlugin):
         schema.properties = {**first, **fields}
         if needed := [_require_one_of(names, fields) for names in getattr(kind, "needs_one_of", ())]:
             # If OpenAPI Generator skips all parts, it wraps each optional field in a type of its own.
-            schema.all_of = [Schema(description="It needs one field of each following group"), *needed]
+            schema.all_of = [Schema(description="It needs one option of each following group"), *needed]
         return schema
 
 
-def _require_one_of(names: Sequence[str], fields: Mapping[str, Any]) -> Schema:
-    """Build a JSON Schema that requires at least one of the fields `names` to be present and not null."""
+def _require_one_of(options: Sequence[str | tuple[str, ...]], fields: Mapping[str, Any]) -> Schema:
+    """Build a JSON Schema that requires the fields of at least one option to be present and not null."""
 
-    def require_field(name: str) -> Schema:
+    def not_null(name: str) -> Schema:
         kinds = [one for one in fields[name].one_of if getattr(one, "type", None) != OpenAPIType.NULL]
-        return Schema(type=OpenAPIType.OBJECT, properties={name: Schema(one_of=kinds)}, required=[name])
+        return Schema(one_of=kinds)
+
+    def require_fields(option: str | tuple[str, ...]) -> Schema:
+        names = [option] if isinstance(option, str) else list(option)
+        return Schema(
+            type=OpenAPIType.OBJECT, properties={one: not_null(one) for one in names}, required=names
+        )
 
     # OpenAPI Generator would require all these fields in Java and Go. It skips a part of `allOf` that has a
     # limit and no type.
-    return Schema(any_of=[require_field(name) for name in names], min_properties=1)
+    return Schema(any_of=[require_fields(one) for one in options], min_properties=1)
 
 
 def _is_response(kind: type[msgspec.Struct]) -> bool:

@@ -43,7 +43,7 @@ async def test_schedule(gateway, new_body, fields, is_refused):
 
 @pytest.mark.parametrize("is_list", [False, True])
 async def test_broadcast(gateway, is_list):
-    """A broadcast and its dry run are only refused if a recipient has no time zone, and it has none itself."""
+    """A broadcast and its dry run are refused if neither it nor a recipient has a time zone."""
     name = new_id().hex
     rule = {} if is_list else {"filter": {"field": "attributes.group", "is": name}}
     (await gateway.put(f"/v1/audiences/{name}", json={"name": name, **rule})).raise_for_status()
