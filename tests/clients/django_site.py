@@ -24,8 +24,6 @@ def set_up_site() -> None:
     settings.configure(
         **mail_settings(),
         SECRET_KEY="of a test",
-        # The warning is logged once, so it would be in the log of whichever test sends first.
-        SILENCED_SYSTEM_CHECKS=["tidings.W001"],
         ALLOWED_HOSTS=["testserver"],
         ROOT_URLCONF="clients.site_urls",
         DATABASES={

@@ -70,9 +70,10 @@ OWN = {"email": {"subject": "Own", "text": "Own"}}
 )
 def test_defaults_are_merged_as_options(defaults: dict, own: dict, alone: dict) -> None:
     """A notification with its defaults is the same request as a single one with all of their options."""
+    usual = {} if "template" in alone else {"category": "transactional"}
     with fake_tidings() as fake:
-        tidings.send(ADA, **alone)
-        tidings.send_many([{"to": ADA} | own], **defaults)
+        tidings.send(ADA, **usual | alone)
+        tidings.send_many([{"to": ADA} | own], **usual | defaults)
     single, item = (one | {"id": None} for one in fake.sent)
     assert item == single
 
@@ -113,7 +114,7 @@ async def test_defaults_are_sent_once(ask: Both, remote: Remote) -> None:
 @pytest.mark.parametrize(
     "bad",
     [
-        {"to": None, "topic": "issue:17"},
+        {"to": {"external_id": None}, "channel": "inbox"},
         {"to": ADA, "variables": {"price": nan}},
         {"to": ADA, "variables": {"name": object()}},
         {"to": ADA, "actor": ""},

@@ -1,5 +1,6 @@
 """The requests of the client for applications, and its results and errors."""
 
+import asyncio
 import logging
 import pickle
 import re
@@ -11,6 +12,7 @@ import pytest
 
 from client.remote import Remote, Reply, problem
 from clients.conftest import ACCEPTED, KEY, Both
+from support.polling import eventually
 from support.timeouts import TIMEOUT
 from tidings_client import AsyncTidings, Refused, Tidings, TidingsError, Unavailable
 
@@ -97,17 +99,17 @@ async def test_own_ids_can_be_numbers(ask: Both, remote: Remote) -> None:
 
 
 async def test_missing_recipient_does_not_mean_followers(ask: Both, remote: Remote) -> None:
-    """A recipient who is None by mistake does not turn a private message into one for all followers."""
+    """A recipient who is None by mistake is sent as null, which every gateway rejects."""
     about = {"template": "comment", "topic": "issue:17"}
-    with pytest.raises(Refused, match="send_to_followers"):
-        await ask("send", None, **about)
-    for own, default in (({"to": None}, {}), ({"to": None}, {"to": USER}), ({}, {"to": None})):
-        (item,) = (await ask("send_many", [own], **about | default)).items
-        assert "send_to_followers" in item.problem.detail
+    await ask("send", None, **about)
+    await ask("send_to_followers", "issue:17", "comment", to=None)
     await ask("send_to_followers", "issue:17", "comment")
     await ask("send", {"followers": True}, **about)
-    usual = {"topic": "issue:17", "template_id": "comment"}
-    assert [asked.body for asked in remote.asked] == [usual, usual | {"to": {"followers": True}}]
+    assert [asked.body["to"] for asked in remote.asked] == [None, None, *[{"followers": True}] * 2]
+    remote.replies(Reply({"accepted": 0, "refused": 1, "items": []}))
+    for own, default in (({"to": None}, {}), ({"to": None}, {"to": USER}), ({}, {"to": None})):
+        await ask("send_many", [own], **about | default)
+        assert remote.asked[-1].body["notifications"][0]["to"] is None
 
 
 async def test_results_show_duplicates_and_warnings(ask: Both, remote: Remote) -> None:
@@ -232,6 +234,26 @@ async def test_patience_of_the_environment(remote: Remote, monkeypatch: pytest.M
     async with AsyncTidings(remote.url, KEY) as tidings:
         with pytest.raises(Refused, match="TIDINGS_PATIENCE"):
             await tidings.send("ada@example.com", "welcome")
+
+
+async def test_default_patience_outlasts_a_restart(remote: Remote, monkeypatch, caplog) -> None:
+    """Without a setting, a call waits for a gateway that is back in ten seconds."""
+    monkeypatch.delenv("TIDINGS_PATIENCE", raising=False)
+    remote.replies(Reply(DOWN.body, 503, headers={"Retry-After": "10"}))
+    async with AsyncTidings(remote.url, KEY) as tidings:
+        sending = asyncio.create_task(tidings.send("ada@example.com", "welcome"))
+        await eventually(lambda: sending.done() or "next try in 10.0 s" in caplog.text)
+        assert sending.cancel()
+        await asyncio.wait([sending])
+
+
+@pytest.mark.parametrize("code", ["address_changed", "duplicate_schedule", "duplicate_broadcast"])
+async def test_conflict_is_not_retried(ask: Both, remote: Remote, code: str) -> None:
+    """A 409 that only the caller can resolve is a refusal."""
+    remote.replies(problem(409, code), ACCEPTED)
+    with pytest.raises(Refused, match=code):
+        await ask("call", "POST /v1/schedules", body={})
+    assert len(remote.asked) == 1
 
 
 async def test_a_limit(ask_hastily: Both, remote: Remote) -> None:

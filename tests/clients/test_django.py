@@ -151,6 +151,7 @@ async def test_reset_with_a_key_for_other_senders(remote: Remote, backend: type)
     remote.replies(problem(403, "sender_not_allowed"), ACCEPTED)
     assert await send(backend, mail.EmailMessage("Hi", RESET, to=["ada@example.com"])) == 1
     assert [one.body["category"] for one in remote.asked] == ["security", "transactional"]
+    assert remote.asked[1].body["confidential"] is True
 
 
 @pytest.mark.usefixtures("remote")
@@ -167,6 +168,7 @@ async def test_reset_for_the_relay() -> None:
 
     requests = [msgspec.json.decode(text, type=NewNotification) for (text,) in await in_django(send)]
     assert [(one.category, one.metadata) for one in requests] == [("transactional", {}), ("security", {})]
+    assert all(one.is_confidential for one in requests)
 
 
 async def test_all_parts_of_a_django_message(remote: Remote) -> None:
@@ -199,7 +201,13 @@ async def test_all_parts_of_a_django_message(remote: Remote) -> None:
         "reply_to": "shop@example.com",
         "shown_to": [{"address": "ada@example.com", "name": "Ada"}, {"address": "bob@example.com"}],
         "shown_cc": [{"address": "boss@example.com"}],
-        "headers": {"X-Order": "17"},
+        "from_name": "Shop",
+        "from_name_for": "shop@example.com",
+        "headers": {
+            "X-Order": "17",
+            "List-Unsubscribe": "<https://shop.example>",
+            "References": "<1@example.com>",
+        },
         "attachments": [
             {"filename": "terms.txt", "content": "w6c=", "content_type": "text/plain; charset=utf-8"},
             {
@@ -310,7 +318,7 @@ async def test_other_addresses_in_from_email(
         ),
         (("a.txt", "你好", "text/plain; charset=iso-8859-1"), "你好".encode(), "text/plain; charset=utf-8"),
         (("a.json", "{}", "application/json"), b"{}", "application/json"),
-        (MIMEMessage(MIMEText("Hello")), MIMEText("Hello").as_bytes(), "application/octet-stream"),
+        (MIMEMessage(MIMEText("Hello")), MIMEText("Hello").as_bytes(), "message/rfc822"),
     ],
 )
 async def test_types_of_files(remote: Remote, attached: Any, content: bytes, kind: str) -> None:

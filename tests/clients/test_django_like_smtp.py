@@ -1,7 +1,5 @@
 """The Django backends repeat rules of the API and the SMTP intake. These tests compare them."""
 
-import subprocess
-import sys
 from base64 import b64decode
 from uuid import uuid4
 
@@ -154,12 +152,12 @@ def test_headers_for_tidings():
     ]
 
 
-def test_readable_email_with_a_key():
-    """`X-Tidings-Confidential: false` does not change a request that may repeat an earlier one."""
-    readable = {"X-Tidings-Confidential": "false"}
-    assert through_django(with_headers(readable))["confidential"] is False
-    assert "confidential" not in through_django(with_headers(readable | {"Idempotency-Key": "order-17"}))
-    assert "confidential" not in through_django(with_headers(readable), request_id="order-17")
+@pytest.mark.parametrize("key", [{}, {"Idempotency-Key": "order-17"}])
+def test_readable_email(key):
+    """`X-Tidings-Confidential: false` reaches the gateway, with and without a key."""
+    headers = {"X-Tidings-Confidential": "false", "X-Tidings-Category": "security"} | key
+    assert through_django(with_headers(headers))["confidential"] is False
+    assert through_smtp(headers)["confidential"] is False
 
 
 @pytest.mark.parametrize("backend", [EmailBackend, OutboxEmailBackend, RelayEmailBackend])
@@ -224,7 +222,7 @@ def test_other_email_with_a_used_key_in_the_relay(relay_table):
 
 
 def comment(**headers):
-    """A message with everything that `keep_headers` decides about."""
+    """A message with a name in From, a link to unsubscribe, an id and an attached email."""
     own = {"List-Unsubscribe": "<https://shop.example/u>", "Message-ID": "<comment-2@shop.example>"}
     message = EmailMessage("Hi", "Hi", "Bo <site@shop.example>", [ADA], headers=own | headers)
     message.attach("first.eml", EmailMessage("First", "Hi", to=[ADA]), "message/rfc822")
@@ -239,14 +237,14 @@ def kept_in(request):
 KEPT = ("Bo", ["List-Unsubscribe", "References"], "message/rfc822")
 
 
-def test_headers_are_kept_only_on_request():
-    """Without `keep_headers`, a repeated message still has the fingerprint of release 1.2."""
-    assert kept_in(through_django(comment())) == (None, [], "application/octet-stream")
-    assert kept_in(through_django(comment(), keep_headers=True)) == KEPT
+@pytest.mark.parametrize("options", [{}, {"keep_headers": True}, {"keep_headers": False}])
+def test_headers_are_kept(options):
+    """The name in From, the link to unsubscribe and the thread stay, whatever `keep_headers` says."""
+    assert kept_in(through_django(comment(), **options)) == KEPT
 
 
 def test_relay_keeps_headers(relay_table):
-    """The option itself is not in the row."""
+    """The row has them too, and not the ignored option."""
     RelayEmailBackend(keep_headers=True).send_messages([comment()])
     request = msgspec.json.decode(relay_table.execute("select request from tidings_outbox").fetchone()[0])
     assert kept_in(request) == KEPT
@@ -255,74 +253,14 @@ def test_relay_keeps_headers(relay_table):
 
 def test_message_with_a_key_can_change_its_id():
     """Its `Message-ID` is not kept, so a retry with another one is the same request."""
-    assert (
-        "References" not in through_django(comment(), keep_headers=True, request_id="1")["email"]["headers"]
-    )
-    with_key = comment(**{"Idempotency-Key": "1"})
-    assert "References" not in through_django(with_key, keep_headers=True)["email"]["headers"]
+    for key in ("request_id", "replace_key"):
+        assert "References" not in through_django(comment(), **{key: "1"})["email"]["headers"]
+    assert "References" not in through_django(comment(**{"Idempotency-Key": "1"}))["email"]["headers"]
 
 
 def test_kept_headers_replace_no_options():
     """The name and the thread in the option `email` stay."""
     given = {"from_name": "Cy", "headers": {"references": "<thread@x>"}}
-    options = through_django(comment(), keep_headers=True, email=given)["email"]
+    options = through_django(comment(), email=given)["email"]
     assert options["headers"]["references"] == "<thread@x> <comment-2@shop.example>"
     assert (options["from_name"], options.get("from_name_for")) == ("Cy", None)
-
-
-SEND_SEVERAL = """
-import sys
-from django.conf import settings
-from django.core.mail import EmailMessage
-from tidings_client.django import EmailBackend
-from tidings_client.testing import fake_tidings
-
-settings.configure()
-both = ["a@example.com", "b@example.com"]
-shown = EmailMessage("Hello", "Hi", to=both)
-with fake_tidings():
-    for choice in (True, False):
-        EmailBackend(separate_emails=choice).send_messages([shown])
-    EmailBackend().send_messages([EmailMessage("Hello", "Hi", to=both[:1], cc=both[1:])])
-    EmailBackend().send_messages([EmailMessage("Hello", "Hi", to=both, headers={"To": "all@example.com"})])
-    print("undecided", file=sys.stderr)
-    EmailBackend().send_messages([shown, shown])
-"""
-
-
-def test_shown_recipients_are_logged_once():
-    """A process warns only if several in `to` see each other, and `separate_emails` is not set."""
-    log = subprocess.run(
-        [sys.executable, "-c", SEND_SEVERAL], capture_output=True, text=True, check=True
-    ).stderr
-    assert [part.count("separate_emails") for part in log.split("undecided")] == [0, 1]
-    assert "example.com" not in log
-
-
-SEND_LIST_MAIL = """
-import sys
-from django.conf import settings
-from django.core.mail import EmailMessage
-from tidings_client.django import EmailBackend
-from tidings_client.testing import fake_tidings
-
-settings.configure()
-link = {"List-Unsubscribe": "<https://shop.example/u>"}
-news = EmailMessage("Hello", "Hi", to=["a@example.com"], headers=link)
-with fake_tidings():
-    EmailBackend().send_messages([EmailMessage("Hello", "Hi", to=news.to)])
-    EmailBackend(category="marketing").send_messages([news])
-    EmailBackend(email={"headers": link}).send_messages([news])
-    EmailBackend(keep_headers=True).send_messages([news])
-    print("lost from here", file=sys.stderr)
-    EmailBackend().send_messages([news, news])
-"""
-
-
-def test_lost_unsubscribe_header_is_logged_once():
-    """A process warns only if an email in a required category loses its own `List-Unsubscribe`."""
-    log = subprocess.run(
-        [sys.executable, "-c", SEND_LIST_MAIL], capture_output=True, text=True, check=True
-    ).stderr
-    assert [part.count("`keep_headers`") for part in log.split("lost from here")] == [0, 1]
-    assert "marketing" not in log

@@ -55,7 +55,7 @@ def test_options_that_would_reach_others() -> None:
     """Misspelt recipients do not reach the followers, and `send_to_followers` takes no recipient."""
     with fake_tidings():
         items = [{"external_id": None}, {"to": 7, "userId": None}, {"locale": None}]
-        batch = tidings.send_many(items, topic="issue:17", template="news")
+        batch = tidings.send_many(items, to={"followers": True}, topic="issue:17", template="news")
         assert [one.problem is None for one in batch.items] == [False, True, True]
         for option in ("to", "user_id"):
             with pytest.raises(Refused, match=f"no option `{option}`"):

@@ -50,8 +50,6 @@ async def test_keys_and_streams_match_the_description(remote: Remote) -> None:
         ("GET /v1/users", {"headers": {"If-Match": None}}),
         ("DELETE /v1/dead-letters", {"query": {"reason": None}}),
         ("POST /v1/notifications/cancel", {"body": {"filter": {"topic": None}}}),
-        ("POST /v1/notifications", {"body": {"to": None, "topic": "issue:17"}}),
-        ("POST /v1/tokens", {"body": {"recipient": None}}),
     ],
 )
 async def test_missing_value_is_refused(ask: Both, remote: Remote, operation: str, parts: dict) -> None:

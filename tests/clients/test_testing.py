@@ -105,7 +105,7 @@ def test_wrong_requests_are_rejected(fake: FakeTidings) -> None:
         tidings.send(**first, locale="de")
     batch = tidings.send_many([first, first | {"locale": "de"}, first | {"sendAt": 1}, {"template": "news"}])
     codes = [one.problem and one.problem.code for one in batch.items]
-    assert codes == [None, "idempotency_key_reused", "invalid_request", "invalid_request"]
+    assert codes == [None, "idempotency_key_reused", "invalid_request", "missing_recipient"]
     assert (batch.refused, len(fake.sent)) == (3, 1)
 
 
@@ -118,7 +118,7 @@ def test_wrong_requests_are_rejected(fake: FakeTidings) -> None:
         ({"to": {"external_id": None}, "topic": "issue:17"}, "$.to"),
         ({"to": [None]}, "$.to"),
         ({"to": "", "topic": "issue:17"}, "$.to"),
-        ({"to": {"followers": True}}, "$.to"),
+        ({"to": {"followers": True}}, "$.topic"),
         ({"to": {"followers": False}, "topic": "issue:17"}, "$.to"),
         ({"request_id": 17}, "$.request_id"),
         ({"dedupe_key": 17}, "$.dedupe_key"),
@@ -149,6 +149,17 @@ def test_from_is_explained(fake: FakeTidings, options: dict) -> None:
     with pytest.raises(Refused, match="TIDINGS_EMAIL_SENDER"):
         tidings.send("ada@example.com", "welcome", **options)
     assert fake.sent == []
+
+
+def test_defaults_are_recorded(fake: FakeTidings) -> None:
+    """`sent` shows whether content is confidential, and when a fallback is skipped."""
+    code = {"category": "security", "subject": "Your code", "text": "123456"}
+    tidings.send("ada@example.com", **code)
+    tidings.send("ada@example.com", **code, confidential=False)
+    tidings.send("ada@example.com", "welcome", channel="push", fallback={"channel": "email"})
+    secret, readable, with_fallback = fake.sent
+    assert (secret["confidential"], readable["confidential"]) == (True, False)
+    assert with_fallback["fallback"] == {"channel": "email", "unless": "reached"}
 
 
 def test_both_ways_to_ask_for_followers_are_one_request(fake: FakeTidings) -> None:

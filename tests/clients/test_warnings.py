@@ -45,11 +45,10 @@ async def test_warning_is_logged_once(ask: Both, remote: Remote, caplog, path: s
         "POST /v1/notifications/dry-run",
         "POST /v1/notifications?dry_run=true",
         f"GET /v1/broadcasts/{ID}",
-        "POST /v1/tokens",
     ],
 )
 async def test_other_warnings_are_not_logged(ask: Both, remote: Remote, caplog, operation: str) -> None:
-    """The callers of dry runs and reads look at the result, and a token's warning contains an address."""
+    """The callers of dry runs and reads look at the result."""
     remote.replies(Reply({"warnings": [new_warning()]}))
     await ask("call", operation)
     assert not logged(caplog)
@@ -84,7 +83,7 @@ async def test_unreadable_warnings_are_ignored(ask: Both, remote: Remote) -> Non
 def test_notifications_that_the_client_refuses_are_logged(caplog) -> None:
     """A batch that never reaches the gateway is logged too."""
     with fake_tidings():
-        tidings.send_many([{"to": None}], template="welcome", topic="issue:17")
+        tidings.send_many([{"to": {"external_id": None}}], template="welcome", channel="inbox")
     (line,) = logged(caplog)
     assert "1 of a batch's 1 notifications, first at index 0 (invalid_request)" in line
 

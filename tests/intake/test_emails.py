@@ -125,7 +125,7 @@ async def test_category_and_priority_of_the_key(
     ("by_key", "values", "expected"),
     [
         (False, [], None),
-        (False, ["false"], None),
+        (False, ["false"], False),
         (False, ["True"], True),
         (False, ["false", "true"], True),
         (True, [], True),
@@ -147,6 +147,7 @@ async def test_key_of_an_email_is_stable(intake: Intake) -> None:
     """A program may repeat an email that an earlier release accepted, so its key must not change."""
     (sent,) = (await intake.send(new_email()))["notifications"]
     assert sent["request_id"] == "<17@shop.example.com>/49aee3b03ae7b5320bd5222ab5619012"
+    assert (await intake.send(new_email(X_Tidings_Confidential="false")))["notifications"] == [sent]
 
 
 async def test_repeated_email_after_a_change_of_senders(intake: Intake) -> None:

@@ -42,12 +42,16 @@ export class FakeUsers {
     return { id, filter: null, ...audience };
   }
 
+  categoryOf(audience: string): string {
+    return `${this.#listCategories.get(audience) ?? "marketing"}`;
+  }
+
   subscribe(audience: string, { to, category, channel }: Json, subscribed: boolean): Json {
     const name = `${Object(to).external_id ?? Object(to).email ?? Object(to).phone ?? to}`;
     return {
       user_id: this.find(name)?.id ?? crypto.randomUUID(),
       audience,
-      category: category ?? this.#listCategories.get(audience) ?? "marketing",
+      category: category ?? this.categoryOf(audience),
       channel: channel ?? (name.startsWith("+") ? "sms" : "email"),
       subscribed,
       obstacle: null,

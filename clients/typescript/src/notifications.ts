@@ -62,7 +62,7 @@ type Content =
  *
  * Only the recipient can read `confidential` content. That is the default in the category `security`.
  */
-export type Message = Options & Content & Categorised;
+export type Message = Categorised & Options & Content;
 
 interface Categorised {
   /**

@@ -21,10 +21,14 @@ export function checkBody(operation: string, body: unknown): void {
 
 /** Throw `Refused` unless a notification names its recipients in exactly one way. */
 export function checkRecipient({ to, user_id, topic }: Json): void {
+  if ((to ?? user_id) == null) {
+    const message = 'Name the recipient. To send to all followers of a topic, write `"to": {"followers": true}`';
+    reject("$.to", message, "missing_recipient");
+  }
   if (to != null && user_id != null) reject("$.to", "Give either `to` or `user_id`, not both");
   const isNamed = (one: Json | string) =>
     typeof one === "string" ? one.trim() : one.external_id ?? one.email ?? one.phone ?? one.device ?? one.destinations;
-  const named = [to ?? user_id ?? []].flat() as Json[];
+  const named = [to ?? user_id].flat() as Json[];
   if (Object(to).followers && !topic) reject("$.topic", "To send to followers, name their `topic`");
   if (!Object(to).followers && !named.every(isNamed)) reject("$.to", "Name a recipient");
 }
@@ -42,6 +46,20 @@ export function checkContent({ template_id, variables, content, category, channe
     if (name && !parts[name]) reject(`$.content.${name}`, "This part is missing");
   }
   if (parts.email && !parts.email.text && !parts.email.html) reject("$.content.email", "Give `text` or `html`");
+}
+
+/** Throw `Refused` for a broadcast in the category `general`, with a raw tag, or with a broken link to unsubscribe. */
+export function checkBroadcast({ channel, content, category }: Json): void {
+  if (category === "general") reject("$.notification.category", "Choose another category", "general_category");
+  if (Object(content).fill_unsubscribe_url === false) return;
+  for (const [name, text] of Object.entries(Object(Object(content)[`${channel ?? "email"}`]))) {
+    const field = `$.notification.content.${channel ?? "email"}.${name}`;
+    const [tag] = /{{(?! unsubscribe_url }})[^{}]+}}|{%[^{}]+%}/.exec(`${text}`) ?? [];
+    if (tag) reject(field, `Recipients would see \`${tag}\` unchanged. Use a template`, "unfilled_tag");
+    if (/(https?:\/\/(www\.)?|mailto:){{/i.test(`${text}`)) {
+      reject(field, "The tag is a whole URL, so put nothing before it", "broken_unsubscribe_link");
+    }
+  }
 }
 
 /** Throw `Refused` for two times to be sent, a local time with an offset, or keys that do not fit together. */

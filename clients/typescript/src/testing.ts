@@ -5,7 +5,7 @@ import { FakeTemplates, type TemplatesFile } from "./fake-templates.js";
 import { FakeUsers } from "./fake-users.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
 import type { Operation, Schemas } from "./operations.js";
-import { checkBody, checkContent, checkRecipient, checkTime } from "./shapes.js";
+import { checkBody, checkBroadcast, checkContent, checkRecipient, checkTime } from "./shapes.js";
 import { type Json, kindOf } from "./values.js";
 
 type Request = Schemas["NotificationRequest"];
@@ -22,7 +22,7 @@ export interface RecordedCall {
 /** The fields of an accepted request to the API, their defaults, and the notification's `id`. */
 export type SentNotification = Fields & { id: string };
 
-/** The fields of a request for a broadcast, and its `id`. */
+/** The fields of a request for a broadcast, their defaults, and its `id`. */
 export type SentBroadcast = Schemas["BroadcastRequest"] & { id: string };
 
 /** The settings of the test double. */
@@ -211,14 +211,12 @@ class FakeTidings {
     for (const name of ["priority", "variables", "metadata"] as const) {
       if (request?.[name] === null) delete request[name];
     }
-    if (request && (request.to ?? request.user_id) == null) {
-      const message = 'Name the recipient. To send to all followers of a topic, write `"to": {"followers": true}`';
-      throw invalidField("$.to", message, "missing_recipient");
-    }
-    if (request?.content && request.category == null) throw missingCategory();
-    checkBody(SEND, request);
-    checkRecipient(request);
+    const isLost = kindOf(request) === "Object" && (request.to ?? request.user_id) == null;
+    // The description requires a recipient too, but the gateway's error for it has a code of its own.
+    checkBody(SEND, isLost ? { ...request, to: [] } : request);
     checkContent(request);
+    if (request.content && request.category == null) throw missingCategory();
+    checkRecipient(request);
     checkTime(request);
     if (request.request_id) this.#earlier(`notification ${request.request_id}`, request);
     this.#templates?.check(request);
@@ -297,8 +295,11 @@ class FakeTidings {
   }
 
   #broadcast(request: Schemas["BroadcastRequest"], headers: Call["headers"]): Json {
-    checkContent(request.notification);
-    this.#templates?.check(request.notification);
+    const notification = { ...request.notification };
+    checkContent(notification);
+    if (notification.content) notification.category ??= this.#users.categoryOf(request.audience);
+    checkBroadcast(notification);
+    this.#templates?.check(notification);
     const name = headers["idempotency-key"] ?? request.request_id;
     if (!name) {
       throw new Refused({ code: "missing_request_id", status: 422, detail: "A broadcast needs a `request_id`" });
@@ -307,10 +308,11 @@ class FakeTidings {
     const earlier = this.#earlier(key, request);
     if (earlier) return earlier;
     const id = crypto.randomUUID();
-    const response = { ...request, id, status: "running", progress: PROGRESS, warnings: [] };
+    const whole = { ...request, id, notification, skip_one_off: request.skip_one_off ?? true };
+    const response = { ...whole, status: "running", progress: PROGRESS, warnings: [] };
     this.#requests.set(key, { request: sorted(request), response });
     this.#stored.set(`broadcast ${id}`, response);
-    this.broadcasts.push({ ...request, id });
+    this.broadcasts.push(whole);
     return response;
   }
 

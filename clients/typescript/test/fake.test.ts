@@ -68,7 +68,8 @@ withFake("The fake replaces the gateway of all clients, also with `require`, unt
 });
 
 withFake("The fake rejects malformed requests and a reused `request_id`", async (fake) => {
-  await assert.rejects(tidings.send(undefined as never, "t"), { code: "invalid_request" });
+  await assert.rejects(tidings.send(undefined as never, "t"), { code: "missing_recipient" });
+  await assert.rejects(tidings.send(ADA, { subject: "Hi", text: "Hi" } as never), { code: "missing_category" });
   await assert.rejects(tidings.send(ADA, "t", {}, { sendAt: "" } as never), { message: /sendAt/ });
   await tidings.send(ADA, "t", { a: 1, b: 2 }, { request_id: "r" });
   await tidings.send(ADA, "t", { b: 2, a: 1 }, { request_id: "r" });
@@ -78,7 +79,7 @@ withFake("The fake rejects malformed requests and a reused `request_id`", async 
 });
 
 withFake("The fake rejects what the gateway rejects", async (fake) => {
-  const hello = { subject: "Hi", text: "Hello" };
+  const hello = { subject: "Hi", text: "Hello", category: "general" };
   for (
     const wrong of [
       ...["", {}, [null], { external_id: null }, { externalId: "7" }].map((to) => ({ ...hello, to })),
@@ -106,7 +107,7 @@ withFake("An invalid notification fails its batch only with `all_or_nothing`", a
   await assert.rejects(tidings.sendMany([{ to: ADA }, { to: "" }], { ...defaults, all_or_nothing: true }), Refused);
   const { accepted, items } = await tidings.sendMany(notifications, defaults);
   assert.deepEqual([accepted, fake.sent.length], [1, 1]);
-  assert.match(items[1]?.problem?.detail ?? "", /`to` has no value/);
+  assert.equal(items[1]?.problem?.code, "missing_recipient");
   assert.match(items[2]?.problem?.detail ?? "", /price/);
 });
 
@@ -139,8 +140,9 @@ withFake("The options of a batch are merged as the caller wrote them", async (fa
     [{ template_id: "t", variables: { a: 1 }, channel: "email" }, { variables: null }, { template_id: "t" }],
   ];
   for (const [defaults, own, sent] of table) {
-    const { items } = await tidings.sendMany([{ to: ADA, ...own }], defaults);
-    assert.deepEqual(fake.sent.pop(), { id: items[0]?.id, to: ADA, channel: "email", ...sent });
+    const usual = "content" in sent && { category: "transactional" };
+    const { items } = await tidings.sendMany([{ to: ADA, ...own }], { ...usual, ...defaults });
+    assert.deepEqual(fake.sent.pop(), { id: items[0]?.id, to: ADA, channel: "email", ...usual, ...sent });
   }
 });
 
@@ -162,8 +164,9 @@ withFake("The fake records each broadcast once", async (fake) => {
   const send = () => tidings.sendBroadcast("all", { subject: "Hi", text: "Hi", request_id: "r", per_second: 5 });
   const { id } = await send();
   assert.equal((await send()).id, id);
-  const notification = { channel: "email", content: { email: { subject: "Hi", text: "Hi" } } };
-  assert.deepEqual(fake.broadcasts, [{ id, audience: "all", request_id: "r", per_second: 5, notification }]);
+  const notification = { channel: "email", category: "marketing", content: { email: { subject: "Hi", text: "Hi" } } };
+  const request = { audience: "all", request_id: "r", per_second: 5, skip_one_off: true, notification };
+  assert.deepEqual(fake.broadcasts, [{ id, ...request }]);
   assert.equal((await tidings.pauseBroadcast(id)).status, "paused");
   assert.equal((await tidings.readBroadcast(id)).status, "paused");
 });
@@ -184,15 +187,16 @@ withFake("The fake records a call that its caller does not await", async (fake) 
 withFake("The fake deduplicates, counts recipients, and suppresses an empty list", async (fake) => {
   const [BO, CY] = ["bo@example.com", "cy@example.com"];
   const send = (to: string | string[], dedupe_key: string) => tidings.send(to, "t", {}, { dedupe_key });
-  const [first, second] = [await send(ADA, "single"), await send(BO, "single")];
-  assert.deepEqual([second.id, second.deduplicated, fake.sent.length], [first.id, true, 1]);
+  const [first, second, other] = [await send(ADA, "single"), await send(ADA, "single"), await send(BO, "single")];
+  assert.deepEqual([second.id, second.deduplicated, other.deduplicated], [first.id, true, undefined]);
+  assert.equal(fake.sent.length, 2);
   const found = [];
   for (const to of [[ADA, BO, BO], [BO, CY], [CY], []]) {
     const { status, recipients, deduplicated } = await send(to, "listed");
     found.push(deduplicated ?? `${status} ${recipients}`);
   }
   assert.deepEqual(found, ["accepted 2", "accepted 1", true, "suppressed 0"]);
-  for (const [batch, expected] of [[[ADA, BO, BO], [false, false, true]], [[CY], [true]]] as const) {
+  for (const [batch, expected] of [[[ADA, BO, BO], [false, false, true]], [[CY, BO], [false, true]]] as const) {
     const { items } = await tidings.sendMany(batch.map((to) => ({ to, template_id: "t", dedupe_key: "shared" })));
     assert.deepEqual(items.map((one) => !!one.deduplicated), expected);
   }
@@ -221,7 +225,15 @@ withFake("The fake sends one reminder if a job runs twice", async (fake) => {
   await assert.rejects(tidings.send(ADA, "t", {}, { replace_key: " " }), /replace_key/);
 });
 
+withFake("The fake records the defaults of `confidential` and `unless`", async (fake) => {
+  const code = { category: "security", subject: "Your code", text: "123456" };
+  await tidings.send(ADA, code);
+  await tidings.send(ADA, code, { confidential: false });
+  await tidings.send(ADA, "t", {}, { channel: "push", fallback: { channel: "email" } });
+  assert.deepEqual(fake.sent.map((one) => one.confidential ?? one.fallback?.unless), [true, false, "reached"]);
+});
+
 withFake("The fake says where From comes from", async () => {
-  const message = { from: ADA, subject: "Hi", text: "Hi" };
+  const message = { from: ADA, category: "general", subject: "Hi", text: "Hi" };
   await assert.rejects(tidings.send(ADA, message), { code: "invalid_request", message: /TIDINGS_EMAIL_SENDER/ });
 });

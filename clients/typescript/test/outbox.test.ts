@@ -10,10 +10,10 @@ test("A row's request is the one that `send` posts", async () => {
   const options = { replace_key: "table-17", send_at: new Date(), signal: new AbortController().signal };
   const message = { subject: "Hi", text: "Hi", email: { attachments: [{ filename: "a", content: Uint8Array.of(0) }] } };
   await client.send(17, "reminder", { total: 5n }, options);
-  await client.send({ followers: true }, message, { topic: "issue:17" });
+  await client.send({ followers: true }, message, { topic: "issue:17", category: "general" });
   assert.deepEqual([
     outboxRequest(17, "reminder", { total: 5n }, options),
-    outboxRequest({ followers: true }, message, { topic: "issue:17" }),
+    outboxRequest({ followers: true }, message, { topic: "issue:17", category: "general" }),
   ], asked.map((one) => one.body));
 });
 
@@ -34,6 +34,7 @@ test("A row has no fields that the relay rejects", () => {
   assert.throws(() => outboxRequest(ADA, "welcome", {}, { request_id: "a" }), /dedupe_key/);
   assert.throws(() => outboxRequest(ADA, "welcome", {}, { send_at: new Date() }), /column/);
   assert.throws(() => outboxRequest(ADA, "welcome", {}, { email }), /arrayBuffer/);
+  assert.throws(() => outboxRequest(ADA, { subject: "Hi", text: "Hi" } as never), { code: "missing_category" });
   const empty = { request_id: null, send_at: null } as never;
   assert.deepEqual(outboxRequest(ADA, "welcome", undefined, empty), { to: ADA, template_id: "welcome" });
 });

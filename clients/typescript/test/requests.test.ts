@@ -33,23 +33,24 @@ test("Recipients are addresses, ids, people, lists or followers", async () => {
     { template_id: "t", user_id: ID },
     { template_id: "t", to: { external_id: "7" } },
     { template_id: "t", to: ["7", "8", "member-9", ADA], variables: {}, actor: "7" },
-    { template_id: "t", topic: "issue:17" },
+    { template_id: "t", topic: "issue:17", to: { followers: true } },
   ]);
 });
 
 test("Own content is an email, unless it names another channel", async () => {
   const { client, asked } = remote();
   const attachments = [{ filename: "a.txt", content: Buffer.from("Hello") }];
-  await client.send(ADA, { subject: "Hi", html: "<p>Hi", email: { attachments } });
-  await client.send("+447900900123", { channel: "sms", text: "Hi" });
+  await client.send(ADA, { category: "general", subject: "Hi", html: "<p>Hi", email: { attachments } });
+  await client.send("+447900900123", { channel: "sms", text: "Hi" }, { category: "security" });
   assert.deepEqual(asked.map((one) => one.body), [
     {
       to: ADA,
       channel: "email",
+      category: "general",
       content: { email: { subject: "Hi", html: "<p>Hi" } },
       email: { attachments: [{ filename: "a.txt", content: "SGVsbG8=" }] },
     },
-    { to: "+447900900123", channel: "sms", content: { sms: { text: "Hi" } } },
+    { to: "+447900900123", channel: "sms", category: "security", content: { sms: { text: "Hi" } } },
   ]);
 });
 
@@ -75,7 +76,6 @@ test("Values that would change the meaning of a request are refused before it is
   circle.circle = circle;
   for (
     const call of [
-      client.send(missing, "t", {}, { topic: "issue:17" }),
       client.send(ADA, "t", {}, { send_at: new Date("tomorrow") }),
       client.send(ADA, "t", circle),
       client.read(missing),

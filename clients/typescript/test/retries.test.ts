@@ -97,3 +97,21 @@ test("Only the retries of a request with a `replace_key` have `written_at`", asy
     assert.deepEqual(asked.map(({ body }) => "written_at" in Object(body)), [false, !!replace_key]);
   }
 });
+
+test("A conflict that only the caller can resolve is not retried", async () => {
+  for (const code of ["address_changed", "duplicate_schedule", "duplicate_broadcast"]) {
+    const { client, asked } = remote([problem(409, code), accepted]);
+    await assert.rejects(client.sendBroadcast("all", "news", {}, { request_id: "r" }), { name: "Refused", code });
+    assert.equal(asked.length, 1);
+  }
+});
+
+test("The default patience outlasts a restart of ten seconds", async () => {
+  const aborting = new AbortController();
+  const { fetch } = remote([(init) => {
+    setTimeout(() => aborting.abort(new Error("still waiting")));
+    return problem(503, "starting", { "retry-after": "10" })(init);
+  }]);
+  const client = new Tidings({ url: "https://gateway.test", apiKey: KEY, fetch });
+  await assert.rejects(client.send("ada@example.com", "t", {}, { signal: aborting.signal }), /still waiting/);
+});

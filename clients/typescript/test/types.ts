@@ -17,7 +17,9 @@ declare const order: Order;
 await tidings.send({ external_id: 17, attributes: order }, "welcome", order, { signal: AbortSignal.timeout(1) });
 await tidings.putUser(17, { attributes: order });
 await tidings.cancelMany({ filter: { since: new Date() } });
-await tidings.send({ followers: true }, { subject: "Hi", text: "Hi" }, { topic: "issue:17" });
+await tidings.send({ followers: true }, { subject: "Hi", text: "Hi" }, { topic: "issue:17", category: "general" });
+await tidings.sendToFollowers("issue:17", { category: "general", subject: "Hi", text: "Hi" });
+await tidings.sendBroadcast("all", { subject: "Hi", text: "Hi", request_id: "r" });
 await tidings.sendMany([{ to: 17n, email: null }], { template_id: "welcome", all_or_nothing: true });
 await tidings.sendBroadcast("all", "news", {}, { request_id: "r", send_at: new Date(), sender: "shop" });
 await tidings.addDestination(17, { provider: "acme.chat", address: "https://chat.example/hook" });
@@ -32,7 +34,11 @@ await tidings.call("POST /v1/notifications", { body: { template_id: "welcome" } 
 // @ts-expect-error: no content
 ({ to: ADA }) satisfies NewNotification;
 // @ts-expect-error: no content
-await tidings.send(ADA, { subject: "Hello" });
+await tidings.send(ADA, { category: "general", subject: "Hello" });
+// @ts-expect-error: no category
+await tidings.send(ADA, { subject: "Hi", text: "Hi" });
+// @ts-expect-error: no category
+await tidings.sendToFollowers("issue:17", { subject: "Hi", text: "Hi" }, { actor: 17 });
 // @ts-expect-error: an unknown option
 await tidings.send(ADA, "welcome", {}, { sendAt: new Date() });
 // @ts-expect-error: an unknown channel

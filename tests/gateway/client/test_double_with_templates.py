@@ -46,7 +46,7 @@ def command(url, tmp_path):
 
 def write_template(folder, text):
     folder.mkdir(exist_ok=True)
-    (folder / "template.yaml").write_text("")
+    (folder / "template.yaml").write_text("category: general")
     (folder / "email.en.txt").write_text(f"---\nsubject: Hello\n---\n{text}\n")
 
 
@@ -63,7 +63,9 @@ async def test_double_rejects_what_the_gateway_rejects(gateway, url, command, tm
     """After a pull, both give the same code and name the same fields."""
     tag = uuid4().hex
     for name, body in TEMPLATES.items():
-        (await gateway.put(f"/v1/templates/{name}-{tag}", json=body)).raise_for_status()
+        (
+            await gateway.put(f"/v1/templates/{name}-{tag}", json=body | {"category": "general"})
+        ).raise_for_status()
     await command("pull", *(f"{name}-{tag}" for name in TEMPLATES))
     named, short = {"name": "Ada"}, {"short": "Hi"}
     cases = [
@@ -138,7 +140,7 @@ async def test_batch_with_templates(command, tmp_path):
     with fake_tidings(templates=tmp_path) as fake:
         items = [{"to": ADA}, {"to": ADA, "variables": {"name": "Ada"}}]
         batch = tidings.send_many(items, template="welcome")
-        tidings.send(ADA, subject="Hello", text="Hello")
+        tidings.send(ADA, category="general", subject="Hello", text="Hello")
     assert [one.problem and one.problem.code for one in batch.items] == ["missing_variable", None]
     assert len(fake.sent) == 2
 

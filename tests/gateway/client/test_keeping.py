@@ -41,7 +41,7 @@ async def tidings(url: str) -> AsyncIterator[Tidings]:
 
 def saying(subject: str) -> TemplateContent:
     email = EmailContent(subject=subject, text="Hello")
-    return TemplateContent(content={"en": LocalContent(email=email)})
+    return TemplateContent(category="general", content={"en": LocalContent(email=email)})
 
 
 async def test_importing_users(tidings: Tidings) -> None:

@@ -31,15 +31,16 @@ def logged(caplog: pytest.LogCaptureFixture) -> list[str]:
 
 
 async def test_warnings_are_logged(client: AsyncTidings, caplog) -> None:
-    """A correct request logs nothing. A misspelt category is logged once, for a send and for a batch."""
+    """A correct request logs nothing. A warning is logged once, for a send and for a batch."""
     await client.send(fresh_address(), **HELLO, category="transactional")
     assert not logged(caplog)
-    single, in_batch = f"typo-{uuid4().hex[:8]}", f"typo-{uuid4().hex[:8]}"
+    await client.identify(own_id := uuid4().hex, name="Without addresses")
+    to, hello = {"external_id": own_id}, {"category": "transactional", **HELLO}
     for _ in range(2):
-        await client.send(fresh_address(), **HELLO, category=single)
-        await client.send_many([{"to": fresh_address()}], **HELLO, category=in_batch)
-    for line, category in zip(logged(caplog), (single, in_batch), strict=True):
-        assert f"unknown_category at $.category: There is no category {category}" in line
+        await client.send(to, **hello)
+        await client.send_many([{"to": fresh_address()}], **hello, actor=uuid4().hex)
+    for line, code in zip(logged(caplog), ("no_address_for_channel", "unknown_actor"), strict=True):
+        assert f"Tidings warns of {code} at $." in line
 
 
 async def test_rejected_notifications_are_logged(client: AsyncTidings, caplog) -> None:

@@ -28,7 +28,7 @@ from tidings.contracts.cancels import NewCancels
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch, NewReplayJob
 from tidings.contracts.inboxes import InboxTopicMark, NewInboxToken
-from tidings.contracts.keys import ApiKeyPatch, NewApiKey
+from tidings.contracts.keys import ApiKeyPatch, NewAccessToken, NewApiKey
 from tidings.contracts.lookups import NewLookup
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.schedules import NewSchedule, RecurringNotification
@@ -112,7 +112,7 @@ CALLS: dict[str, Call] = {
     "GET /v1/sessions/current": lambda t: t.sessions.current(),
     "DELETE /v1/sessions/current": lambda t: t.sessions.end(),
     "DELETE /v1/sessions/{}": lambda t: t.sessions.end(ID),
-    "POST /v1/tokens": lambda t: t.tokens.exchange(),
+    "POST /v1/tokens": lambda t: t.tokens.exchange(NewAccessToken(scopes=["*"])),
     "POST /v1/tokens/inbox": lambda t: t.tokens.for_inbox(NewInboxToken(recipient="ada")),
     "POST /v1/tokens/rotate-keys": lambda t: t.tokens.rotate_keys(),
     "GET /.well-known/jwks.json": lambda t: t.tokens.public_keys(),

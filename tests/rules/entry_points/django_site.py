@@ -4,12 +4,14 @@ import json
 import sys
 
 import django
+from django.apps import apps
 from django.conf import settings
 from django.core.mail import EmailMessage
 from django.core.management import call_command
 from django.utils.module_loading import import_string
 
 from tidings_client import Refused
+from tidings_client.errors import Problem
 
 
 def send(backend: str, email: dict) -> None:
@@ -20,7 +22,14 @@ def send(backend: str, email: dict) -> None:
     for name, text in email["files"].items():
         message.attach(name, text, "text/plain")
     message.tidings = email["options"]
-    assert import_string(f"tidings_client.django.{backend}")().send_messages([message]) == 1
+    sent = import_string(f"tidings_client.django.{backend}")().send_messages([message])
+    assert sent == 1
+    # The outbox keeps a rejected email in its table, with the error.
+    rejected = apps.get_model("tidings_outbox.WaitingEmail").objects.filter(problem__gt="")
+    problems = [row.problem for row in rejected]
+    rejected.delete()
+    if problems and not sent.id:
+        raise Refused(Problem(code="rejected", detail=problems[0]))
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ async function send({ items, defaults, operation, body }) {
   if (defaults) return await tidings.sendMany(items, defaults);
   const { to, template_id, variables, ...options } = items[0];
   const what = template_id ? [template_id, variables, options] : [options];
-  return await ("to" in items[0] ? tidings.send(to, ...what) : tidings.sendToFollowers(options.topic, ...what));
+  return await (to?.followers ? tidings.sendToFollowers(options.topic, ...what) : tidings.send(to, ...what));
 }
 
 const fake = process.argv[2] === "double" ? fakeTidings() : undefined;

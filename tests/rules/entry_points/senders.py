@@ -177,11 +177,11 @@ def _python(client: tidings_client.Tidings, call: Call) -> None:
     try:
         if call.defaults is not None:
             client.send_many(call.items, **call.defaults)
-        elif "to" in call.single:
-            client.send(**call.single)
-        else:
-            options = dict(call.single)
+        elif call.single.get("to") == FOLLOWERS:
+            options = {name: value for name, value in call.single.items() if name != "to"}
             client.send_to_followers(options.pop("topic"), **options)
+        else:
+            client.send(**{"to": None} | call.single)
     except tidings_client.Refused as refusal:
         raise Refused(refusal) from refusal
 
@@ -228,9 +228,10 @@ async def _command_line(settings: dict[str, str], call: Call) -> None:
             raise DoesNotApply("it has no options for the details of a user")
     for name, value in options.items():
         option = "--" + name.removesuffix("_id" * (name == "user_id")).replace("_", "-")
-        words += (
-            [option] if value is True else [option, as_json(value) if name == "variables" else str(value)]
-        )
+        if isinstance(value, bool):
+            words.append(option if value else option.replace("--", "--not-"))
+        else:
+            words += [option, as_json(value) if name == "variables" else str(value)]
     code, output = await run_command(*words, env=settings)
     if code:
         raise Refused(output)

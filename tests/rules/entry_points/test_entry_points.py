@@ -14,7 +14,8 @@ from rules.entry_points.visit import Table
 
 pytestmark = pytest.mark.journey
 
-NOTE = {"subject": "A note", "text": "Hello"}
+TEXT = {"subject": "A note", "text": "Hello"}
+NOTE = {"category": "transactional", **TEXT}
 FILE = {"attachments": [{"filename": "terms.txt", "content": b"Our terms"}]}
 TEMPLATES = {
     "greeting": "{{ greeting | default('Hello') }} {{ name | default('you') }}",
@@ -140,14 +141,26 @@ async def test_the_first_recipient_is_suppressed(table):
 # Followers and null
 
 
-@pytest.mark.parametrize("naming", [{"to": FOLLOWERS}, {}], ids=["expressly", "without to"])
-async def test_followers(table, naming):
+async def test_followers(table):
     """The followers get an event, except its actor."""
 
     async def check(visit):
         await visit.follow(visit.ada, visit.bo)
-        await visit.send(**naming, topic=visit.topic, actor=visit.own_id(visit.bo), **NOTE)
+        await visit.send(to=FOLLOWERS, topic=visit.topic, actor=visit.own_id(visit.bo), **NOTE)
         assert await visit.arrived() == {"ada": ["Hello"]}
+
+    await table.holds(check)
+
+
+async def test_a_lost_recipient(table):
+    """A topic without a recipient is refused, and does not mean the followers."""
+
+    async def check(visit):
+        await visit.follow(visit.ada)
+        assert await visit.is_refused(topic=visit.topic, **NOTE)
+        with suppress(Refused):
+            await visit.send_many({}, topic=visit.topic, **NOTE)
+        assert await visit.arrived() == {}
 
     await table.holds(check)
 
@@ -172,7 +185,7 @@ async def test_an_empty_list(table):
             await visit.send(to=[], topic=visit.topic, **NOTE)
         assert await visit.arrived() == {}
 
-    await table.holds(check, {"command line": "an empty list is a command without `--to`"})
+    await table.holds(check)
 
 
 @pytest.mark.parametrize("place", ["item", "defaults"])
@@ -238,14 +251,14 @@ async def test_a_copy_does_not_act_for_the_recipient(table):
     """No link in a copy unsubscribes the main recipient."""
 
     async def check(visit):
-        await visit.send(to=visit.ada, email={"bcc": [visit.bo]}, category="news", **NOTE)
+        await visit.send(to=visit.ada, email={"bcc": [visit.bo]}, category="general", **TEXT)
         emails = await visit.emails()
         (own,), (copy,) = emails["ada"], emails["bo"]
         assert UNSUBSCRIBE.search(shown(own))
         for link in set(UNSUBSCRIBE.findall(shown(copy))):
             async with visit.system.http.post(link, data={"List-Unsubscribe": "One-Click"}):
                 pass
-        await visit.send(to=visit.ada, category="news", **NOTE)
+        await visit.send(to=visit.ada, category="general", **TEXT)
         assert (await visit.arrived())["ada"] == ["Hello", "Hello"]
 
     await table.holds(check)
@@ -363,7 +376,7 @@ async def test_own_text_replaces_the_default_content(table):
     async def check(visit):
         content = {"email": {"subject": "For all", "text": "Common", "html": "<p>Common"}}
         with suppress(Refused):
-            await visit.send_many({"to": visit.bo, "text": "Hello"}, content=content)
+            await visit.send_many({"to": visit.bo, "text": "Hello"}, content=content, category="general")
         await visit.send_many({"to": visit.ada, **NOTE}, content=content)
         assert await visit.arrived() == {"ada": ["Hello"]}
         assert "Common" not in shown((await visit.emails())["ada"][0])
@@ -421,7 +434,54 @@ async def test_no_content(table):
     await table.holds(check)
 
 
+# Categories and times
+
+
+async def test_content_without_a_category(table):
+    """It is refused. Entry points that replace a mail server send it as `transactional`."""
+
+    async def check(visit):
+        if visit.entry_point_name in EMAIL_ENTRY_POINTS:
+            await visit.send(to=visit.ada, **TEXT)
+            (row,) = await visit.notifications()
+            assert row["category"] == "transactional"
+        else:
+            assert "`security` (password" in await visit.refusal(to=visit.ada, **TEXT)
+
+    await table.holds(check)
+
+
+async def test_a_misspelt_category(table):
+    """It is refused with its name, because it would skip the opt-outs of the real one."""
+
+    async def check(visit):
+        assert "no category marketting" in await visit.refusal(to=visit.ada, category="marketting", **TEXT)
+
+    await table.holds(check, dict.fromkeys(DOUBLES, "a double does not know your categories"))
+
+
+async def test_a_local_time_without_a_zone(table):
+    """It is refused, and does not count as UTC."""
+
+    async def check(visit):
+        tomorrow = f"{datetime.now(UTC) + timedelta(days=1):%Y-%m-%d}T09:00:00"
+        assert "no time zone" in await visit.refusal(to=visit.ada, send_at_local=tomorrow, **NOTE)
+
+    await table.holds(check, KNOWS_NO_USERS | {"SMTP": "it cannot schedule"})
+
+
 # Repeats
+
+
+async def test_a_dedupe_key_applies_to_each_user(table):
+    """A second user with the same key gets the email, and the first one does not get it again."""
+
+    async def check(visit):
+        for to in (visit.ada, visit.bo, visit.ada):
+            await visit.send(to=to, dedupe_key=visit.key, **NOTE)
+        assert await visit.arrived() == {"ada": ["Hello"], "bo": ["Hello"]}
+
+    await table.holds(check, {"SMTP": "it has no header for it"})
 
 
 async def test_a_repeat(table):
@@ -457,6 +517,7 @@ async def test_a_reminder_moves(table):
 
     async def check(visit):
         reminder = {"to": [visit.ada, visit.bo], "replace_key": visit.key, "subject": "Your table"}
+        reminder["category"] = "transactional"
         tomorrow = (datetime.now(UTC) + timedelta(days=1)).isoformat()
         await visit.send(**reminder, text="Tomorrow", send_at=tomorrow)
         for _ in range(2):
@@ -506,7 +567,7 @@ async def test_half_an_emoji(table):
     """A text that was cut inside an emoji arrives with a replacement character."""
 
     async def check(visit):
-        await visit.send(to=visit.ada, subject="A note", text="Cut \ud83d")
+        await visit.send(to=visit.ada, **NOTE | {"text": "Cut \ud83d"})
         assert await visit.arrived() == {"ada": ["Cut \ufffd"]}
 
     await table.holds(check)
@@ -515,15 +576,25 @@ async def test_half_an_emoji(table):
 # Secrets
 
 
-async def test_confidential(table):
-    """Only the recipient can read a confidential email."""
+@pytest.mark.parametrize(
+    ("options", "is_hidden"),
+    [
+        ({"category": "transactional", "confidential": True}, True),
+        ({"category": "security"}, True),
+        ({"category": "security", "confidential": False}, False),
+    ],
+    ids=repr,
+)
+async def test_confidential(table, options, is_hidden):
+    """Only the recipient can read a confidential email, which is the default in `security`."""
 
     async def check(visit):
         secret = f"reset-{visit.key}"
-        await visit.send(to=visit.ada, subject="Your link", text=secret, confidential=True)
+        await visit.send(to=visit.ada, subject="Your link", text=secret, **options)
         assert await visit.arrived() == {"ada": [secret]}
         (row,) = await visit.notifications()
-        for path in ("", "/content", "/explain"):
-            assert secret not in (await visit.system.ask("GET", f"/v1/notifications/{row['id']}{path}"))[1]
+        paths = [f"/v1/notifications/{row['id']}{more}" for more in ("", "/content", "/explain")]
+        pages = [(await visit.system.ask("GET", path))[1] for path in paths]
+        assert (secret not in "".join(pages)) is is_hidden
 
     await table.holds(check)

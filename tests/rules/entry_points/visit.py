@@ -18,7 +18,7 @@ from tidings.contracts.codes import Status
 
 NAMES = ("ada", "bo", "cy", "dan")
 _NOTIFICATIONS = """
-select n.id::text, n.status, split_part(u.email, '@', 1) as name
+select n.id::text, n.status, n.category, split_part(u.email, '@', 1) as name
 from gateway.notifications n join users.users u on u.id::text = n.user_id
 where n.accepted_at > $1 and u.email like '%@' || $2
 """
@@ -56,13 +56,17 @@ class Visit:
         """Send a batch."""
         await self._through_entry_point(Call(items, defaults))
 
-    async def is_refused(self, **options: object) -> bool:
-        """Whether the entry point refuses a notification, and nothing arrives."""
+    async def refusal(self, **options: object) -> str:
+        """The error with which the entry point refuses a notification. It is empty if anything arrives."""
         try:
             await self.send(**options)
-        except Refused:
-            return not await self.arrived()
-        return False
+        except Refused as refusal:
+            return "" if await self.arrived() else " ".join(str(refusal).split())
+        return ""
+
+    async def is_refused(self, **options: object) -> bool:
+        """Whether the entry point refuses a notification, and nothing arrives."""
+        return bool(await self.refusal(**options))
 
     async def _through_entry_point(self, call: Call) -> None:
         async with self._turn:  # a double replaces the gateway for the whole process
