@@ -32,7 +32,7 @@ _IDS = {
     "notification_id": "select id from gateway.notifications where user_id = any($1)",
     "item_id": "select id from inbox.items where user_id::text = any($1)",
     "letter_id": "select id from gateway.dead_letters where user_id = any($1)",
-    "schedule_id": "select id from gateway.schedules where user_id::text = any($1)",
+    "schedule_id": "select id from gateway.schedules where notification ->> 'user_id' = any($1)",
     "user_id": "select unnest($1::text[])",
     "external_id": "select external_id from users.users where id::text = any($1) and external_id is not null",
 }

@@ -25,6 +25,7 @@ from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.events.streams import follow_all
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.jobs import Jobs
+from tidings.kit.security.auth import Principal
 
 pytestmark = [pytest.mark.background_jobs, pytest.mark.expensive]
 
@@ -165,7 +166,8 @@ async def test_slow_reader(settings: GatewaySettings, workers: Workers, person: 
         ).running(),
     ):
         with feed.subscribed(lambda found: found.user_id == person and found.attempt == count) as end:
-            stream = follow_all(store, feed, lambda found: found.user_id == person, None)
+            reader = Principal(owner="tests", kind="api_key", scopes=frozenset())
+            stream = follow_all(store, feed, lambda found: found.user_id == person, None, reader=reader)
             await anext(stream)
             await workers.report([step(one, Status.RETRYING, attempt) for attempt in range(1, count + 1)])
             await eventually(lambda: passed(end.take(within=0.01)))

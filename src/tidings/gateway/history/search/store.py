@@ -69,12 +69,13 @@ class SearchStore(SqlStore):
         return replace(found, deleted_secrets=deleted)
 
     async def page(
-        self, wanted: NotificationFilter, reader: Principal, *, before: UUID | None, limit: int
+        self, wanted: NotificationFilter, reader: Principal | None, *, before: UUID | None, limit: int
     ) -> list[Notification]:
         """A page of notifications that match the filter, newest first, without timelines."""
         other_ids = await read_other_ids(self._database, wanted.user_id)
+        only_tests = reader is not None and reader.sandbox
         search = NotificationSearch(
-            wanted, before=before, only_tests=reader.sandbox, limit=limit, other_ids=other_ids
+            wanted, before=before, only_tests=only_tests, limit=limit, other_ids=other_ids
         )
         async with self._database.connection() as connection, _snapshot_transaction(connection):
             rows = await _read_several(connection, await search.find_ids(connection))

@@ -82,4 +82,4 @@ class UserIdResolver:
 
     async def _has_notifications(self, user_id: str) -> bool:
         wanted = NotificationFilter(user_id=user_id)
-        return bool(await self.notifications.page(wanted, before=None, limit=1, only_tests=False))
+        return bool(await self.notifications.page(wanted, None, before=None, limit=1))
