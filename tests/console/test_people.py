@@ -221,7 +221,10 @@ async def test_changing_preferences(page, tidings, ada, check):
     await page.get_by_role("alert").filter(has_text="Quiet hours need a start time").wait_for()
     assert await page.get_by_label("From").first.input_value() == "22:00"
     await page.get_by_label("to", exact=True).first.fill("07:00")
+    await page.get_by_role("button", name="Save preferences").click()
+    await page.get_by_role("alert").filter(has_text="Quiet hours need a time zone").wait_for()
     await check()
+    await tidings.users.change(ada.id, UserPatch(time_zone="Asia/Tokyo"))
     await page.get_by_role("button", name="Save preferences").click()
     await page.get_by_text("Saved.").wait_for()
     wanted = await tidings.users.preferences(ada.id)
@@ -232,6 +235,7 @@ async def test_changing_preferences(page, tidings, ada, check):
 
 async def test_quiet_hours_for_whole_days(page, tidings, ada):
     """Quiet hours from midnight to midnight are saved for a weekend, but not for the whole week."""
+    await tidings.users.change(ada.id, UserPatch(time_zone="Asia/Tokyo"))
     await page.goto(f"/people/{ada.id}/preferences")
     await page.get_by_label("From").first.fill("00:00")
     await page.get_by_label("to", exact=True).first.fill("00:00")

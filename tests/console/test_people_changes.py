@@ -7,7 +7,6 @@ import pytest
 
 from tidings.console.layout.forms import Form
 from tidings.console.people import details, preference_rows
-from tidings.contracts.codes import Channel
 from tidings.contracts.users import CategoryChoicePatch, PreferencesPatch, UserPatch
 
 ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
@@ -29,14 +28,13 @@ def test_half_quiet_hours():
         preference_rows.change_in(Form({"start": ["22:00"], "end": [""]}))
 
 
-def test_channels_of_quiet_hours():
-    """Quiet hours for one channel only apply to it. Hours for email and push apply to all with a sound."""
-    named = {"push": ["push"], "email and push": ["email", "push"], "inbox": ["inbox"]}
-    quiet = {
-        name: preference_rows.quiet_channels({"channels": channels}, Channel)
-        for name, channels in named.items()
-    }
-    assert quiet == {"push": ["push"], "email and push": ["email", "push", "sms", "chat"], "inbox": []}
+@pytest.mark.parametrize(
+    ("selected", "quiet"), [(["email", "push"], ("email", "push")), ([], ("email", "push", "sms", "chat"))]
+)
+def test_channels_of_quiet_hours(selected, quiet):
+    """Quiet hours apply to the selected channels, and without a selection to all that make a sound."""
+    form = Form({"start": ["22:00"], "end": ["07:00"], "channels-0": selected})
+    assert [one.channels for one in preference_rows.change_in(form).quiet_hours] == [quiet]
 
 
 @pytest.mark.parametrize(

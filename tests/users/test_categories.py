@@ -31,7 +31,7 @@ async def test_built_in_categories(users: httpx.AsyncClient) -> None:
 
 
 async def test_adding_and_changing_a_category(users: httpx.AsyncClient) -> None:
-    """PUT returns 201 for a new category, and 200 for a change. A left-out field stays, and null removes it."""
+    """PUT returns 201, and 200 for a change. A field that is left out stays, and null removes it."""
     whole = NEWS | {"sender": "default", "digest": {"template_id": "news", "every": "day", "per_topic": True}}
     added = await users.put("/categories/news", json=whole)
     renamed = await users.put("/categories/news", json={"name": "The news"})

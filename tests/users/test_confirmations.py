@@ -249,7 +249,7 @@ async def test_dry_runs_and_test_keys_merge_nothing(users, name, email, guest):
     await ask(users, to, dry_run=True)
     wanted = {"to": to, "actor": "test", "sandbox": True}
     (await users.post("/recipients", json={"recipients": [wanted]})).raise_for_status()
-    assert (await person(users, name))["merged_ids"] == []
+    assert (await person(users, guest))["id"] == guest
     await ask(users, to)
     assert (await person(users, name))["merged_ids"] == [guest]
 

@@ -112,7 +112,7 @@ async def test_put_keeps_the_details_of_a_merged_guest(users, add_user):
 async def test_switches_that_are_off_win(users, add_user):
     """Quiet hours and caps are not switches, so they only fill gaps."""
     into = await add_user()
-    other = await add_user()
+    other = await add_user(time_zone="Asia/Tokyo")
     for user_id, is_on, more in [(into, True, []), (other, False, [{"start": "22:00", "end": "07:00"}])]:
         switches = {"email": is_on, "sms": not is_on}
         caps = [{"most": 5 if is_on else 1, "per": "day"}]

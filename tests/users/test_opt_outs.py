@@ -159,7 +159,7 @@ async def test_opt_out_after_changed_address(
 
 async def test_callers_cannot_remove_opt_outs(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """Whether callers replace, patch or reset preferences, the recipient's opt-outs stay."""
-    user_id = await add_user(email=new_address())
+    user_id = await add_user(email=new_address(), time_zone="Asia/Tokyo")
     path = f"/users/{user_id}/preferences"
     await unsubscribe(users, user_id)
     quiet = {"quiet_hours": [{"start": "22:00", "end": "07:00"}]}

@@ -206,7 +206,7 @@ async def test_unsubscribing_keeps_other_preferences(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, news: str
 ) -> None:
     """All other preferences stay the same."""
-    user_id = await add_user()
+    user_id = await add_user(time_zone="Asia/Tokyo")
     held = {
         "push": False,
         "categories": {"marketing": {"email": False}, news: {"push": False}},

@@ -36,7 +36,7 @@ async def categories(users: httpx.AsyncClient) -> None:
 
 @pytest.fixture
 async def user_id(add_user: AddUser) -> str:
-    return await add_user()
+    return await add_user(time_zone="Asia/Tokyo")
 
 
 @pytest.fixture

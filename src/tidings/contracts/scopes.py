@@ -68,7 +68,5 @@ ROLE_SCOPES: Mapping[Role, frozenset[Scope]] = {
     | {Scope.CALLBACKS_WRITE, Scope.NOTIFICATIONS_WRITE, Scope.TEMPLATES_WRITE, Scope.USERS_WRITE},
     Role.VIEWER: _VIEWER,
 }
-CHANGING_LIVE_DATA = frozenset({Scope.TEMPLATES_WRITE, Scope.USERS_WRITE})
-"""Scopes that a test key only has in development, because all keys share users and templates."""
 ONLY_FOR_NEW_KEYS = frozenset({Scope.BROADCASTS_READ})
 """Scopes that open the data of other keys. A key with a role only has them if it got the role since 1.0."""

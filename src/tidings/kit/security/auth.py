@@ -24,6 +24,8 @@ ALGORITHM = "HS256"
 LIFETIME = timedelta(minutes=5)
 CACHE_LIFETIME = LIFETIME - timedelta(minutes=1)
 ALL_SCOPES = "*"
+LIVE_SCOPES = frozenset({"templates:write", "users:write"})
+"""Scopes that a test key only has in development, because all keys share users and templates."""
 BEARER = "bearer"
 SESSION = "session"
 SERVICE = "service"
@@ -246,11 +248,16 @@ class ScopeGuard:
             return
         await authenticated(connection, handler)
         if not any(connection.user.may(scope) for scope in self._accepted_scopes):
-            raise Forbidden(
+            message = (
                 f"You need the scope {' or '.join(self._accepted_scopes)}, which your API key or token "
-                "does not have",
-                code="missing_scope",
+                "does not have"
             )
+            if connection.user.sandbox and self.scope in LIVE_SCOPES:
+                message += (
+                    ". Outside development, a test key never has it, because all keys share users and "
+                    "templates. Use a live key, and give staging its own installation"
+                )
+            raise Forbidden(message, code="missing_scope")
 
     def security(self, scheme: str = BEARER) -> list[dict[str, list[str]]]:
         """The accepted credentials, as in OpenAPI 3.1: one of these is enough. `{}` means no credential."""

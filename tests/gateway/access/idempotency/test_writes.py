@@ -114,10 +114,10 @@ async def test_rejected_write_releases_its_key(write: Write, new_key: str) -> No
     assert (refused.status_code, corrected.status_code, is_replay(corrected)) == (422, 201, False)
 
 
-async def test_keys_belong_to_their_caller(write: Write, new_key: str) -> None:
+async def test_keys_belong_to_their_caller(write: Write, gateway: httpx.AsyncClient, new_key: str) -> None:
     """Another caller can use the same key for another request."""
     mine = await write(new_key, "/v1/users", json={"name": "Ada"})
-    headers = {"Authorization": f"Bearer {TEST_API_KEY}"}
+    headers = bearer((await gateway.post(KEYS, json={"name": "other", "role": "admin"})).json()["key"])
     theirs = await write(new_key, "/v1/users", json={"name": "Grace"}, **headers)
     assert (mine.status_code, theirs.status_code) == (201, 201)
     assert mine.json()["id"] != theirs.json()["id"]
@@ -142,7 +142,7 @@ async def test_stored_responses_need_the_permissions_of_the_first_caller(
     strong = bearer(made["key"])
     tokens = [
         bearer((await gateway.post("/v1/tokens", json=body, headers=strong)).json()["access_token"])
-        for body in ({"scopes": ["users:write"]}, {}, {"seconds": 3_000})
+        for body in ({"scopes": ["users:write"]}, {"scopes": ["*"]}, {"scopes": ["*"], "seconds": 3_000})
     ]
     weak, token, renewed = tokens
     session = bearer((await gateway.post("/v1/sessions", headers=strong)).json()["token"])
@@ -228,7 +228,8 @@ async def test_response_after_changed_service_secret(
 
 async def test_long_response_is_not_stored(write: Write, new_key: str) -> None:
     """A response of more than 256 KiB is only sent once. A repeated request gets an error that says so."""
-    long = {"content": {"en": {"email": {"subject": "Long", "text": "x" * 300_000}}}, "id": f"long-{new_key}"}
+    content = {"en": {"email": {"subject": "Long", "text": "x" * 300_000}}}
+    long = {"id": f"long-{new_key}", "category": "general", "content": content}
     first = await write(new_key, "/v1/templates", json=long)
     again = await write(new_key, "/v1/templates", json=long)
     assert first.status_code == 201, first.text

@@ -10,7 +10,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.keys import ApiKey, ApiKeyPatch
-from tidings.contracts.scopes import CHANGING_LIVE_DATA, ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
+from tidings.contracts.scopes import ONLY_FOR_NEW_KEYS, ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import HashedSecret
 from tidings.kit.audit.store import ACTOR, record
 from tidings.kit.http.resources import Resource
@@ -18,6 +18,7 @@ from tidings.kit.ids import now
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.parameters import NamedStatement
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import LIVE_SCOPES
 
 API_KEY = Resource("API key", code="unknown_api_key")
 
@@ -222,7 +223,7 @@ def effective_scopes(scopes: Iterable[str], *, sandbox: bool, is_development: bo
         return sorted(held)
     if Scope.EVERYTHING in held:
         held = set(Scope) - {Scope.EVERYTHING}
-    return sorted(held - CHANGING_LIVE_DATA)
+    return sorted(held - LIVE_SCOPES)
 
 
 def _scopes_of_role(role: str | None) -> frozenset[Scope]:
