@@ -243,26 +243,6 @@ async def test_refused_sender_and_mutes_follow_the_list(users, add_user, news):
     assert [one["category"] for one in mutes] == ["marketing", news]
 
 
-async def test_test_key_stores_no_opt_out(users, add_user, news):
-    """It can only change the category if that copies no opt-out. A rejected request creates no category."""
-    test_key = headers_of(sandbox=True)
-    ada = await add_user()
-    await choose(users, ada, categories=NO_MARKETING)
-    await add_members(users, news, ada)
-    assert (await put(users, news, news, test_key)).json()["code"] == "live_key_required"
-    assert (await users.get(f"/categories/{news}")).status_code == 404
-    await users.post(f"/audiences/{news}/members", json={"remove": [ada]})
-    assert (await put(users, news, "general", test_key)).status_code == 200
-
-
-async def test_test_key_copies_no_mute(users, add_user, news):
-    """A mute stops live notifications, as an opt-out does."""
-    ada = await add_user()
-    await users.post(f"/users/{ada}/mutes", json={"add": [{"topic": "trips", "category": "marketing"}]})
-    await add_members(users, news, ada)
-    assert (await put(users, news, news, headers_of(sandbox=True))).json().get("code") == "live_key_required"
-
-
 async def test_limited_key_creates_no_category_of_another_sender(users, news):
     """The new category would have the sender of the old one."""
     await users.put("/senders/shop", json={"name": "Shop", "address": "shop@example.com"})

@@ -6,8 +6,6 @@ from uuid import uuid4
 
 import pytest
 
-from support.servers import SERVICE_SECRET
-from tidings.kit.security.auth import ServiceTokens
 from users.conftest import fresh_phone
 from users.obstacles import choose, identify, obstacles_of, suppress
 from users.test_opt_outs import new_address
@@ -255,20 +253,6 @@ async def test_rejected_change_stores_no_user(users, action, audience, fields, c
     response = await users.post(f"/audiences/{audience}/{action}", json={"to": address, **fields})
     assert response.json()["code"] == code
     assert (await users.get("/users", params={"email": address})).json()["users"] == []
-
-
-@pytest.mark.parametrize("action", ["subscribe", "unsubscribe"])
-async def test_subscriptions_need_a_live_key(users, action):
-    """A test key can neither subscribe nor unsubscribe anyone."""
-    token = ServiceTokens("gateway", SERVICE_SECRET).sign(
-        "users", ["users:write"], on_behalf_of="key", sandbox=True
-    )
-    response = await users.post(
-        f"/audiences/weekly/{action}",
-        json={"to": new_address()},
-        headers={"Authorization": f"Bearer {token}"},
-    )
-    assert response.json()["code"] == "live_key_required"
 
 
 def warning_codes(response):

@@ -56,6 +56,12 @@ class Audience:
         return ids
 
 
+async def add_newsletter(world: World, template_id: str, content: dict[str, Any]) -> str:
+    """Create a template for broadcasts in English; returns its id."""
+    template = {"id": template_id, "category": "marketing", "content": {"en": content}}
+    return await world.templates.add("/templates", template)
+
+
 def people(number: int, **fields: object) -> list[dict[str, Any]]:
     """Users with addresses of their own."""
     return [{"email": fresh_address(), **fields} for _ in range(number)]

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 import asyncpg
 import pytest
 
-from gateway.sending.broadcasts.conftest import Audience, Caster
+from gateway.sending.broadcasts.conftest import Audience, Caster, add_newsletter
 from support.polling import eventually
 from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
@@ -91,7 +91,9 @@ async def test_holder_of_a_shared_address_moves(
     caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection
 ):
     """If the first user leaves a shared address, the other one gets the email, with their own details."""
-    await world.add_template(audience.id, {"email": {"subject": "News", "text": "Hello {{ person.name }}"}})
+    await add_newsletter(
+        world, audience.id, {"email": {"subject": "News", "text": "Hello {{ person.name }}"}}
+    )
     shared = fresh_address()
     ada, bo = await audience.join({"email": shared, "name": "Ada"}, {"email": shared, "name": "Bo"})
     broadcast_id = await listed(caster, audience, notification={"content": None, "template_id": audience.id})

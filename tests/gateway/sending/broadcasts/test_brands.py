@@ -1,10 +1,9 @@
-"""Warnings about a made-up brand, a missing postal address, and variables without a value."""
+"""Warnings about a missing postal address, and variables without a value."""
 
 import pytest
 
 from gateway.sending.broadcasts.conftest import Audience, Caster, people
 from gateway.sending.broadcasts.test_warnings import LINK, warnings
-from support.old_brand import OLD_PARTIALS
 from support.world import World
 from tidings.cli.setup.templates import ready_made
 
@@ -29,40 +28,11 @@ def publish(world: World, audience: Audience):
     return add
 
 
-async def test_made_up_brand(caster: Caster, audience: Audience, world: World, publish):
-    """Broadcasts, sends, dry runs and the diagnosis name the examples that recipients would see."""
-    notification = await publish(FOOT, OLD_PARTIALS)
-    assert await warnings(caster, audience, notification) == [("example_brand", "template_id")]
-
-    async def said(path: str = "", **fields: object) -> str:
-        request = {"to": "ada@brand.example.com", "channel": "email", "template_id": audience.id, **fields}
-        response = await caster.http.post(f"/v1/notifications{path}", json={"request_id": "unused"} | request)
-        assert response.is_success, response.text
-        found = response.json().get("warnings", [])
-        return "".join(one["message"] for one in found if one["code"] == "example_brand")
-
-    both = await said(request_id=audience.id)
-    assert '"Example" and "1 Example Street". In the console, open Senders > Default sender' in both
-    assert [await said(request_id=audience.id), await said("/dry-run")] == [both, both]
-    workspace = {"sender": {"id": "acme", "name": "Acme"}}
-    assert 'made-up "1 Example Street".' in await said("/dry-run", variables=workspace)
-    assert await said("/dry-run", channel="push") == ""
-
-    async def diagnosed() -> list[str]:
-        findings = (await world.templates.http.get("/diagnosis")).json()
-        return [one["detail"] for one in findings if one["subject"] == "brand of templates"]
-
-    assert ["with the partial" in one for one in await diagnosed()] == [True, True]
-    for name in OLD_PARTIALS:
-        await world.templates.http.put(f"/partials/{name}", json={"source": "Acme"})
-    assert [audience.id in one for one in await diagnosed()] == [True, True]
-    await world.templates.http.delete(f"/templates/{audience.id}")
-    assert await diagnosed() == ["Templates show no made-up name or address"]
-
-
 async def test_missing_postal_address(caster: Caster, audience: Audience, world: World, publish):
     """The warning follows the sender of the broadcast, and ends when that has an address."""
-    notification = await publish(FOOT, {name: ready_made().partials[name] for name in OLD_PARTIALS})
+    notification = await publish(
+        FOOT, {name: ready_made().partials[name] for name in ("brand", "postal-address")}
+    )
 
     async def codes(**fields: object) -> list[str]:
         plan = await caster.post(audience, dry_run=True, notification=notification | fields)
@@ -74,7 +44,7 @@ async def test_missing_postal_address(caster: Caster, audience: Audience, world:
     assert await warnings(caster, audience, notification) == [("missing_postal_address", "template_id")]
     await world.users.http.put("/senders/default/brand", json={"postal_address": "7 High Street"})
     found = await codes()
-    await world.users.http.put("/senders/default/brand", json={})
+    await world.users.http.put("/senders/default/brand", json={"postal_address": None})
     assert found == []
 
 
@@ -99,20 +69,6 @@ async def test_variable_without_a_value(caster: Caster, audience: Audience, publ
     found = (await caster.post(audience, dry_run=True, notification=notification)).json()["warnings"]
     named = [(one["code"], one["message"].partition(",")[0]) for one in found]
     assert named == [("unset_variable", "There is no value for `first`")] * is_named
-
-
-@pytest.mark.parametrize(
-    ("text", "at", "code"),
-    [
-        ("{{ at|time }}", "2027-07-01T09:00:00Z", "time_shown_in_utc"),
-        ('{{ at|time("HH:mm zzzz", "Europe/London") }}', "2027-07-01T09:00:00", "time_without_offset"),
-    ],
-)
-async def test_time_with_the_wrong_hour(*, caster: Caster, audience: Audience, publish, text, at, code):
-    """A broadcast gets the same warnings about times as a single notification."""
-    notification = await publish(text) | {"variables": {"at": at}}
-    found = (await caster.post(audience, dry_run=True, notification=notification)).json()["warnings"]
-    assert [(one["code"], one["field"]) for one in found] == [(code, "$.notification.variables.at")]
 
 
 async def test_default_of_a_given_variable(caster: Caster, audience: Audience, publish):

@@ -69,18 +69,21 @@ async def test_role_from_a_creator_without_the_scope(caster: Caster, path: str):
     assert (await caster.http.get(path, headers=bearer(made["key"]))).status_code == 404
 
 
-async def test_warning_about_the_request_id_of_another_key(caster: Caster, path: str):
-    """Dry runs and broadcasts warn, except for the first key, a test key, another id or another audience."""
+async def test_request_id_of_another_key(caster: Caster, path: str):
+    """A repeat with another key gets 409 with the id. A test key, another id or another audience do not."""
     first = (await caster.http.get(path)).json()
     body = {name: first[name] for name in ("request_id", "audience", "notification", "send_at")}
     other = bearer((await new_key(caster, role="operator"))["key"])
+    test_key = bearer((await new_key(caster, role="operator", mode="test"))["key"])
 
-    async def warns(suffix, headers, **changed):
-        response = await caster.http.post(f"/v1/broadcasts{suffix}", json=body | changed, headers=headers)
-        return "request_id_used_by_other_key" in response.raise_for_status().text
+    async def post(suffix, headers, **changed):
+        return await caster.http.post(f"/v1/broadcasts{suffix}", json=body | changed, headers=headers)
 
-    assert not await warns("/dry-run", None)
-    assert not await warns("/dry-run", bearer((await new_key(caster, role="operator", mode="test"))["key"]))
-    assert not await warns("/dry-run", other, request_id="another")
-    assert not await warns("/dry-run", other, audience="everyone")
-    assert [await warns(suffix, other) for suffix in ("/dry-run", "/dry-runs", "")] == [True] * 3
+    for suffix in ("/dry-run", "/dry-runs", ""):
+        refused = await post(suffix, other)
+        assert (refused.status_code, refused.json()["code"]) == (409, "duplicate_broadcast")
+        assert (refused.headers["Location"], first["id"] in refused.json()["detail"]) == (path, True)
+    assert (await post("/dry-run", None)).is_success
+    assert (await post("/dry-run", test_key)).is_success
+    assert (await post("/dry-run", other, audience="everyone")).is_success
+    assert (await post("", other, request_id="another")).status_code == 202

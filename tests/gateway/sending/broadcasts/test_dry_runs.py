@@ -7,7 +7,7 @@ import asyncpg
 import pytest
 
 from gateway.conftest import Gateway
-from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, people
+from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, add_newsletter, people
 from support.polling import eventually
 from support.world import World
 
@@ -57,7 +57,9 @@ async def test_same_result_as_quick_dry_run(
     caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection
 ):
     """A complete dry run has the numbers and warnings of a quick one, and is deleted when it expires."""
-    await world.add_template(f"all-{audience.id}", {"email": {"subject": "Hi", "text": "{{ person.plan }}"}})
+    await add_newsletter(
+        world, f"all-{audience.id}", {"email": {"subject": "Hi", "text": "{{ person.plan }}"}}
+    )
     await audience.fill(
         *people(1, attributes={"group": audience.id, "plan": "pro"}), *people(2), {"name": "None"}
     )

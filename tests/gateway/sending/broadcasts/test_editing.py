@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from gateway.conftest import TEST_API_KEY
-from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, people
+from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, add_newsletter, people
 from gateway.sending.broadcasts.test_changes import TOMORROW, add_sender
 from support.polling import eventually
 from support.world import World
@@ -75,7 +75,7 @@ async def test_correction_replaces_what_the_pause_left(caster: Caster, audience:
 async def test_version_that_adds_the_person(caster: Caster, audience: Audience, world: World, admin):
     """The version only changes on request. If it adds `person`, recipients who are listed get their own."""
     await audience.join(*people(1, name="Grace"))
-    template_id = await world.add_template(audience.id, {"email": {"subject": "Hi", "text": "{{ day }}"}})
+    template_id = await add_newsletter(world, audience.id, {"email": {"subject": "Hi", "text": "{{ day }}"}})
     notification = {"channel": "email", "template_id": template_id, "variables": {"day": "Monday"}}
     broadcast_id = await caster.send(audience, notification={**notification, "content": None})
     await caster.created(broadcast_id, 1)
@@ -163,7 +163,7 @@ async def test_corrections_keep_the_order_of_keys(caster: Caster, audience: Audi
     """Another order is a correction. It survives a change of the version, also beside `person`."""
     await audience.join(*people(2, name="Grace"))
     content = {"email": {"subject": "Hi", "text": "{% for name in totals %}{{ name }}{% endfor %}"}}
-    notification = {"channel": "email", "template_id": await world.add_template(audience.id, content)}
+    notification = {"channel": "email", "template_id": await add_newsletter(world, audience.id, content)}
     old = notification | {"variables": {"totals": {"Total": 3, "Subtotal": 2, "Tax": 1}}}
     new = notification | {"variables": {"totals": {"Subtotal": 2, "Tax": 1, "Total": 3}}}
     broadcast_id = await caster.send(audience, notification=old | {"content": None})

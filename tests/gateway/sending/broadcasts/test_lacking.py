@@ -2,7 +2,7 @@
 
 import pytest
 
-from gateway.sending.broadcasts.conftest import Audience, Caster, people
+from gateway.sending.broadcasts.conftest import Audience, Caster, add_newsletter, people
 from support.world import World
 
 pytestmark = pytest.mark.expensive
@@ -14,7 +14,7 @@ async def test_dry_run_counts_recipients_without_a_value(caster: Caster, audienc
         "{{ person.first_name }} {{ person.name or 'there' }} {{ person.email }} "
         "{{ person.plan | default('free') }} {{ person.Plan | default('free') }}"
     )
-    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     group = {"group": audience.id}
     await audience.fill(
         *people(1, attributes={**group, "first_name": "Ada", "plan": "pro"}),
@@ -37,7 +37,7 @@ async def test_attribute_in_a_condition_may_be_missing(caster, audience, world, 
     """The dry run says that these notifications fail only if the template also prints it for everyone."""
     text = "{% if person.plan %}Your plan is {{ person.plan }}{% endif %}"
     text += "{{ person.plan }}" if is_printed_after else ""
-    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     await audience.fill(*people(1, attributes={"group": audience.id, "plan": "pro"}), *people(2))
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
@@ -58,7 +58,7 @@ async def test_attribute_in_a_condition_may_be_missing(caster, audience, world, 
 )
 async def test_compared_attribute_may_be_missing(caster, audience, world, text, fails):
     """The dry run only warns if the template needs the value for more than a comparison."""
-    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     await audience.fill(*people(1))
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
@@ -72,7 +72,7 @@ async def test_first_name_counts_as_the_name(caster: Caster, audience: Audience,
     for number, value in enumerate(("person|first_name", "person.first_name")):
         template_id = f"hi-{number}-{audience.id}"
         text = f'Hi {{{{ {value} or "there" }}}}'
-        await world.add_template(template_id, {"email": {"subject": "News", "text": text}})
+        await add_newsletter(world, template_id, {"email": {"subject": "News", "text": text}})
         notification = {"content": None, "template_id": template_id}
         plans.append((await caster.post(audience, dry_run=True, notification=notification)).json())
     short, stored = plans
@@ -86,7 +86,7 @@ async def test_first_name_counts_as_the_name(caster: Caster, audience: Audience,
 async def test_first_name_is_not_a_default_for_the_name(caster: Caster, audience: Audience, world: World):
     """A template that also prints the whole name still fails for recipients without one."""
     text = '{{ person|first_name or "there" }} {{ person.name }}'
-    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     await audience.fill(*people(1, name="Ada King"), *people(2))
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
@@ -106,7 +106,7 @@ async def test_first_name_is_not_a_default_for_the_name(caster: Caster, audience
 )
 async def test_field_inside_an_attribute(caster, audience, world, text, warns):
     """The dry run says that it cannot count the recipients who lack the field, and shows the remedy."""
-    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
     messages = "".join(one["message"] for one in plan["warnings"] if one["code"] == "unchecked_values")
@@ -116,7 +116,7 @@ async def test_field_inside_an_attribute(caster, audience, world, text, warns):
 async def test_template_that_cannot_be_checked(caster: Caster, audience: Audience, world: World):
     """The dry run warns if the template reads details under another name."""
     text = "{% set p = person %}{{ p.plan }}"
-    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    await add_newsletter(world, f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
     notification = {"content": None, "template_id": f"hi-{audience.id}"}
     plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
     assert "unchecked_values" in {one["code"] for one in plan["warnings"]}

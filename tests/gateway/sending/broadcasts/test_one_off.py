@@ -24,7 +24,7 @@ async def domain(world: World) -> Audience:
 
 
 async def send(caster: Caster, to: object, headers: dict[str, str] | None = None) -> None:
-    body = {"request_id": uuid4().hex, "to": to, "content": NEWS}
+    body = {"request_id": uuid4().hex, "to": to, "content": NEWS, "category": "transactional"}
     response = await caster.http.post("/v1/notifications", json=body, headers=headers)
     assert response.status_code == 202, response.text
 
@@ -33,20 +33,17 @@ def warnings_in(body: dict[str, Any], code: str) -> list[str]:
     return [one["message"] for one in body["warnings"] if one["code"] == code]
 
 
-@pytest.mark.parametrize("skip", [False, True])
-async def test_broadcast_warns_of_one_off_recipients_or_skips_them(caster, domain, skip):
-    """A broadcast and its dry run warn of one-off recipients, unless `skip_one_off` is set."""
+@pytest.mark.parametrize("option", [{}, *({"skip_one_off": one} for one in (None, True, False))])
+async def test_broadcast_skips_one_off_recipients(caster, domain, option):
+    """A broadcast and its dry run include one-off recipients only if `skip_one_off` is false."""
+    skip = option.get("skip_one_off") is not False
     await send(caster, {"external_id": domain.id, "email": f"member@{domain.id}"})
     await send(caster, [f"invitee@{domain.id}", {"email": f"buyer@{domain.id}", "attributes": {"order": 7}}])
     recipients = 1 if skip else 3
-    plan = (await caster.post(domain, dry_run=True, skip_one_off=skip)).json()
-    broadcast = (await caster.post(domain, skip_one_off=skip)).json()
+    plan = (await caster.post(domain, dry_run=True, **option)).json()
+    broadcast = (await caster.post(domain, **option)).json()
     assert (plan["recipients"], plan["one_off"]) == (recipients, 2)
-    assert broadcast.get("skip_one_off") is (skip or None)
-    for body in (plan, broadcast):
-        assert ["2 one-off" in one for one in warnings_in(body, "one_off_recipients")] == (
-            [] if skip else [True]
-        )
+    assert broadcast["skip_one_off"] is skip
     await caster.wait_for(broadcast["id"], complete=True, people=recipients)
 
 
@@ -58,10 +55,14 @@ async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(
     test_key = bearer((await new_key(caster, scopes=["notifications:write"], mode="test"))["key"])
     await send(caster, address, test_key)
     await send(caster, [address], test_key)
-    plan = (await caster.post(domain, dry_run=True)).json()
+    plan = (await caster.post(domain, dry_run=True, skip_one_off=False)).json()
     assert (plan["recipients"], plan.get("one_off")) == (0, None)
-    await caster.wait_for(await caster.send(domain), complete=True, people=0)
-    body = {"audience": domain.id, "notification": {"channel": "email", "content": NEWS}}
+    await caster.wait_for(await caster.send(domain, skip_one_off=False), complete=True, people=0)
+    body = {
+        "audience": domain.id,
+        "skip_one_off": False,
+        "notification": {"channel": "email", "content": NEWS},
+    }
     assert (await caster.http.post("/v1/broadcasts/dry-run", json=body, headers=test_key)).json()[
         "recipients"
     ] == 1
@@ -82,7 +83,7 @@ async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(
                 "/users/identify", json={"external_id": domain.id, "email": address, "confirmed": True}
             )
     await send(caster, address, test_key)
-    plan = (await caster.post(domain, dry_run=True)).json()
+    plan = (await caster.post(domain, dry_run=True, skip_one_off=False)).json()
     assert (plan["recipients"], plan.get("one_off")) == (1, 1 if call == "send" else None)
 
 
@@ -116,9 +117,9 @@ async def test_broadcast_follows_the_category_of_its_list(caster, world, dry_run
             readers, dry_run=dry_run, notification={"category": category}, confirm_required=True
         )
         assert response.is_success, response.text
-        assert not warnings_in(response.json(), "default_category")
         assert len(warnings_in(response.json(), "other_category")) == count
-    rejected = await caster.post(readers, dry_run=dry_run, notification={"category": "general"})
+    await world.users.http.put("/categories/offers", json={"name": "Offers"})
+    rejected = await caster.post(readers, dry_run=dry_run, notification={"category": "offers"})
     assert rejected.status_code == 422
     assert "Give the notification the category marketing" in rejected.text
 
@@ -126,7 +127,7 @@ async def test_broadcast_follows_the_category_of_its_list(caster, world, dry_run
 async def test_broadcast_to_part_of_a_list_follows_its_category(caster, world):
     """A filter has the category of a list only if all its users must be on the list."""
     readers = uuid4().hex
-    await world.users.http.put(f"/audiences/{readers}", json={"name": "Readers", "category": "marketing"})
+    await world.users.http.put(f"/audiences/{readers}", json={"name": "Readers", "category": readers})
     listed = {"field": "audience", "is": readers}
     has_email = {"field": "has", "is": "email"}
     part = Audience(world, uuid4().hex)
@@ -137,9 +138,11 @@ async def test_broadcast_to_part_of_a_list_follows_its_category(caster, world):
         ({"all": [has_email, {"not": listed}]}, False),
     ]:
         await world.users.http.put(f"/audiences/{part.id}", json={"name": "Part", "filter": condition})
-        plan = await caster.post(part, dry_run=True, notification={"category": None})
-        assert bool(warnings_in(plan.json(), "default_category")) != follows
-        other = await caster.post(part, dry_run=True, notification={"category": "general"})
+        broadcast = (await caster.post(part)).json()
+        assert broadcast["notification"]["category"] == (readers if follows else "marketing")
+        read = (await world.users.http.get(f"/audiences/{part.id}")).json()
+        assert read.get("list_category") == (readers if follows else None)
+        other = await caster.post(part, dry_run=True, notification={"category": "marketing"})
         assert other.status_code == (422 if follows else 200)
 
 

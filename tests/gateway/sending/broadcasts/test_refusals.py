@@ -8,7 +8,7 @@ import asyncpg
 import httpx
 import pytest
 
-from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, people
+from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, add_newsletter, people
 from support.world import World
 
 pytestmark = pytest.mark.expensive
@@ -124,7 +124,9 @@ async def test_unknown_category(caster: Caster, audience: Audience, world: World
 async def test_secret_attributes(caster: Caster, audience: Audience, world: World, schema: dict[str, Any]):
     """A template that marks an attribute of the recipient as secret is rejected, also in a test."""
     content = {"en": {"email": {"subject": "Your PIN", "text": "{{ person.pin | default(0) }}"}}}
-    await world.templates.add("/templates", {"id": audience.id, "content": content, "schema": schema})
+    await world.templates.add(
+        "/templates", {"id": audience.id, "category": "marketing", "content": content, "schema": schema}
+    )
     test = {
         "to": f"{audience.id}@example.com",
         "notification": {"channel": "email", "template_id": audience.id},
@@ -146,9 +148,10 @@ async def test_stored_broadcast_with_secret_attributes(
     await audience.join(*people(1))
     content = {"en": {"email": {"subject": "Your PIN", "text": "{{ person.pin | default(0) }}"}}}
     schema = {"properties": {"person": {"properties": {"pin": {"writeOnly": True}}}}}
-    await world.templates.add("/templates", {"id": audience.id, "content": content})
+    await world.templates.add("/templates", {"id": audience.id, "category": "marketing", "content": content})
     await world.templates.add(
-        "/templates", {"id": f"{audience.id}-pin", "content": content, "schema": schema}
+        "/templates",
+        {"id": f"{audience.id}-pin", "category": "marketing", "content": content, "schema": schema},
     )
     notification = {"content": None, "template_id": audience.id}
     broadcast_id = await caster.send(audience, notification=notification, send_at=LATER.isoformat())
@@ -165,7 +168,7 @@ async def test_stored_broadcast_with_secret_attributes(
 async def test_dry_run(caster: Caster, audience: Audience, world: World):
     """A dry run counts who would get the broadcast and why the others would not, and sends nothing."""
     _, opted_out, *_ = await audience.join(*people(3), {})
-    off = {"categories": {"general": {"email": False}}}
+    off = {"categories": {"marketing": {"email": False}}}
     assert (await world.users.http.put(f"/users/{opted_out}/preferences", json=off)).is_success
     response = await caster.post(audience, request_id=None, dry_run=True)
     assert response.status_code == httpx.codes.OK, response.text
@@ -180,7 +183,7 @@ async def test_dry_run(caster: Caster, audience: Audience, world: World):
 async def test_test_to_yourself(caster: Caster, audience: Audience, world: World):
     """The same notification can be sent to one recipient first, with their own details."""
     newsletter = f"test-{audience.id}"
-    await world.add_template(newsletter, {"email": {"subject": "News", "text": "Hello {{ person.name }}"}})
+    await add_newsletter(world, newsletter, {"email": {"subject": "News", "text": "Hello {{ person.name }}"}})
     (user_id,) = await audience.join(*people(1, name="Ada"))
     body = {"notification": {"channel": "email", "template_id": newsletter}, "user_id": user_id}
     response = await caster.http.post("/v1/broadcasts/test", json=body)

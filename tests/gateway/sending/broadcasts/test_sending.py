@@ -8,7 +8,7 @@ from uuid import UUID
 import asyncpg
 import pytest
 
-from gateway.sending.broadcasts.conftest import Audience, Caster, people
+from gateway.sending.broadcasts.conftest import Audience, Caster, add_newsletter, people
 from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
 
@@ -141,7 +141,7 @@ async def test_personal_text(caster: Caster, audience: Audience, world: World, a
     """Templates can print the name and the attributes of each recipient, also after a pause."""
     newsletter = f"newsletter-{audience.id}"
     text = "Hello {{ person.name }}, you like {{ person.likes }} and {{ fruit }}"
-    await world.add_template(newsletter, {"email": {"subject": "News", "text": text}})
+    await add_newsletter(world, newsletter, {"email": {"subject": "News", "text": text}})
     group = {"group": audience.id}
     await audience.join(
         *people(1, name="Ada", attributes={**group, "likes": "tea"}),

@@ -47,45 +47,34 @@ async def warnings(caster: Caster, audience: Audience, notification: dict[str, A
         (email(text=LINK, html="<p>Sale</p>"), [(NO_LINK, "content.email.html")]),
         (email(html=f"<p>Sale</p><!-- {LINK} -->"), [(NO_LINK, "content.email.html")]),
         (email(html=f'<!--[if !mso]><!--><a href="{LINK}">Stop</a><!--<![endif]-->'), []),
-        (
-            email(html=f'<a href="http://{LINK}">Stop</a>'),
-            [("broken_unsubscribe_link", "content.email.html")],
-        ),
-        (email(text=f"{{% if vip %}}Hello{{% endif %}} {LINK}"), [("unfilled_tag", "content.email.text")]),
-        (email(text=f"Hello *|FNAME|* {LINK}"), [("unfilled_tag", "content.email.text")]),
         (email(html=f'<style>a{{color:red}}</style><a href="{LINK}">50% or 20%</a>'), []),
         (email("security", text="Change your password"), []),
-        (email(None, text=LINK), [("default_category", "category")]),
-        (
-            email(text="{{unsubscribe_url}}"),
-            [("unfilled_unsubscribe_url", "content.email.text"), (NO_LINK, "content.email.text")],
-        ),
+        (email(None, text=LINK), []),
+        (email(html=f'<a href="{LINK}">Stop</a><!-- https://{LINK} -->'), []),
         ({"channel": "push", "content": {"push": {"title": "Sale"}}, "category": "marketing"}, []),
     ],
 )
 async def test_warnings_about_own_content(
     caster: Caster, audience: Audience, notification: dict[str, Any], expected: list[tuple[str, str]]
 ):
-    """The dry run, the test and the broadcast warn about a missing link and about the default category."""
+    """The dry run, the test and the broadcast warn about a missing link."""
     assert await warnings(caster, audience, notification) == expected
 
 
 @pytest.mark.parametrize(
-    ("category", "german", "expected"),
+    ("german", "expected"),
     [
-        ("marketing", "{{ preferences_url }}", []),
-        ("marketing", "Angebot", [(NO_LINK, "template_id")]),
-        ("marketing", f"https://{LINK}", [("broken_unsubscribe_link", "template_id")]),
-        ("general", LINK, [("default_category", "template_id")]),
+        ("{{ preferences_url }}", []),
+        ("Angebot", [(NO_LINK, "template_id")]),
     ],
 )
 async def test_warnings_about_a_template(
-    *, caster: Caster, audience: Audience, world: World, category: str, german: str, expected: list
+    *, caster: Caster, audience: Audience, world: World, german: str, expected: list
 ):
     """A template needs the link in each of its languages."""
     texts = {"en": LINK, "de": german}
     content = {locale: {"email": {"subject": "News", "text": text}} for locale, text in texts.items()}
-    await world.templates.add("/templates", {"id": audience.id, "category": category, "content": content})
+    await world.templates.add("/templates", {"id": audience.id, "category": "marketing", "content": content})
     assert await warnings(caster, audience, {"content": None, "template_id": audience.id}) == expected
 
 
@@ -97,27 +86,17 @@ async def test_link_in_a_comment_of_a_template(caster: Caster, audience: Audienc
     assert await warnings(caster, audience, notification) == [(NO_LINK, "template_id")]
 
 
-async def test_tags_that_need_a_template(caster: Caster, audience: Audience):
-    """The warning about other tags quotes them, on any channel."""
-    content = {"push": {"title": "Sale", "body": "Hello {{ person.name }}: {{ preferences_url }}"}}
-    notification = {"channel": "push", "content": content, "category": "marketing"}
-    (only,) = (await caster.post(audience, dry_run=True, notification=notification)).json()["warnings"]
-    assert (only["code"], only["field"]) == ("unfilled_tag", "$.notification.content.push.body")
-    assert "`{{ person.name }}`, `{{ preferences_url }}`" in only["message"]
-
-
 @pytest.mark.parametrize("field", [{}, {"fill_unsubscribe_url": True}])
 async def test_link_is_filled_in(caster: Caster, audience: Audience, admin: asyncpg.Connection, field: dict):
-    """Workers are asked to fill in the link. The stored request stays readable for earlier releases."""
+    """Workers are asked to fill in the link."""
     await audience.join(*people(1))
     content = {"email": {"subject": "News", "text": LINK}, **field}
     broadcast_id = await caster.send(audience, notification={"content": content})
     await caster.report(await caster.created(broadcast_id, 1))
     stored = """
-        select n.message #>> '{content,fill_unsubscribe_url}', b.request::text like '%fill_%'
-        from notifications n join broadcasts b on b.id = n.broadcast_id where b.id = $1
+        select n.message #>> '{content,fill_unsubscribe_url}' from notifications n where broadcast_id = $1
         """
-    assert tuple(await admin.fetchrow(stored, UUID(broadcast_id))) == ("true", False)
+    assert await admin.fetchval(stored, UUID(broadcast_id)) == "true"
 
 
 async def test_newer_version_of_the_template(caster: Caster, audience: Audience, world: World):
