@@ -26,7 +26,9 @@ const leaver = await tidings.identify(`${name}|leaver`);
 assert.deepEqual(await tidings.erase({ external_id: `${name}|leaver` }), { erased: [leaver.id] });
 
 const attachments = [{ filename: "a.bin", content: new Uint8Array([0, 255]) }];
-const sent = await tidings.send(user.id, { subject: "Hello", text: "Hello", email: { attachments } }, { category: "general" });
+const sent = await tidings.send(user.id, { subject: "Hello", text: "Hello", email: { attachments } }, {
+  category: "general",
+});
 assert.match((await tidings.wait(sent.id)).status, /^(sent|delivered)$/);
 
 const send_at = new Date(Date.now() + 86_400_000);

@@ -16,7 +16,9 @@ test("A recipient without a value is sent as null, which every gateway rejects",
   const event = { template_id: "t", topic: "issue:17" };
   for (const value of NO_VALUES) {
     await client.send(value, "t", {}, { topic: "issue:17" });
-    await client.sendToFollowers("issue:17", HELLO, { to: value }).catch((error) => assert.ok(error instanceof Refused));
+    await client.sendToFollowers("issue:17", HELLO, { to: value }).catch((error) =>
+      assert.ok(error instanceof Refused)
+    );
     for (const operation of ["POST /v1/notifications", "post /v1/notifications/", "POST /v1/notifications/dry-run"]) {
       await client.call(operation, { body: { ...event, to: value } });
       await client.call(operation, { body: { ...event, user_id: value } });

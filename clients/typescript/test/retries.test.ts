@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Refused, type Tidings, Unavailable } from "tidings-client";
-import { accepted, ID, lost, problem, remote, type Reply } from "./remote.ts";
+import { Refused, Tidings, Unavailable } from "tidings-client";
+import { accepted, ID, KEY, lost, problem, remote, type Reply } from "./remote.ts";
 
 const send = (client: Tidings) => client.send("ada@example.com", "welcome");
 

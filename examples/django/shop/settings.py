@@ -5,17 +5,11 @@ from pathlib import Path
 
 import django
 
-# Django's own emails go through Tidings. Only their recipients can read them, as password resets require.
+# Django's own emails go through Tidings.
 if django.VERSION >= (6, 1):
-    MAILERS = {
-        "default": {
-            "BACKEND": "tidings_client.django.EmailBackend",
-            "OPTIONS": {"confidential": True, "keep_headers": True},
-        }
-    }
+    MAILERS = {"default": {"BACKEND": "tidings_client.django.EmailBackend"}}
 else:
     EMAIL_BACKEND = "tidings_client.django.EmailBackend"
-    TIDINGS_EMAIL = {"confidential": True, "keep_headers": True}
 # Browsers load the bell from here.
 TIDINGS_URL = os.environ.get("TIDINGS_URL", "http://127.0.0.1:8000")
 

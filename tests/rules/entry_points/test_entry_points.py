@@ -444,7 +444,8 @@ async def test_content_without_a_category(table):
         if visit.entry_point_name in EMAIL_ENTRY_POINTS:
             await visit.send(to=visit.ada, **TEXT)
             (row,) = await visit.notifications()
-            assert row["category"] == "transactional"
+            found = await visit.system.call("GET", f"/v1/notifications/{row['id']}")
+            assert found["category"] == "transactional"
         else:
             assert "`security` (password" in await visit.refusal(to=visit.ada, **TEXT)
 

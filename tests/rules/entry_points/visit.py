@@ -18,7 +18,7 @@ from tidings.contracts.codes import Status
 
 NAMES = ("ada", "bo", "cy", "dan")
 _NOTIFICATIONS = """
-select n.id::text, n.status, n.category, split_part(u.email, '@', 1) as name
+select n.id::text, n.status, split_part(u.email, '@', 1) as name
 from gateway.notifications n join users.users u on u.id::text = n.user_id
 where n.accepted_at > $1 and u.email like '%@' || $2
 """
