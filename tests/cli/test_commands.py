@@ -19,6 +19,7 @@ from tidings.contracts.contents import INLINE, InlineContent
 from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.senders import NewSender
+from tidings.contracts.users import NewUser
 from tidings.kit.ids import new_id, now
 from tidings.kit.security.signed_links import as_text
 from tidings.push.providers.webpush.keys import public_point, read_private_key
@@ -55,8 +56,11 @@ async def test_send_and_wait(stack: Stack, channel: str) -> None:
 
 
 async def test_send_without_a_template(stack: Stack) -> None:
-    """A subject or a title is enough. Without content, the command sends no request."""
+    """A category with a subject or a title is enough. The errors name the options that are missing."""
     command = ("send", "--home", str(stack.home), "--user", stack.ready["user_id"])
+    code, shown = await run_command(*command, "--subject", "Late", "--text", "Sorry")
+    assert (code, shown.count("Name a --category"), "$." in shown) == (1, 1, False), shown
+    command += ("--category", "transactional")
     code, shown = await run_command(*command, "--subject", "Late", "--text", "On {{ day }}", "--wait")
     assert (code, "sent" in shown) == (0, True), shown
     (email,) = [one for one in await stack.inbox() if one["subject"] == "Late"]
@@ -70,9 +74,9 @@ async def test_send_without_a_template(stack: Stack) -> None:
 @pytest.mark.parametrize("more", [(), ("--wait",), ("--dry-run",), ("--fill-unsubscribe-url",)], ids=str)
 async def test_send_prints_warnings(stack: Stack, more: tuple[str, ...]) -> None:
     """Warnings are printed, also before waiting and in a dry run. A tag that is filled in causes none."""
-    command = ("send", "--home", str(stack.home), "--user", stack.ready["user_id"], "--category", "securty")
+    command = ("send", "--home", str(stack.home), "--user", stack.ready["user_id"], "--category", "general")
     code, shown = await run_command(*command, "--subject", "News", "--text", "{{ unsubscribe_url }}", *more)
-    assert (code, "Warning: There is no category securty" in shown) == (0, True), shown
+    assert code == 0, shown
     assert ("add --fill-unsubscribe-url (unfilled_unsubscribe_url)" in shown) is (
         "--fill-unsubscribe-url" not in more
     )
@@ -141,7 +145,9 @@ async def test_explain(stack: Stack) -> None:
 async def test_dry_runs_reach_every_channel(stack: Stack, channel: Channel) -> None:
     """`up` tells the gateway where the services are that decide in dry runs."""
     content = InlineContent(**{channel: INLINE[channel].saying("Hello")})
-    asked = NewNotification(channel=channel, user_id=stack.ready["user_id"], content=content)
+    asked = NewNotification(
+        channel=channel, user_id=stack.ready["user_id"], content=content, category="general"
+    )
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         outlook = await tidings.notifications.dry_run(asked)
     # Only a worker knows that the user of `up` has no destination.
@@ -165,6 +171,7 @@ async def test_send_from_a_sender(stack: Stack) -> None:
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         await tidings.senders.put("cli-shop", NewSender(address="shop@tidings.example", name="Shop"))
     to = ("--to", "sender@example.com", "--subject", "Hello", "--text", "Hello", "--home", str(stack.home))
+    to += ("--category", "transactional")
     code, shown = await run_command("send", *to, "--sender", "cli-shop", "--wait")
     assert code == 0, shown
     (email,) = await stack.inbox("sender@example.com")
@@ -184,12 +191,14 @@ async def test_send_later(stack: Stack) -> None:
     """`--send-at` waits for the time, `--send-at-local` for that time in the user's time zone."""
     moment = (now() + timedelta(days=2)).replace(microsecond=0)
     wall = moment.replace(tzinfo=None).isoformat()
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        user = await tidings.users.add(NewUser(email="later@example.com", time_zone="Asia/Tokyo"))
+    send = ("send", "--home", str(stack.home), "--user", str(user.id), "--template", "welcome", *VALUES)
     for when in (("--send-at", moment.isoformat()), ("--send-at-local", wall)):
         late = ("--priority", "bulk", "--expires-at", (moment + timedelta(days=2)).isoformat())
-        code, shown = await run_command(*_send(stack, "email", *VALUES, *when, *late))
+        code, shown = await run_command(*send, *when, *late)
         assert code == 0, shown
-        (notification_id,) = (line for line in shown.splitlines() if "(time_zone_assumed)" not in line)
-        command = ("status", notification_id, "--home", str(stack.home), "--json")
+        command = ("status", shown.strip(), "--home", str(stack.home), "--json")
         found = json.loads((await run_command(*command))[1])
         assert (found["status"], found["priority"]) == ("scheduled", "bulk")
         assert abs(datetime.fromisoformat(found["send_at"]) - moment) < timedelta(days=1)
@@ -210,7 +219,7 @@ async def test_send_on_several_channels(stack: Stack, more: tuple[str, ...], sta
     (other,) = accepted["others"]
     results = {line for line in shown.splitlines() if not line.startswith("Warning: ")}
     assert results == {accepted["id"], f"{other['id']}  email  {status}"}
-    assert ("fallback_always_sent" in shown) == ("--fallback" in more)  # the user has no browser
+    assert "Warning" not in shown
 
 
 async def test_send_once_with_a_business_key(stack: Stack) -> None:

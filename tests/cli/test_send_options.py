@@ -50,17 +50,15 @@ async def test_variables_must_be_an_object(remote: Remote, given: str) -> None:
 
 
 async def test_followers(remote: Remote) -> None:
-    """--followers is the same request as a topic without a recipient, which every gateway understands."""
-    await _run(remote, *ABOUT, "--followers", "--request-id", "a")
-    await _run(remote, *ABOUT, "--request-id", "a")
-    first, second = (asked.body for asked in remote.asked)
-    assert first == second
-    assert first.keys().isdisjoint({"to", "user_id"})
+    """--followers names the followers in `to`."""
+    await _run(remote, *ABOUT, "--followers")
+    assert remote.asked[0].body["to"] == {"followers": True}
 
 
 @pytest.mark.parametrize(
     "arguments",
     [
+        ABOUT,
         (*ABOUT, "--to", ""),
         (*ABOUT, "--user", ""),
         (*ABOUT, "--user", "ada", "--user", "bo"),

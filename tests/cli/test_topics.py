@@ -61,7 +61,8 @@ async def test_followers_and_mutes(team: Team) -> None:
     assert {one[1]: one[-1] for one in followers} == {team.ada: "no", team.bo: "no", team.cy: "yes"}
     assert topic in await run("topics", "followed", team.ada, "--topic", prefix)
 
-    send = ("send", "--topic", topic, "--template", team.name, "--send-at", f"{now() + timedelta(days=1)}")
+    send = ("send", "--topic", topic, "--followers", "--template", team.name)
+    send += ("--send-at", f"{now() + timedelta(days=1)}")
     for extra in (("--dry-run",), ()):
         shown = await run(*send, "--actor", team.bo, *extra)
         assert all(part in shown for part in ("1 recipient", "is the actor", "has muted the topic")), shown

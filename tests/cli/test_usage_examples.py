@@ -141,7 +141,12 @@ async def waiting_work(stack: Stack) -> str:
     later = f"{now() + timedelta(days=2):%Y-%m-%d}T09:00:00"
     notification = stack.request()
     del notification["request_id"]
-    schedule = {"rrule": "FREQ=DAILY", "start_at_local": later, "notification": notification}
+    schedule = {
+        "rrule": "FREQ=DAILY",
+        "start_at_local": later,
+        "time_zone": "UTC",
+        "notification": notification,
+    }
     made = await stack.http.post(f"{stack.gateway}/v1/schedules", json=schedule)
     assert made.is_success, made.text
     return (

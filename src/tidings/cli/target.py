@@ -157,5 +157,6 @@ def _name_options(text: str, faults: Iterable[FieldFault]) -> str:
     for fault in faults:
         name = fault.field.removeprefix("$.").removeprefix("notification.")
         if (option := options.get(name, "")).startswith("--"):
-            text = text.replace(f"{fault.field}: ", f"{option}: ").replace(f"`{name}`", option)
+            prefix = "" if f"`{name}`" in fault.message else f"{option}: "
+            text = text.replace(f"{fault.field}: ", prefix).replace(f"`{name}`", option)
     return text

@@ -79,7 +79,7 @@ def incomplete_calls():
         (SEND, note | {"topic": "issue:17", "to": {"followers": True}}, None),
         (SEND, note | {"to": {"followers": True}}, "invalid_request"),
         (TOKEN, {}, "missing_scopes"),
-        (TOKEN, {"recipient": None}, "missing_scopes"),
+        (TOKEN, {"recipient": None}, "invalid_request"),
         (TOKEN, {"scopes": ["notifications:read"]}, None),
     ]
 

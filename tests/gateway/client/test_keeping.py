@@ -87,7 +87,7 @@ async def test_managing_a_template(tidings: Tidings) -> None:
     """A draft is published, compared, rolled back, copied, archived and restored."""
     ours, copy = f"t-{uuid4().hex}", f"c-{uuid4().hex}"
     authoring = tidings.authoring
-    await authoring.create(NewTemplate(id=ours, content=saying("One").content))
+    await authoring.create(NewTemplate(id=ours, category="general", content=saying("One").content))
     draft = await authoring.save_draft(ours, saying("Two"))
     assert (await authoring.draft(ours)) == draft
     assert [one.field for one in (await authoring.compare(ours)).fields] == ["content.en.email.subject"]

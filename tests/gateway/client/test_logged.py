@@ -34,12 +34,10 @@ async def test_warnings_are_logged(client: AsyncTidings, caplog) -> None:
     """A correct request logs nothing. A warning is logged once, for a send and for a batch."""
     await client.send(fresh_address(), **HELLO, category="transactional")
     assert not logged(caplog)
-    await client.identify(own_id := uuid4().hex, name="Without addresses")
-    to, hello = {"external_id": own_id}, {"category": "transactional", **HELLO}
     for _ in range(2):
-        await client.send(to, **hello)
-        await client.send_many([{"to": fresh_address()}], **hello, actor=uuid4().hex)
-    for line, code in zip(logged(caplog), ("no_address_for_channel", "unknown_actor"), strict=True):
+        await client.send(fresh_address(), subject="Hi", text="{{ unsubscribe_url }}", category="general")
+        await client.send_many([{"to": fresh_address()}], **HELLO, category="general", actor=uuid4().hex)
+    for line, code in zip(logged(caplog), ("unfilled_unsubscribe_url", "unknown_actor"), strict=True):
         assert f"Tidings warns of {code} at $." in line
 
 

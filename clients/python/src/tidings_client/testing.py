@@ -389,9 +389,9 @@ def _check_identification(request: dict[str, Any]) -> None:
 
 def _answer_other_call(kind: type, call: RecordedCall, route: list[str]) -> object:
     match route:
-        case ["POST", "tokens"] if (
-            with_defaults(call.body or {}, {}).keys().isdisjoint({"scopes", "recipient"})
-        ):
+        case ["POST", "tokens"] if (call.body or {}).get("recipient", "") is None:
+            raise invalid_field("$.recipient", "Give the user's id")
+        case ["POST", "tokens"] if {"scopes", "recipient"}.isdisjoint(call.body or ()):
             raise invalid_field("$.scopes", "List the `scopes`, or name a `recipient`", "missing_scopes")
         case [method, first, *rest] if method != "GET" and first in _STORING:
             return _build_plausible_response(kind, call.body, rest[-1] if rest else "")
