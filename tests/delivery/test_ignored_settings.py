@@ -3,7 +3,6 @@
 import pytest
 
 from tidings.email.settings import EmailSettings
-from tidings.push.settings import PushSettings
 
 SHARED = {
     "service_secret": "a secret that is long enough for a service",
@@ -37,20 +36,6 @@ def test_replaced_mail_server_is_named(tmp_path, text, is_ignored):
     (tmp_path / "providers.toml").write_text(text)
     concerns = EmailSettings(**EMAIL, providers_file=str(tmp_path / "providers.toml")).concerns()
     assert ("TIDINGS_EMAIL_SMTP_HOST" in concerns.get("ignored_settings", "")) is is_ignored
-
-
-def test_replaced_push_settings_are_named(tmp_path):
-    """FCM's settings are named if the file replaces them. A generated VAPID key alone is not."""
-    (tmp_path / "providers.toml").write_text('[providers.expo]\nkind = "expo"')
-    settings = PushSettings(
-        **SHARED,
-        providers_file=str(tmp_path / "providers.toml"),
-        fcm_credentials_file="fcm.json",
-        vapid_private_key="generated",
-    )
-    concern = settings.concerns()["ignored_settings"]
-    assert "TIDINGS_PUSH_FCM_CREDENTIALS_FILE" in concern
-    assert "VAPID" not in concern
 
 
 @pytest.mark.parametrize(

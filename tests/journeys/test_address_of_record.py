@@ -69,11 +69,13 @@ async def test_each_request_goes_to_its_own_address(mover):
     assert {step["address"] for step in ended[0]["timeline"]} == {None, mover.old}
 
 
-async def test_repeat_keeps_a_named_address_unless_asked(mover):
-    """A repeat goes to the address in the request, or with `to_current_address` to the corrected one."""
+async def test_repeat_must_choose_between_two_addresses(mover):
+    """After a change of address, `to_current_address` decides where a repeat goes."""
     first = await mover.settled("notifications", mover.request(mover.old))
     await mover.move(mover.new)
-    await mover.settled(f"notifications/{first['id']}/repeat", {})
+    refused = await mover.post(f"notifications/{first['id']}/repeat", {})
+    assert (refused.status_code, refused.json()["code"]) == (409, "address_changed")
+    await mover.settled(f"notifications/{first['id']}/repeat", {"to_current_address": False})
     assert await mover.arrivals() == [2, 0]
     await mover.settled(f"notifications/{first['id']}/repeat", {"to_current_address": True})
     assert await mover.arrivals() == [2, 1]
@@ -98,7 +100,7 @@ async def test_secrets_never_go_to_another_address(mover):
     path, again = f"notifications/{first['id']}/repeat", {"content": request["content"]}
     refused = await mover.post(path, again | {"to_current_address": True})
     assert (refused.status_code, refused.json()["code"]) == (422, "secret_address")
-    await mover.settled(path, again)
+    await mover.settled(path, again | {"to_current_address": False})
     assert await mover.arrivals() == [2, 0]
 
 
@@ -122,7 +124,7 @@ async def test_suppression_of_the_named_address_counts(mover, listed):
     await mover.move(mover.new)
     entry = {mover.field: getattr(mover, listed), "reason": "manual"}
     (await mover.post("suppressions", entry)).raise_for_status()
-    again = await mover.settled(f"notifications/{first['id']}/repeat", {})
+    again = await mover.settled(f"notifications/{first['id']}/repeat", {"to_current_address": False})
     assert (again["reason"] == "address_suppressed") is (listed == "old")
 
 
@@ -132,7 +134,7 @@ async def test_opt_out_after_the_change_counts(mover):
     user = await mover.move(mover.new)
     url = f"{mover.stack.gateway}/v1/users/{user['id']}/preferences"
     (await mover.stack.http.patch(url, json={mover.channel: False})).raise_for_status()
-    again = await mover.settled(f"notifications/{first['id']}/repeat", {})
+    again = await mover.settled(f"notifications/{first['id']}/repeat", {"to_current_address": False})
     assert again["reason"] == "channel_switched_off"
 
 

@@ -129,7 +129,7 @@ async def test_warm_up(broadcasts: Broadcasts) -> None:
     assert "warm-up" in found["waiting_because"]
     one, _ = (email for email in await stack.inbox() if email["subject"] == broadcasts.group)
     raw = await stack.http.get(f"{stack.simulator}/api/inbox/{one['id']}/raw")
-    assert f"Feedback-ID: {broadcasts.id}:general:tidings" in raw.text
+    assert f"Feedback-ID: {broadcasts.id}:marketing:tidings" in raw.text
 
 
 async def test_critical_email_during_a_broadcast(broadcasts: Broadcasts) -> None:

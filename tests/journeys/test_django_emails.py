@@ -129,7 +129,7 @@ async def test_copies_arrive_as_through_the_intake(site: Site, backend, caplog) 
 
 
 def varied_messages(site_address: str) -> Iterator[EmailMessage]:
-    """Messages with the headers and files that `keep_headers` decides about."""
+    """Messages with various headers and files."""
     one_click = {"List-Unsubscribe-Post": "List-Unsubscribe=One-Click"}
     forwarded = message_from_bytes(b"Subject: First\r\n\r\nHello\r\n", policy=default)
     for number, (author, headers, files) in enumerate(
@@ -176,14 +176,14 @@ def as_arrived(email) -> tuple:
 
 @both_backends
 async def test_kept_headers_arrive_as_through_the_intake(site: Site, backend, subtests) -> None:
-    """With `keep_headers`, a recipient sees no difference between the two ways."""
+    """A recipient sees no difference between the two ways."""
     (probe,) = addresses("probe")
     await site.send(backend, EmailMessage("Hello", "Hello", to=[probe]))
     site_address = (await site.emails(probe))[0]["From"].addresses[0].addr_spec
     arrived = []
     with override_settings(DEFAULT_FROM_EMAIL=site_address):
         for message in varied_messages(site_address):
-            assert await site.send(backend, message, keep_headers=True) == 1
+            assert await site.send(backend, message) == 1
             await site.submit(message.to, message.message().as_bytes())
             arrived.append(await site.emails(message.to[0]))
     for number, (first, second) in enumerate(arrived):
@@ -274,14 +274,14 @@ async def test_reset_that_release_1_0_has_sent(site: Site, backend) -> None:
     assert not await in_django(lambda: waiting_emails().exists())
 
 
-async def test_dedupe_key_of_another_recipient(site: Site, caplog) -> None:
-    """The logger reports the recipient who gets nothing."""
-    key = str(uuid4())
-    for address in addresses("ada", "bob"):
+async def test_dedupe_key_of_another_recipient(site: Site) -> None:
+    """Each recipient gets one email for a key."""
+    (ada, bob), key = addresses("ada", "bob"), str(uuid4())
+    for address in (ada, bob, ada):
         message = EmailMessage("Hi", "Hi", to=[address])
         message.tidings = {"dedupe_key": key}
         await site.send(EmailBackend, message)
-    assert "not sent to b…@example.com, because" in caplog.text
+    assert [len(await site.emails(address)) for address in (ada, bob)] == [1, 1]
 
 
 @pytest.mark.parametrize("copies", ["cc", "bcc"])
@@ -331,10 +331,10 @@ async def test_text_that_is_not_an_address(site: Site) -> None:
 @both_backends
 @pytest.mark.parametrize("names", [["ada"], ["ada", "bob"]])
 async def test_warnings_are_logged_once(site: Site, backend, names, caplog) -> None:
-    """A misspelt category shows in the application's log, however many emails have it."""
-    category, to = f"typo-{uuid4().hex[:8]}", addresses(*names)
+    """A warning shows in the application's log, however many emails have it."""
+    actor, to = f"typo-{uuid4().hex[:8]}", addresses(*names)
     for _ in range(2):
         message = EmailMessage("Hi", "Hi", to=to)
-        message.tidings = {"category": category}
+        message.tidings = {"actor": actor}
         assert await site.send(backend, message) == 1
-    assert caplog.text.count(f"There is no category {category}") == 1
+    assert caplog.text.count("unknown_actor") == 1

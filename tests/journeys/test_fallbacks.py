@@ -140,6 +140,7 @@ async def user_in_quiet_hours(stack, **fields):
     user_id = await person_with(stack, phone(), email=f"{uuid4()}@example.com")
     start, end = (f"{now() + timedelta(hours=hours):%H:%M}" for hours in (-2, 2))
     url = f"{stack.gateway}/v1/users/{user_id}/preferences"
+    (await stack.http.patch(url.removesuffix("/preferences"), json={"time_zone": "UTC"})).raise_for_status()
     (
         await stack.http.put(url, json={"quiet_hours": [{"start": start, "end": end, **fields}]})
     ).raise_for_status()

@@ -39,7 +39,8 @@ async def test_marketing_to_an_imported_list(stack):
     )
     assert '"created":4,' in imported.text
     counted = []
-    for category in ("marketing", "general"):
+    await stack.http.put(f"{stack.gateway}/v1/categories/{name}", json={"name": "Opening hours"})
+    for category in ("marketing", name):
         news = {"channel": "sms", "content": {"sms": {"text": "New shoes"}}, "category": category}
         broadcast = {"audience": name, "notification": news, "dry_run": True}
         answer = await stack.http.post(f"{stack.gateway}/v1/broadcasts", json=broadcast)

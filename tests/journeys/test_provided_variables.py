@@ -40,7 +40,7 @@ async def template_id(call):
     local = {"email": {"subject": SUBJECT, "text": "{{ mute_url }}"}, "push": {"title": SUBJECT}}
     body = {
         "id": f"provided-{uuid4()}",
-        "category": "general",
+        "category": "marketing",
         "content": {"en": local},
         "channels": ["push", "email"],
     }

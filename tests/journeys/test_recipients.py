@@ -184,7 +184,7 @@ async def test_quiet_hours(world: Stack) -> None:
 
 
 async def test_template_test_emails(world: Stack) -> None:
-    """A test email reaches no suppressed address, and with a test key no address at all."""
+    """A test email reaches no suppressed address, and a test key cannot send one."""
     path = f"{world.gateway}/v1/templates/{world.ready['template_id']}/test"
     variables = {"name": "Ada", "link": "https://example.com/start"}
 
@@ -198,7 +198,9 @@ async def test_template_test_emails(world: Stack) -> None:
     suppressed = {"email": "yara@example.com", "reason": "manual"}
     await world.http.post(f"{world.gateway}/v1/suppressions", json=suppressed)
     assert (await tried("Yara@example.com", live))["sent"] is False
-    assert (await tried("zoe@example.com", test))["provider"] == "sandbox"
+    headers = {"Authorization": f"Bearer {test}"}
+    body = {"to": "zoe@example.com", "variables": variables}
+    assert (await world.http.post(path, json=body, headers=headers)).status_code == httpx.codes.FORBIDDEN
     assert (await tried("zoe+live@example.com", live))["sent"] is True
     assert len(await world.inbox(to="zoe+live@example.com")) == 1
     assert await world.inbox(to="yara@example.com") == await world.inbox(to="zoe@example.com") == []

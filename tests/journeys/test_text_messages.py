@@ -28,7 +28,8 @@ def british():
 async def send(stack, **fields):
     """Send a one-time password; returns the accepted notification."""
     content = {"push": {"title": "Your code is 417 302"}, "sms": {"text": "Your code is 417 302"}}
-    request = {"request_id": secrets.token_hex(8), "channel": "sms", "priority": "critical", **fields}
+    request = {"request_id": secrets.token_hex(8), "channel": "sms", "priority": "critical"}
+    request |= {"category": "general", **fields}
     channels = {request["channel"], request.get("fallback", request)["channel"]}
     request["content"] = {channel: content[channel] for channel in channels}
     answer = await stack.http.post(f"{stack.gateway}/v1/notifications", json=request)
@@ -232,7 +233,7 @@ async def test_test_key_has_no_access_to_replies(stack):
     await eventually(exported)
     assert await exported(test_key) == []
     url = f"{stack.gateway}/v1/replies/{(await exported())[0]['id']}"
-    assert (await stack.http.delete(url, headers=test_key)).status_code == 404
+    assert (await stack.http.delete(url, headers=test_key)).status_code == 403
     assert (await stack.http.delete(url)).status_code == 204
 
 

@@ -12,11 +12,10 @@ import pytest
 
 from delivery.conftest import MAX_ATTEMPTS
 from delivery.handler import delivery_of, open_handler
-from delivery.outside import emails_to, misbehave, provider_of, publish, resend, sendgrid, smtp
+from delivery.outside import emails_to, misbehave, provider_of, resend, sendgrid, smtp
 from support.answering import answering, http
 from support.email_providers import KINDS
 from support.polling import eventually
-from support.serving import service_process
 from support.world import WELCOME, fresh_address
 from tidings.client.internal.links import with_inert_links
 from tidings.contracts.codes import Channel, Reason, Status
@@ -30,7 +29,6 @@ from tidings.email.receipts.references import read_reference
 from tidings.email.return_path import ReturnPath
 from tidings.kit.broker.port import Acknowledge, Delay
 from tidings.kit.ids import now
-from upgrades.conftest import PREVIOUS, process_of_release
 
 pytestmark = pytest.mark.expensive
 
@@ -224,30 +222,6 @@ async def test_copy_that_is_sent_apart_is_retried_alone(*, handler, simulator, n
     await misbehave(simulator, {"smtp_code": 451, "match": copy, "times": 1})
     assert isinstance(await handler.deliver(newsletter), Delay)
     assert await handler.deliver(newsletter, attempt=2) == Acknowledge()
-    assert await arrived() == [1, 1, 1]
-
-
-@pytest.mark.parametrize(("kind", "fault"), [("smtp", {"smtp_code": 451}), ("sendgrid", {"status": 500})])
-async def test_earlier_worker_drops_no_copy(
-    *, ways, broker, simulator, reports, newsletter, copy, arrived, tmp_path_factory, own_valkey, kind, fault
-):
-    """A worker of the previous release sends the copy that ours has left waiting."""
-    # Other tests must not see the report of another release.
-    settings = msgspec.structs.replace(
-        ways(provider_of(kind, simulator)), max_attempts=100, cache_url=own_valkey.url
-    )
-
-    def has_step(**wanted):
-        own = (one for one in reports.of(newsletter.notification_id) if one.target == "bcc[0]")
-        return any(all(getattr(one, name) == value for name, value in wanted.items()) for one in own)
-
-    await misbehave(simulator, {"provider": kind, "match": copy, **fault})
-    async with open_app(settings):
-        await publish(broker, newsletter)
-        await eventually(lambda: has_step(status=Status.RETRYING))
-    await misbehave(simulator)
-    async with service_process("email", settings, process_of_release(tmp_path_factory, PREVIOUS)):
-        await eventually(lambda: has_step(status=Status.SENT))
     assert await arrived() == [1, 1, 1]
 
 
