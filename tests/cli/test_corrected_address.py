@@ -12,7 +12,7 @@ pytestmark = pytest.mark.journey
 
 @pytest.mark.parametrize("way", ["repeat", "replay", "job"])
 async def test_commands_use_the_current_address_on_request(stack, way):
-    """The command sends to the chosen address. Without a choice, it warns and uses the original one."""
+    """The command sends to the chosen address. Without a choice, it sends nothing and names both options."""
     mover = Mover(stack, "email")
     await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1, "match": mover.old})
     failed = await mover.settled("notifications", mover.request(mover.old))
@@ -34,11 +34,11 @@ async def test_commands_use_the_current_address_on_request(stack, way):
     await at_terminal(stack, "", *words, "--to-current-address")
     await eventually(has_arrived)
     code, shown = await run_command(*words, "--home", str(stack.home))
-    assert (code, "--to-current-address (outdated_address)" in shown) == (0, True), shown
+    assert way == "job" or code != 0, shown
+    assert all(word in shown for word in ("address_changed", "--to-current-address", "--to-original-address"))
     code, shown = await run_command(*words, "--to-original-address", "--home", str(stack.home))
     assert (code, "Warning" in shown) == (0, False), shown
     listed = await stack.http.get(f"{stack.gateway}/v1/notifications", params={"user_id": mover.id})
-    ended = [await stack.wait_settled(one["id"]) for one in listed.json()["notifications"][:2]]
-    assert [(one["recipient"]["address"], one["reason"]) for one in ended] == [
-        (mover.old, "address_suppressed")
-    ] * 2
+    assert len(listed.json()["notifications"]) == 3
+    ended = await stack.wait_settled(listed.json()["notifications"][0]["id"])
+    assert (ended["recipient"]["address"], ended["reason"]) == (mover.old, "address_suppressed")

@@ -46,7 +46,7 @@ class Operator:
 
     async def die(self, count: int) -> list[str]:
         """Send emails that cannot be rendered, and wait for their dead letters; returns the notifications."""
-        content = {"id": self.template_id, "content": {"en": {"email": FAULTY}}}
+        content = {"id": self.template_id, "category": "general", "content": {"en": {"email": FAULTY}}}
         answer = await self.stack.http.post(f"{self.stack.gateway}/v1/templates", json=content)
         assert answer.is_success, answer.text
         ids = await asyncio.gather(

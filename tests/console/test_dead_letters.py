@@ -51,7 +51,9 @@ def die(tidings):
 
     async def failed(template, count=1):
         content = words_of(BROKEN)
-        await tidings.authoring.create(NewTemplate(id=template, content=content, schema=SCHEMA))
+        await tidings.authoring.create(
+            NewTemplate(id=template, category="general", content=content, schema=SCHEMA)
+        )
         ada = await tidings.users.add(NewUser(name="Ada", email=f"{template}@example.com"))
         variables = {"order": "A-17", "items": [{"title": "Tea", "pieces": 0}]}
         for _ in range(count):
@@ -154,7 +156,7 @@ async def test_replay_offers_the_current_addresses(stack, tidings, page):
     await eventually(is_recorded)
     (letter,) = await is_recorded()
     await page.goto(f"/dead-letters?group={letter.group}&person={failed['user_id']}")
-    await page.get_by_label("current addresses").check()
+    await page.get_by_label("another address").select_option(label="Send to the current address")
     await page.get_by_role("button", name="Replay 1").click()
     await eventually(has_arrived)
 
@@ -353,7 +355,7 @@ async def test_correcting_a_dead_letter_keeps_secrets(stack, tidings, page):
 async def test_corrected_amount_becomes_a_number(stack, tidings, page):
     """Without a schema, `12,50` corrected to `12.5` is replayed as a number. Other digits stay a text."""
     html = '<p>{{ total|currency("EUR") }}</p>'
-    await tidings.authoring.create(NewTemplate(id="comma", content=words_of(html)))
+    await tidings.authoring.create(NewTemplate(id="comma", category="general", content=words_of(html)))
     variables = {"order": "17", "total": "12,50"}
     failed = await stack.accept(
         user_id=None, to="comma@example.com", template_id="comma", variables=variables

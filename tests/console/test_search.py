@@ -20,7 +20,12 @@ async def test_subjects_and_phone_numbers(page, stack, check):
         user = await tidings.users.add(NewUser(email=f"{uuid4().hex}@example.com", phone=f"+447900{digits}"))
         for subject, confidential in ((f"Your {word} is here", False), (f"Code for {word}", True)):
             content = {"email": {"subject": subject, "text": "Hello"}}
-            request = {"user_id": str(user.id), "content": content, "confidential": confidential}
+            request = {
+                "user_id": str(user.id),
+                "category": "general",
+                "content": content,
+                "confidential": confidential,
+            }
             sent = await tidings.notifications.send(convert(request, NewNotification))
             await stack.wait_settled(str(sent.id))
 

@@ -167,6 +167,7 @@ class Installation:
             "request_id": str(uuid4()),
             "channel": "inbox",
             "to": {"external_id": recipient},
+            "category": "general",
             "content": content,
             **fields,
         }

@@ -69,7 +69,13 @@ async def test_live_key_reaches_test_messages(installation):
     """With `sandbox`, a live key lists and counts the messages of test keys. It can also withdraw them."""
     api, name = installation.api, uuid4().hex
     content = {"inbox": {"title": "Test"}}
-    request = {"request_id": name, "channel": "inbox", "to": {"external_id": name}, "content": content}
+    request = {
+        "request_id": name,
+        "channel": "inbox",
+        "to": {"external_id": name},
+        "category": "general",
+        "content": content,
+    }
     sent = await api.post(
         "/v1/notifications", json=request, headers={"Authorization": f"Bearer {TEST_API_KEY}"}
     )
@@ -108,7 +114,7 @@ async def test_export_contains_what_still_waits(installation):
     await api.put(
         f"/v1/audiences/{name}", json={"name": "One", "filter": {"field": "external_id", "is": name}}
     )
-    notification = {"channel": "inbox", "content": {"inbox": {"title": "kqzwvhx"}}}
+    notification = {"channel": "inbox", "category": "general", "content": {"inbox": {"title": "kqzwvhx"}}}
     later = f"{now() + timedelta(days=2):%Y-%m-%dT09:00}"
     repeated = {**notification, "user_id": user, "confidential": True}
     schedule = await api.post(

@@ -112,7 +112,7 @@ async def test_marks_keep_the_sandbox_apart(installation):
     for topic in ("a", "b", "c"):
         await installation.notify(name, topic, topic=topic)
         request = {"request_id": name + topic, "channel": "inbox", "to": {"external_id": name}}
-        request |= {"topic": topic, "content": {"inbox": {"title": topic}}}
+        request |= {"topic": topic, "category": "general", "content": {"inbox": {"title": topic}}}
         (await api.post("/v1/notifications", json=request, headers=AS_TEST_KEY)).raise_for_status()
     await wait_for_unread(api, inbox, 3)
     await wait_for_unread(api, inbox, 3, sandbox=True)

@@ -82,7 +82,7 @@ async def test_credentials_that_open_no_inbox(installation):
     token = await installation.token_for("customer-3")
     claims = jwt.decode(token, options={"verify_signature": False})
     forged = jwt.encode({**claims, "aud": "tidings/recipient"}, "s" * 32, algorithm="HS256")
-    access = (await installation.api.post("/v1/tokens", json={})).json()["access_token"]
+    access = (await installation.api.post("/v1/tokens", json={"scopes": ["*"]})).json()["access_token"]
     refused = {
         "no token": ({}, "missing_credential"),
         "an id": ({"Authorization": f"Bearer {claims['sub']}"}, "invalid_token"),
@@ -206,6 +206,7 @@ async def test_export_contains_the_inbox(installation):
         "request_id": "customer-9-test",
         "channel": "inbox",
         "to": {"external_id": "customer-9"},
+        "category": "general",
         "content": {"inbox": {"title": "Test"}},
     }
     test_key = {"Authorization": f"Bearer {TEST_API_KEY}"}

@@ -88,10 +88,13 @@ async def test_unusable_button_or_link_is_rejected(installation, content, field)
     """Own content and templates follow the same rules, and the error names the field."""
     inbox = {"title": "News", **content}
     request = {"request_id": uuid4().hex, "channel": "inbox", "to": {"external_id": uuid4().hex}}
-    sent = await installation.api.post("/v1/notifications", json={**request, "content": {"inbox": inbox}})
+    sent = await installation.api.post(
+        "/v1/notifications", json={**request, "category": "general", "content": {"inbox": inbox}}
+    )
     template = {
         "id": uuid4().hex,
         "default_locale": "en",
+        "category": "general",
         "content": {"en": {"inbox": inbox}},
     }
     stored = await installation.api.post("/v1/templates", json=template)

@@ -80,6 +80,7 @@ async def send(installation, person):
     request = {
         "channel": "inbox",
         "to": {"external_id": person, "email": f"{person}@example.com"},
+        "category": "general",
         "content": {"inbox": {"title": "News"}, "email": {"subject": "News", "text": "News"}},
         "fallback": {"channel": "email", "after_seconds": 3600, "unless": "displayed"},
     }

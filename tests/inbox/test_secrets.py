@@ -15,10 +15,14 @@ SECRET = "kqzwvhxjmtrbnpdfgs"
 async def send(installation, inbox):
     """Send SECRET as the variable `code` of a template, or without one as confidential content."""
     api, name = installation.api, f"s{uuid4().hex}"
-    fields = {"content": {"inbox": {"title": SECRET, "link": f"/reset/{SECRET}"}}, "confidential": True}
+    fields = {
+        "category": "general",
+        "content": {"inbox": {"title": SECRET, "link": f"/reset/{SECRET}"}},
+        "confidential": True,
+    }
     if inbox is not None:
         schema = {"properties": {"code": {"type": "string", "writeOnly": True}}}
-        template = {"id": name, "schema": schema, "content": {"en": {"inbox": inbox}}}
+        template = {"id": name, "schema": schema, "category": "general", "content": {"en": {"inbox": inbox}}}
         stored = await api.post("/v1/templates", json=template | {"sample": {"code": "long-enough"}})
         assert stored.is_success, stored.text
         fields = {"template_id": name, "variables": {"code": SECRET}}

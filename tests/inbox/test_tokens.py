@@ -12,6 +12,7 @@ async def user_of(installation, **fields):
     request = {
         "request_id": uuid4().hex,
         "channel": "inbox",
+        "category": "general",
         "content": {"inbox": {"title": "News"}},
         **fields,
     }

@@ -89,7 +89,7 @@ async def test_icon_is_https_or_left_out(installation):
     request = {"channel": "inbox", "to": {"external_id": name}}
     wrong = {"inbox": {"title": "Hello", "icon": "http://cdn.example/ada.png"}}
     for path, body in (
-        ("/v1/notifications", {**request, "request_id": name, "content": wrong}),
+        ("/v1/notifications", {**request, "category": "general", "request_id": name, "content": wrong}),
         ("/v1/templates", {**template, "content": {"en": wrong}}),
     ):
         refused = await api.post(path, json=body)

@@ -53,6 +53,7 @@ class Wiki:
             "channel": "inbox",
             "to": {"external_id": self.name + to},
             "topic": self.name + topic,
+            "category": "general",
             "content": {"inbox": {"title": title}},
         }
         return await self.post("/v1/notifications", request | fields, key)

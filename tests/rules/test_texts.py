@@ -10,9 +10,11 @@ from rules.readers import assert_hidden, containing
 from rules.system import HEADING, NOT_A_NUMBER
 from rules.table import Case, holds_everywhere
 from rules.test_rules import NO_NOTIFICATION, NO_PROVIDER
-from rules.ways import SINGLE
+from rules.ways import SINGLE, WAYS
+from support.digests import close_digest
 from support.polling import eventually
 from tidings.contracts.codes import Channel
+from tidings.contracts.secrets import HIDDEN
 
 pytestmark = pytest.mark.journey
 
@@ -92,3 +94,72 @@ async def test_texts_through_every_entry_point(system, tmp_path):
             assert not containing(await colleague.look_at_user(found[0]["user_id"]), [mark]), name
         shown = containing(await trusted.look_at_user(found[0]["user_id"]), [mark])
         assert all(any(end in one for one in shown) for end in ("/content", "/export", "view=source")), shown
+
+
+async def new_key(system, *scopes):
+    key = {"name": f"key-{next(system.numbers)}", "scopes": ["notifications:read", *scopes]}
+    return (await system.call("POST", "/v1/api-keys", key))["key"]
+
+
+async def test_own_texts(system):
+    """A key reads what it has sent without the scope. Sending it again does not make it another key's."""
+    shop = await new_key(system, "notifications:write", "users:read", "dead-letters:read")
+    support = await new_key(system, "notifications:write", "dead-letters:read", "dead-letters:write")
+
+    async def is_readable(cell):
+        assert await cell.outcome() == SENT
+        paths = [f"/v1/notifications/{cell.id}/content", f"/v1/users/{cell.user_id}/export"]
+        paths += [f"/v1/users/{cell.user_id}/inbox"] * (cell.channel is Channel.INBOX)
+        paths += [f"/v1/notifications?user_id={cell.user_id}"] * (cell.channel is Channel.SMS)
+        for path in paths:
+            assert cell.code in (await system.ask("GET", path, key=shop))[1], path
+        found = await system.call("POST", "/v1/notifications/search", {"text": cell.code}, shop)
+        assert len(found["notifications"]) == (cell.channel is Channel.SMS)
+        repeat = await system.call("POST", f"/v1/notifications/{cell.id}/repeat", {}, support)
+        for key in (shop, support):
+            content = await system.call("GET", f"/v1/notifications/{repeat['id']}/content", key=key)
+            assert (cell.code in str(content), content["text_hidden"]) == (key == shop, key != shop)
+
+    async def can_only_be_replayed(cell):
+        cell.variables["parts"] = NOT_A_NUMBER
+        assert await cell.outcome() == "render_failed"
+        path = f"/v1{await cell.find_dead_letter()}"
+        for place in (path, f"/v1/notifications/{cell.id}/events", f"/v1/notifications/{cell.id}/explain"):
+            assert cell.code in (await system.ask("GET", place, key=shop))[1], place
+        shown = (await system.call("GET", path, key=support))["message"]["variables"]
+        assert shown == dict.fromkeys(cell.variables, HIDDEN)
+        for edit in ({"variables": shown}, {"variables": {"parts": 1}}, {"template_version": 1}):
+            status, text = await system.ask("PATCH", path, edit, support)
+            assert (status, "content:read" in text) == (403, True)
+        await system.call("PATCH", path, {"variables": {"parts": 1}})
+        assert cell.code not in str(await system.call("PATCH", path, {"expires_at": None}, support))
+        await system.call("POST", f"{path}/replay", {}, support)
+        await eventually(cell.arrived)
+        assert cell.text in (await cell.arrived())[0]
+
+    others = {way.name: "the owner does not depend on the way" for way in WAYS if way is not SINGLE}
+    await holds_everywhere(
+        system,
+        Case("sent", is_readable, others),
+        Case("failed", can_only_be_replayed, others),
+        category="letters",
+        key=shop,
+    )
+
+
+@pytest.mark.parametrize("senders", [1, 2])
+async def test_text_of_a_digest(system, senders):
+    """The key of a digest's newest event reads the digest only if it has sent the other events too."""
+    keys = [await new_key(system, "notifications:write") for _ in range(senders)]
+    name = f"reader{next(system.numbers)}"
+    user = await system.call("POST", "/v1/users", {"email": f"{name}@example.com", "time_zone": "UTC"})
+    weekly = {"categories": {"letters": {"every": "week"}}}
+    await system.call("PATCH", f"/v1/users/{user['id']}/preferences", weekly)
+    for number, key in enumerate((keys[0], keys[-1])):
+        request = {"request_id": f"{name}-{number}", "user_id": user["id"], "channel": "email"}
+        request |= {"template_id": "letters", "variables": {"word": "first", "code": "second", "parts": 1}}
+        event = await system.call("POST", "/v1/notifications", request, key)
+    await close_digest(system.database, event["id"])
+    digest_id = (await system.call("GET", f"/v1/notifications/{event['id']}"))["digest_id"]
+    content = await system.call("GET", f"/v1/notifications/{digest_id}/content", key=keys[-1])
+    assert ("first" in content["email"]["text"]) == (senders == 1)

@@ -61,7 +61,9 @@ async def test_streams_end_with_their_credential(
     """Revoking an API key, or removing its scope, ends the streams of its access tokens."""
     key = (await gateway.post("/v1/api-keys", json={"name": "shop", "role": "viewer"})).json()
     shown = {"Authorization": f"Bearer {key['key']}"}
-    token = (await gateway.post("/v1/tokens", json={}, headers=shown)).json()["access_token"]
+    token = (await gateway.post("/v1/tokens", json={"scopes": ["notifications:read"]}, headers=shown)).json()[
+        "access_token"
+    ]
     if path != FEED:
         path = f"/v1/notifications/{await workers.accept()}/events"
     async with follow(path) as own:  # so that the request reaches the same gateway

@@ -86,13 +86,20 @@ async def test_invalid_searches(gateway, body, code):
 async def test_expected_subject_of_a_template(world, waiting, source, expected):
     """Plain variables are filled in, secrets are hidden, and nothing else is guessed."""
     name, content = f"expected-{uuid4()}", {"en": {"email": {"subject": source, "text": "Hi"}}}
-    await world.templates.add("/templates", {"id": name, "content": content, "schema": SECRET})
+    await world.templates.add(
+        "/templates", {"id": name, "category": "general", "content": content, "schema": SECRET}
+    )
     one = await waiting(template_id=name, variables={"name": "Ada", "code": "482916", "order": {"number": 7}})
     assert (one["subject"], one["expected_subject"]) == (None, expected)
 
 
 async def test_expected_subject_of_own_content(waiting):
     """The subject of the request is shown, unless it is confidential."""
-    own = {"template_id": None, "variables": None, "content": {"email": {"subject": "{{ a }}", "text": "Hi"}}}
+    own = {
+        "template_id": None,
+        "variables": None,
+        "category": "general",
+        "content": {"email": {"subject": "{{ a }}", "text": "Hi"}},
+    }
     assert (await waiting(**own))["expected_subject"] == "{{ a }}"
     assert (await waiting(**own, confidential=True))["expected_subject"] == HIDDEN

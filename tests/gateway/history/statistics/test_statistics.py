@@ -85,6 +85,7 @@ async def test_requests_that_a_draft_would_reject(gateway, world, new_body):
     missing = await gateway.get("/v1/statistics/rejections", params=asked)
     assert (missing.status_code, missing.json()["code"]) == (404, "unknown_draft")
     draft = {
+        "category": "general",
         "content": {"en": {"email": {"subject": "Hi {{ name }}", "text": "{{ phnoe }}"}}},
         "schema": {"type": "object", "properties": {"phone": {"type": "string"}}},
     }

@@ -463,3 +463,22 @@ async def test_concurrent_reports(gateway: httpx.AsyncClient, world: World, new_
         return [one["status"] for one in page["notifications"]] == ["bounced"] * 20
 
     await eventually(all_bounced)
+
+
+async def test_bounce_that_quotes_the_text(
+    gateway: httpx.AsyncClient, world: World, new_body: NewBody
+) -> None:
+    """A provider's later report is stored with dots in place of the link that it quotes."""
+    link = "https://shop.example/reset?token=abcdef"
+    notification_id = await accept(gateway, new_body(variables={"name": link}))
+    sent, bounced = events_of(
+        notification_id, [(Status.SENT, 1, None), (Status.BOUNCED, 0, Reason.HARD_BOUNCE)]
+    )
+    await report(world, [[sent, msgspec.structs.replace(bounced, detail=f"554 {link} is listed")]])
+
+    async def is_stored() -> bool:
+        return ("bounced", 0) in await reported(gateway, notification_id)
+
+    await eventually(is_stored)
+    timeline = (await gateway.get(f"/v1/notifications/{notification_id}")).json()["timeline"]
+    assert timeline[-1]["detail"] == "554 •••••• is listed"

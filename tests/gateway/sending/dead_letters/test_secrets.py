@@ -30,7 +30,12 @@ async def template(world: World) -> str:
     """A template with a secret variable."""
     email = {"subject": "{{ code }} is your code", "text": "{{ name }}"}
     schema = {"properties": {"code": {"type": "string", "writeOnly": True}}}
-    body = {"id": "code-that-fails", "content": {"en": {"email": email}}, "schema": schema}
+    body = {
+        "id": "code-that-fails",
+        "category": "general",
+        "content": {"en": {"email": email}},
+        "schema": schema,
+    }
     return await world.templates.add("/templates", body)
 
 

@@ -1,6 +1,5 @@
-"""Replays and repeats name outdated addresses and possible duplicates."""
+"""Replays and repeats need a choice if an address has changed, and jobs name possible duplicates."""
 
-from datetime import timedelta
 from functools import partial
 from uuid import UUID, uuid4
 
@@ -9,11 +8,8 @@ import pytest
 from gateway.sending.dead_letters.letters import DEAD_LETTERS, Letters
 from support.world import fresh_address
 from tidings.contracts.codes import Reason
-from tidings.kit.ids import now
 
 pytestmark = [pytest.mark.background_jobs, pytest.mark.expensive]
-
-OUTDATED = "outdated_address"
 
 
 def warned(body):
@@ -46,8 +42,8 @@ async def address_of(admin, notification_id):
 
 
 @pytest.mark.parametrize("way", ["replay", "repeat"])
-async def test_warning_about_an_outdated_address(letters, admin, way):
-    """The warning comes only after a change of the address, and either choice silences it."""
+async def test_changed_address_needs_a_choice(letters, admin, way):
+    """After a change of the address, nothing is sent until the caller chooses the old or the new one."""
     mistyped = fresh_address()
     letter = await die_at(letters, mistyped)
     path = {
@@ -56,32 +52,39 @@ async def test_warning_about_an_outdated_address(letters, admin, way):
     }[way]
 
     async def send(**choice):
-        made = (await letters.gateway.post(path, json={"again": True, **choice})).raise_for_status().json()
-        assert mistyped not in str(made)
-        codes = list(warned(made)) if "warnings" in made else None
-        return codes, await address_of(admin, made.get("id") or made["notification_id"])
+        answer = await letters.gateway.post(path, json={"again": True, **choice})
+        assert mistyped not in answer.text
+        made = answer.json()
+        if answer.is_error:
+            return answer.status_code, made["code"]
+        return await address_of(admin, made.get("id") or made["notification_id"])
 
-    assert await send() == (None, mistyped)
+    assert await send() == mistyped
     await correct(letters, fresh_address())
-    assert await send() == ([OUTDATED], mistyped)
-    assert await send(to_current_address=False) == (None, mistyped)
-    assert await send(to_current_address=True) == (None, None)
+    assert await send() == (409, "address_changed")
+    assert len(await letters.notifications()) == 1
+    assert await send(to_current_address=False) == mistyped
+    assert await send(to_current_address=True) is None
 
 
-async def test_job_counts_outdated_addresses(letters):
-    """The dry run and the start count the dead letters that they would send to an old address."""
-    await die_at(letters, fresh_address())
-    await die_at(letters, fresh_address(), expires_at=now() - timedelta(hours=1))
-    await die_at(letters, fresh_address())
+async def test_job_skips_changed_addresses(letters, admin):
+    """Without a choice, a job only replays to addresses that are still right. With false, it keeps them."""
+    mistyped = fresh_address()
+    current = fresh_address()
+    await die_at(letters, mistyped)
+    await die_at(letters, current)
     await letters.die()
-    plan = await letters.start(dry_run=True)
-    assert warned(plan)[OUTDATED].startswith("1 dead letter would go")
-    for choice in (True, False):
-        assert "warnings" not in await letters.start(dry_run=True, to_current_address=choice)
-    job = await letters.start()
-    assert job["warnings"] == plan["warnings"]
-    assert not {"warnings", "to_current_address"} & (await letters.finished(job)).keys()
-    assert "warnings" not in await letters.start(dry_run=True)
+
+    async def addresses():
+        return {await address_of(admin, one["id"]) for one in await letters.notifications()}
+
+    job = await letters.finished(await letters.start())
+    assert (job["replayed"], job["skipped"]) == (2, {"address_changed": 1})
+    assert "to_current_address" not in job
+    assert await addresses() == {None, current}
+    job = await letters.finished(await letters.start(to_current_address=False))
+    assert (job["replayed"], job["to_current_address"]) == (1, False)
+    assert await addresses() == {None, current, mistyped}
 
 
 async def test_job_to_current_addresses(letters, admin):
@@ -89,6 +92,7 @@ async def test_job_to_current_addresses(letters, admin):
     template_id = f"code-{uuid4().hex}"
     template = {
         "id": template_id,
+        "category": "transactional",
         "content": {"en": {"email": {"subject": "Code", "text": "{{ name }}"}}},
         "schema": {"type": "object", "properties": {"name": {"type": "string", "writeOnly": True}}},
     }

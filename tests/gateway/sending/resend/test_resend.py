@@ -262,7 +262,12 @@ async def template(world: World) -> str:
     text = "{{ name }}, your code is {{ user.code }}. Or open https://example.com/in/{{ user.code }}"
     schema = {"properties": {"user": {"properties": {"code": SECRET}}}}
     email = {"subject": "{{ user.code }} is your code", "text": text}
-    body = {"id": "code-in-an-object", "content": {"en": {"email": email}}, "schema": schema}
+    body = {
+        "id": "code-in-an-object",
+        "category": "general",
+        "content": {"en": {"email": email}},
+        "schema": schema,
+    }
     return await world.templates.add("/templates", body)
 
 
