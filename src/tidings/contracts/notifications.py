@@ -169,11 +169,10 @@ ToCurrentAddress = Annotated[
     bool,
     Meta(
         description="Send to the user's current email address or phone number, even if the request named "
-        "another one. Not allowed for notifications with secret values. If you leave it out, the request's "
-        "address is used, and you get a warning if the user has another one now"
+        "another one. Not allowed for notifications with secret values. If the user has another address "
+        "than the request named, you have to choose: false keeps the request's"
     ),
 ]
-OUTDATED_ADDRESS: Final = "outdated_address"
 
 MAIN_FIELDS: Final = ("to", "channel", "template_id", "variables", "content", "request_id")
 """The fields that most requests need: the API description shows them first."""

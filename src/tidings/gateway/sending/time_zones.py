@@ -1,24 +1,14 @@
 """The time zone in which a recipient's local times count."""
 
-from typing import Final
 from zoneinfo import ZoneInfo
 
 import structlog
 
 from tidings.contracts.users import Contact
-from tidings.contracts.warnings import RequestWarning
 from tidings.kit.formats.wall_clock import zone_named
 
 DEFAULT_ZONE = ZoneInfo.no_cache("UTC")
 """UTC where no time zone is known. It is not the cached object, so that it differs from a chosen UTC."""
-
-_SETTING: Final = "or set TIDINGS_DEFAULT_TIME_ZONE for all users without one"
-BROADCAST_IN_UTC: Final = RequestWarning(
-    code="time_zone_assumed",
-    field="$.time_zone",
-    message="Some recipients have no time zone, so `send_at_local` counts as UTC for them. Give the "
-    f"broadcast a `time_zone`, {_SETTING}",
-)
 
 log = structlog.get_logger(__name__)
 

@@ -129,7 +129,7 @@ async def test_others_pass_a_backlog(opened, table, world, new_body, digested, *
         passing = [
             await post(gateway, PATH, new_body(), headers=other),
             await post(gateway, PATH, new_body(send_at=tomorrow()), headers=other),
-            await post(gateway, PATH, new_body(**OTHER_TEXT)),
+            await post(gateway, PATH, new_body(**OTHER_TEXT, category="general")),
             await post(gateway, PATH, new_body(email={"sender": sender})),
         ]
         await make_due(table)

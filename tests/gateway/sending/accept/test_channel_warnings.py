@@ -121,12 +121,22 @@ async def test_fallback_after_push_to_apps(warnings_of, world, devices, unless, 
         )
 
 
+async def test_fallback_waits_for_reached_by_default(gateway, new_body, admin):
+    """Every channel can report that, so there is no warning."""
+    variables = {"name": "Ada", "link": "https://example.com"}
+    response = await gateway.post(PATH, json=new_body(variables=variables, fallback={"channel": "push"}))
+    query = "select fallback_unless from notifications where fallback_of = $1"
+    assert await admin.fetchval(query, response.json()["id"]) == "reached"
+    assert "warnings" not in response.json()
+
+
 async def test_fallback_in_batch_and_schedule(gateway, world, new_body):
     """Both warn about a user with only an app, and name the remedy."""
     user_id = await world.add_user(email=fresh_address())
     (await world.users.http.post(f"/users/{user_id}/tokens", json=app())).raise_for_status()
     variables = {"name": "Ada", "link": "https://example.com"}
-    body = new_body(user_id=user_id, channel="push", variables=variables, fallback={"channel": "email"})
+    fallback = {"channel": "email", "unless": "displayed"}
+    body = new_body(user_id=user_id, channel="push", variables=variables, fallback=fallback)
     batch = await gateway.post(f"{PATH}/batch", json={"notifications": [body]})
     notification = {name: value for name, value in body.items() if name != "request_id"}
     schedule = {
@@ -144,6 +154,7 @@ async def test_fallback_in_batch_and_schedule(gateway, world, new_body):
 
 async def test_fallback_of_template(warnings_of, world):
     """The warning names the template, because the request has no such field."""
-    template_id = await add_choosing_template(world, channels=["email"], fallback={"channel": "push"})
+    fallback = {"channel": "push", "unless": "displayed"}
+    template_id = await add_choosing_template(world, channels=["email"], fallback=fallback)
     found = await warnings_of(to=fresh_address(), template_id=template_id)
     assert found == [("fallback_always_sent", "$.template_id")]

@@ -49,6 +49,8 @@ async def test_email_options_in_other_spellings(gateway: httpx.AsyncClient, new_
     lines = encodebytes(CONTENT).decode()
     spelled = {
         "locale": "pt_BR",
+        "user_id": None,
+        "to": {"email": "ada@spellings.example.com", "time_zone": "UTC"},
         "send_at_local": (datetime.now(UTC) + timedelta(days=3)).strftime("%Y-%m-%dT%H:%M"),
         **attached({"filename": "a.txt", "content": lines}),
     }

@@ -93,7 +93,7 @@ STORED: dict[str, tuple[dict[str, Any], str]] = {
         "e7526cf013e4127ea476de0902d8ce11e2bb674247eba00544498c7e78ca5b4b",
     ),
     "several channels": (
-        REQUEST | {"also": ["push"], "fallback": {"channel": "email"}},
+        REQUEST | {"also": ["push"], "fallback": {"channel": "email", "unless": "displayed"}},
         "3c2353eabd0f0d42123c7e46687e64e3665e43e572207bed3d3a55e639c9c50d",
     ),
     "business key": (

@@ -90,7 +90,7 @@ async def test_invalid_recipient_names_its_field(
 ) -> None:
     """The error names the field at fault, with and without the framework."""
     cases: list[tuple[dict[str, object], str, str]] = [
-        ({}, "invalid_request", "$.to"),
+        ({}, "missing_recipient", "$.to"),
         ({"to": "ada@example.com", "user_id": user_id}, "invalid_request", "$.to"),
         ({"to": "customer-4711"}, "invalid_request", "$.to"),
         ({"to": {"email": "ada"}}, "invalid_request", "$.to.email"),

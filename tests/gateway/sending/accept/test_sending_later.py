@@ -152,11 +152,11 @@ async def test_invalid_sending_times_are_refused(
     assert [fault["field"] for fault in response.json()["errors"]] == [field]
 
 
-@pytest.mark.parametrize(("zone", "hours"), [("Asia/Tokyo", -9), ("America/Bogota", 5), (None, 0)])
+@pytest.mark.parametrize(("zone", "hours"), [("Asia/Tokyo", -9), ("America/Bogota", 5), ("UTC", 0)])
 async def test_local_time_uses_time_zone_of_recipient(
     gateway: httpx.AsyncClient, world: World, new_body: NewBody, zone: str | None, hours: int
 ) -> None:
-    """`send_at_local` is a time in the recipient's time zone, or in UTC if the zone is not known."""
+    """`send_at_local` is a time in the recipient's time zone."""
     user_id = await world.add_user(email=fresh_address(), time_zone=zone)
     wall = (datetime.now(UTC) + 7 * DAY).replace(tzinfo=None, microsecond=0)
     response = await accepted(gateway, new_body(user_id=user_id, send_at_local=wall.isoformat()))

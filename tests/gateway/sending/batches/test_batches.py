@@ -178,7 +178,7 @@ async def test_batch_defaults(gateway: httpx.AsyncClient, world: World, new_body
         {"request_id": f"{request_id}-d"},
     ]
     batch = await send(gateway, items, defaults=defaults)
-    assert codes_of(batch) == [None, None, "unknown_template", "invalid_request"]
+    assert codes_of(batch) == [None, None, "unknown_template", "missing_recipient"]
     first, second = [(await gateway.get(f"/v1/notifications/{one}")).json() for one in ids_of(batch)]
     assert (first["metadata"], first["locale"]) == ({"campaign": "launch", "part": "a"}, "en")
     assert (second["metadata"], second["locale"]) == ({"campaign": "launch", "part": "b"}, None)
@@ -229,7 +229,7 @@ async def test_large_batches_are_accepted_one_after_the_other(
 ) -> None:
     """Small requests do not wait for batches of more than 2 MiB."""
     text = {"email": {"subject": "A long letter", "text": "x" * 50_000}}
-    written = {"template_id": None, "variables": None, "content": text}
+    written = {"template_id": None, "variables": None, "content": text, "category": "general"}
     bodies = [
         [{name: value for name, value in (new_body() | written).items() if value} for _ in range(60)]
         for _ in range(3)

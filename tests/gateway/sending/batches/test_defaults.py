@@ -21,6 +21,7 @@ from tidings.contracts.notifications import FOLLOWERS, NewNotification
 
 BATCH = f"{PATH}/batch"
 CONTENT = {"email": {"subject": "Minutes", "text": "Attached."}}
+TEXT = {"content": CONTENT, "category": "general"}
 WELCOME = {"template_id": "welcome", "variables": {"name": "Ada", "link": "https://example.com"}}
 both_modes = pytest.mark.parametrize("together", [False, True], ids=["apart", "all or nothing"])
 
@@ -56,7 +57,7 @@ async def test_null_removes_any_default(gateway, admin, together):
     defaults = {"priority": "bulk", "metadata": {"a": "1"}, "email": with_file(9), "locale": "de"}
     nulls = dict.fromkeys([*defaults, "variables"])
     items = [item(), item(**nulls)]
-    batch = {"notifications": items, "defaults": defaults | {"content": CONTENT}, "all_or_nothing": together}
+    batch = {"notifications": items, "defaults": defaults | TEXT, "all_or_nothing": together}
     first, second = (await gateway.post(BATCH, json=batch)).json()["items"]
     assert (await message_of(admin, first["id"]))["email"]["attachments"]
     for alone, accepted in (
@@ -64,12 +65,12 @@ async def test_null_removes_any_default(gateway, admin, together):
         (items[1], second),
         ({name: value for name, value in items[1].items() if name not in nulls}, second),
     ):
-        assert (await gateway.post(PATH, json=alone | {"content": CONTENT})).json()["id"] == accepted["id"]
+        assert (await gateway.post(PATH, json=alone | TEXT)).json()["id"] == accepted["id"]
 
 
 async def test_dry_run_of_joint_batch_has_its_limits(gateway):
     """Large defaults are allowed with `all_or_nothing`, and more than 100 notifications are not."""
-    defaults = {"content": CONTENT, "email": with_file(100_000)}
+    defaults = TEXT | {"email": with_file(100_000)}
     batch = {"notifications": [item()], "defaults": defaults, "all_or_nothing": True}
     assert (await gateway.post(f"{BATCH}/dry-run", json=batch)).json()["items"][0]["code"] is None
     for changed in ({"all_or_nothing": False}, {"notifications": [item()] * 101}):
@@ -142,23 +143,23 @@ async def test_client_sends_what_an_item_was_given(tidings, admin, together):
 
 @pytest.mark.parametrize("name", ["to", "user_id"])
 async def test_client_rejects_none_for_followers(gateway, tidings, world, name):
-    """None as the recipient is rejected in every method. `FOLLOWERS` and no recipient reach the followers."""
+    """None as the recipient is rejected in every method. Only `FOLLOWERS` reaches the followers."""
     crowd = await add_crowd(world, 2)
-    body, calls = crowd.event(), tidings.notifications
+    body, calls = crowd.event(to=None), tidings.notifications
     for lost in (NewNotification(**body, **{name: None}), replace(NewNotification(**body), **{name: None})):
         for call in (calls.send, calls.dry_run):
-            with pytest.raises(RemoteProblem, match="is null"):
+            with pytest.raises(RemoteProblem, match="missing_recipient"):
                 await call(lost)
         for defaults in (None, BatchDefaults(to=FOLLOWERS)):
             batch = NewBatch(notifications=[lost], defaults=defaults)
             assert (await calls.send_batch(batch)).refused == (await calls.dry_run_batch(batch)).not_send == 1
     assert await sent_for(gateway, body) == []
     first = await calls.send(NewNotification(**body, to=FOLLOWERS))
-    assert (first.recipients, await calls.send(NewNotification(**body))) == (2, first)
+    assert first.recipients == 2
 
 
 @pytest.mark.parametrize("recipient", [None, TokenRecipient(external_id=None)])
 async def test_client_gets_no_token_for_none(tidings, recipient):
     """None as the recipient of a token is rejected, instead of giving a token with all scopes."""
-    with pytest.raises(RemoteProblem, match="invalid_request"):
+    with pytest.raises(RemoteProblem, match=r"missing_scopes|invalid_request"):
         await tidings.tokens.exchange(NewAccessToken(recipient=recipient))

@@ -134,7 +134,7 @@ def is_parked(settlement):
 
 @pytest.fixture(scope="module")
 async def shared(world, settings, tmp_path_factory):
-    body = {"id": "only-once", "content": {"en": WELCOME}, "when_ambiguous": "give_up"}
+    body = {"id": "only-once", "category": "general", "content": {"en": WELCOME}, "when_ambiguous": "give_up"}
     await world.templates.add("/templates", body)
     queued = {}
 
