@@ -7,11 +7,15 @@ from uuid import uuid4
 
 import pytest
 
+from cli.terminal import at_terminal, run_at_terminal
 from support.commands import run_command
 from support.stack import Stack
 from tidings.client import Tidings
 from tidings.contracts.audiences import NewAudience
+from tidings.contracts.contents import LocalContent
+from tidings.contracts.email import EmailContent
 from tidings.contracts.keys import NewApiKey
+from tidings.contracts.templates import TemplateContent
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import now
 
@@ -99,6 +103,7 @@ async def test_pausing_a_broadcast(stack: Stack, tmp_path) -> None:
     )["id"]
     assert (await ask("pause", the)).startswith(f"{the}  paused")
     found = json.loads(await ask("edit", the, "--subject", "Good news", "--per-second", "5", "--json"))
+    assert found["notification"]["category"] == "marketing"
     email = found["notification"]["content"]["email"]
     assert (email["subject"], email["text"], found["per_second"]) == ("Good news", "All is well.", 5)
     html = tmp_path / "news.html"
@@ -116,7 +121,7 @@ async def test_pausing_a_broadcast(stack: Stack, tmp_path) -> None:
 
 
 async def test_skipping_one_off_recipients(stack: Stack) -> None:
-    """`--skip-one-off` leaves out an address that only got a notification."""
+    """Only `--include-one-off` adds an address that just got a notification."""
     domain = f"{uuid4().hex}.example"
     options = ("--subject", "News", "--text", "All is well.", "--home", str(stack.home))
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
@@ -124,12 +129,38 @@ async def test_skipping_one_off_recipients(stack: Stack) -> None:
         await tidings.audiences.put(
             domain, NewAudience(name=domain, filter={"field": "domain", "is": domain})
         )
-    assert (await run_command("send", "--to", f"invitee@{domain}", *options))[0] == 0
+    assert (await run_command("send", "--to", f"invitee@{domain}", "--category", "general", *options))[0] == 0
 
     command = ("broadcasts", "start", "--audience", domain, "--dry-run", "--complete", *options)
-    _, shown = await run_command(*command)
-    assert "2 users would get it" in shown
-    assert "never subscribed" in shown
-    _, shown = await run_command(*command, "--skip-one-off")
-    assert "1 user would get it" in shown
-    assert "never subscribed" not in shown
+    for option, words in (
+        ((), "1 user"),
+        (("--skip-one-off",), "1 user"),
+        (("--include-one-off",), "2 users"),
+    ):
+        _, shown = await run_command(*command, *option)
+        assert (f"{words} would get it" in shown, "1 one-off recipient" in shown) == (True, True), shown
+
+
+async def test_newest_version_needs_an_option(stack: Stack) -> None:
+    """Resuming does not ask about a newer version of the template. It warns, and names the version."""
+    name = f"versions-{uuid4().hex[:8]}"
+
+    def saying(subject: str) -> TemplateContent:
+        email = EmailContent(subject=subject, text="Hi")
+        return TemplateContent(content={"en": LocalContent(email=email)}, category="marketing")
+
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.authoring.publish(name, saying("Nwes"))
+        await tidings.audiences.put(name, NewAudience(name=name))
+        tomorrow = (now() + timedelta(days=1)).isoformat()
+        words = ("--audience", name, "--template", name, "--send-at", tomorrow)
+        await at_terminal(stack, "y\n", "broadcasts", "start", *words)
+        started = await anext(one async for one in tidings.broadcasts.find() if one.audience == name)
+        await tidings.broadcasts.pause(started.id)
+        await tidings.authoring.publish(name, saying("News"))
+        words = ("broadcasts", "resume", str(started.id))
+        code, output, screen = await run_at_terminal("\n", *words, "--home", str(stack.home))
+        assert (code, "(version 1)" in output, "(outdated_template)" in screen) == (0, True, True), screen
+        await tidings.broadcasts.pause(started.id)
+        assert "(version 2)" in await at_terminal(stack, "", *words, "--newest-template")
+        await tidings.broadcasts.stop(started.id)

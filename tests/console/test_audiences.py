@@ -7,6 +7,7 @@ from uuid import uuid4
 import pytest
 from playwright.async_api import expect
 
+from console.newsletters import GREETING, publish_greeting
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.broadcasts import BroadcastNotification, NewBroadcast
@@ -103,8 +104,9 @@ async def test_conditions_about_domains_and_broadcasts(page, check, stack):
     """The people at a domain are found, and a broadcast that they did not get is chosen by its name."""
     name = f"firm-{uuid4().hex[:8]}"
     await add_person(stack, name, email=f"ada@{name}.example")
+    await publish_greeting(stack)
     values = {"name": "Ada", "link": "https://example.com"}
-    news = BroadcastNotification(channel=Channel.EMAIL, template_id="welcome", variables=values)
+    news = BroadcastNotification(channel=Channel.EMAIL, template_id=GREETING, variables=values)
     later = now() + timedelta(days=1)
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         new = NewBroadcast(request_id=name, name=name, audience="everyone", notification=news, send_at=later)

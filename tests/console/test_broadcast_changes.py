@@ -8,6 +8,7 @@ import asyncpg
 import pytest
 from playwright.async_api import expect
 
+from console.newsletters import GREETING, publish_greeting
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
@@ -147,7 +148,9 @@ async def test_empty_variable_stays_in_a_correction(stack, plain_page):
     name = f"note-{uuid4().hex[:8]}"
     content = {"en": LocalContent(email=EmailContent(subject="Sale", text="Hello {{ note }}"))}
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        await tidings.authoring.create(NewTemplate(id=name, content=content, sample={"note": "Sample"}))
+        await tidings.authoring.create(
+            NewTemplate(id=name, category="marketing", content=content, sample={"note": "Sample"})
+        )
         sent = await scheduled(tidings, template_id=name, variables={"note": ""})
         await plain_page.goto(f"/broadcasts/{sent.id}/edit")
         await plain_page.get_by_label("Maximum speed").fill("5")
@@ -166,7 +169,9 @@ async def test_choosing_a_new_version(stack, plain_page):
         return {"en": LocalContent(email=EmailContent(subject=subject, text="{{ day }}"))}
 
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        await tidings.authoring.create(NewTemplate(id=name, content=saying("Sprnig sale")))
+        await tidings.authoring.create(
+            NewTemplate(id=name, category="marketing", content=saying("Sprnig sale"))
+        )
         news = BroadcastNotification(
             channel=Channel.EMAIL,
             template_id=name,
@@ -179,7 +184,9 @@ async def test_choosing_a_new_version(stack, plain_page):
             request_id=name, audience="everyone", notification=news, send_at=later, warm_up=slow
         )
         sent = await tidings.broadcasts.send(new)
-        await tidings.authoring.publish(name, TemplateContent(content=saying("Spring sale")))
+        await tidings.authoring.publish(
+            name, TemplateContent(category="marketing", content=saying("Spring sale"))
+        )
 
         await page.goto(f"/broadcasts/{sent.id}/edit")
         await page.get_by_label("Maximum speed").fill("fast")
@@ -206,7 +213,7 @@ async def test_complete_count(stack, page, check):
     name = f"list-{uuid4().hex[:8]}"
     content = {"en": LocalContent(email=EmailContent(subject="{{ person.plan }}", text="News"))}
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        await tidings.authoring.create(NewTemplate(id=name, content=content))
+        await tidings.authoring.create(NewTemplate(id=name, category="marketing", content=content))
         reader = await tidings.users.add(NewUser(email=f"ada@{name}.example"))
         await tidings.audiences.put(name, NewAudience(name=name))
         await tidings.audiences.change_members(name, add=[reader.id])
@@ -238,13 +245,14 @@ async def test_writing_without_a_template(page, check):
 
 async def test_list_shows_the_results_of_a_small_broadcast(stack, plain_page):
     """Its shares of spam reports and unsubscriptions are shown, although 200 other broadcasts are larger."""
+    await publish_greeting(stack)
     name, larger = f"small-{uuid4().hex[:8]}", [uuid4() for _ in range(200)]
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         user = await tidings.users.add(NewUser(email=f"{name}@example.com"))
         await tidings.audiences.put(name, NewAudience(name=name))
         await tidings.audiences.change_members(name, add=[user.id])
         news = BroadcastNotification(
-            channel=Channel.EMAIL, template_id="welcome", variables=stack.request()["variables"]
+            channel=Channel.EMAIL, template_id=GREETING, variables=stack.request()["variables"]
         )
         broadcast = await tidings.broadcasts.send(
             NewBroadcast(request_id=name, audience=name, notification=news)

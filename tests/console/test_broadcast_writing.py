@@ -9,6 +9,7 @@ import pytest
 from playwright.async_api import expect
 
 from console.conftest import open_context, start_session
+from console.newsletters import GREETING, publish_greeting
 from support.browsers import assert_accessible
 from support.polling import eventually
 from tidings.client.sdk import Tidings
@@ -305,9 +306,10 @@ async def test_two_pages_do_not_overwrite_each_other(page, check, audience):
         await expect(text_of(one)).to_have_value(text)
 
 
-@pytest.mark.parametrize("source", ["source=own&own.subject=News&own.text=News", "template=welcome"])
+@pytest.mark.parametrize("source", ["source=own&own.subject=News&own.text=News", f"template={GREETING}"])
 async def test_sending_the_same_form_again(stack, page, audience, source):
     """The second request leads to the broadcast of the first, and leaves no draft."""
+    await publish_greeting(stack)
     await page.goto(f"/broadcasts/new?audience={audience}&name={audience}&{source}")
     await press(page, "Continue")
     await page.get_by_role("heading", name="What they get").wait_for()

@@ -1,5 +1,6 @@
 """Broadcasts in the console."""
 
+import re
 from datetime import timedelta
 from uuid import uuid4
 
@@ -7,6 +8,7 @@ import pytest
 from playwright.async_api import expect
 
 from console.conftest import open_context, start_session
+from console.newsletters import GREETING, publish_greeting
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
@@ -27,6 +29,7 @@ WELCOME = {"name": "all", "link": "https://example.com/start"}
 @pytest.fixture
 async def audience(stack):
     """A list of three people, one of them without an address. Its id is also the host of their addresses."""
+    await publish_greeting(stack)
     name = f"list-{uuid4().hex[:8]}"
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         addresses = [f"ada@{name}.example", f"grace@{name}.example", None]
@@ -44,7 +47,7 @@ async def write(page, audience, *, scripts=True):
     await page.get_by_label("Use a template").check()
     if not scripts:
         await page.get_by_role("button", name="Update the form").click()
-    await page.get_by_label("Template", exact=True).select_option("welcome")
+    await page.get_by_label("Template", exact=True).select_option(GREETING)
 
 
 async def test_sending_a_broadcast(stack, page, check, audience):
@@ -88,9 +91,7 @@ async def test_one_off_recipients_are_left_out_unless_included(stack, page, chec
     domain = f"{audience}.example"
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         await tidings.notifications.send(
-            NewNotification(
-                channel=Channel.EMAIL, to=f"bo@{domain}", template_id="welcome", variables=WELCOME
-            )
+            NewNotification(channel=Channel.EMAIL, to=f"bo@{domain}", template_id=GREETING, variables=WELCOME)
         )
         await tidings.audiences.put(
             domain, NewAudience(name=domain, filter={"field": "domain", "is": domain})
@@ -110,13 +111,13 @@ async def test_one_off_recipients_are_left_out_unless_included(stack, page, chec
 async def test_the_category_of_a_list_is_preselected(page, check, audience):
     """A list gets its category on its own page."""
     await page.goto(f"/audiences/{audience}")
-    await page.get_by_label("Category").select_option("general")
+    await page.get_by_label("Category").select_option("marketing")
     await page.get_by_role("button", name="Save", exact=True).click()
     await page.get_by_text("Saved.").wait_for()
     await check()
     await page.goto(f"/broadcasts/new?audience={audience}&source=own")
     await page.get_by_role("button", name="Continue").click()
-    await expect(page.get_by_label("Category")).to_have_value("general")
+    await expect(page.get_by_label("Category")).to_have_value("marketing")
     await page.goto(f"/audiences/{audience}")
     await page.get_by_label("Category").select_option("")
     await page.get_by_role("button", name="Save", exact=True).click()
@@ -124,10 +125,95 @@ async def test_the_category_of_a_list_is_preselected(page, check, audience):
     await expect(page.get_by_label("Category")).to_have_value("")
 
 
+@pytest.fixture
+async def newsletters(stack):
+    """The ids of two lists with their own categories. Ada and Bo read the first, Bo and Cy the second."""
+    tea, coffee = (f"{name}-{uuid4().hex[:8]}" for name in ("tea", "coffee"))
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        for list_id, readers in ((tea, ("ada", "bo")), (coffee, ("bo", "cy"))):
+            await tidings.audiences.put(list_id, NewAudience(name=list_id, category=list_id))
+            for reader in readers:
+                path = f"{stack.gateway}/v1/audiences/{list_id}/subscribe"
+                (await stack.http.post(path, json={"to": f"{reader}@{tea}.example"})).raise_for_status()
+    return tea, coffee
+
+
+async def add_filter(stack, condition):
+    name = f"filter-{uuid4().hex[:8]}"
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.audiences.put(name, NewAudience(name=name, filter=condition))
+    return name
+
+
+async def test_part_of_a_list_has_its_category(stack, page, check, newsletters):
+    """The form offers no category that would be refused, and follows a change of the audience."""
+    tea, _ = newsletters
+    part = await add_filter(
+        stack, {"all": [{"field": "audience", "is": tea}, {"field": "has", "is": "email"}]}
+    )
+    await page.goto("/broadcasts/new?audience=everyone&source=own")
+    await page.get_by_role("button", name="Continue").click()
+    category = page.get_by_label("Category")
+    await expect(category).to_have_value("marketing")
+    await expect(category.locator("[value=general]")).to_have_count(0)
+    await page.get_by_role("button", name="Back").click()
+    await page.get_by_label("Audience", exact=True).select_option(part)
+    await page.get_by_role("button", name="Continue").click()
+    await expect(category).to_have_value(tea)
+    await expect(category.locator("[value=marketing]")).to_have_count(0)
+    await check()
+    await page.get_by_label("Subject").fill("Tasting")
+    await page.get_by_label("Text", exact=True).fill("It starts on Monday.")
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_role("button", name="Check before sending").click()
+    await page.get_by_role("button", name="Send to at most 2 users").wait_for()
+
+
+async def test_leavers_get_no_broadcast_to_either_list(stack, page, newsletters):
+    """The link in a list's email stops only that list. The link in an email to both stops the next one."""
+    tea, coffee = newsletters
+    either = await add_filter(stack, {"field": "audience", "in": [tea, coffee]})
+
+    async def send(audience, subject):
+        """Send a broadcast with the defaults; returns the emails by their readers."""
+        await page.goto(f"/broadcasts/new?audience={audience}&source=own&own.subject={subject}&own.text=News")
+        for button in ("Continue", "Continue", "Check before sending", "Send to"):
+            async with page.expect_navigation():
+                await page.get_by_role("button", name=button).click()
+        await page.get_by_text("Finished").wait_for()
+        inboxes = {reader: await stack.inbox(f"{reader}@{tea}.example") for reader in ("ada", "bo", "cy")}
+        return {
+            reader: one for reader, found in inboxes.items() for one in found if one["subject"] == subject
+        }
+
+    async def unsubscribe(email):
+        (link,) = set(re.findall(r"https?://\S+/unsubscribe/[\w.-]*\w", email["text"]))
+        (await stack.http.post(link, data={"List-Unsubscribe": "One-Click"})).raise_for_status()
+
+    for email in (await send(tea, "Tea")).values():
+        await unsubscribe(email)
+    emails = await send(either, "First")
+    assert emails.keys() == {"bo", "cy"}
+    await unsubscribe(emails["cy"])
+    assert (await send(either, "Second")).keys() == {"bo"}
+
+
+async def test_template_in_general_is_refused(page, check, audience):
+    """The form returns to the template, and says which category to give it."""
+    await page.goto(f"/broadcasts/new?audience={audience}&template=welcome")
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_label("Link", exact=True).fill("https://example.com/start")
+    await page.get_by_label("Name optional").fill("all")
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_role("button", name="Check before sending").click()
+    await page.get_by_text("Give the template another category, such as marketing").wait_for()
+    await check()
+
+
 @pytest.mark.parametrize("signs_out", [True, False])
 async def test_unsaved_correction_is_not_offered_to_the_next_person(stack, browser, audience, signs_out):
     """The text survives the end of a session. Signing out deletes it, and so does another person's visit."""
-    news = BroadcastNotification(channel=Channel.EMAIL, template_id="welcome", variables=WELCOME)
+    news = BroadcastNotification(channel=Channel.EMAIL, template_id=GREETING, variables=WELCOME)
     new = NewBroadcast(audience=audience, notification=news, send_at=now() + timedelta(days=1))
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         other = await tidings.api_keys.create(NewApiKey(name=f"Olga {uuid4().hex}", role=Role.ADMIN))
@@ -184,7 +270,7 @@ async def test_writing_a_broadcast_without_scripts(stack, plain_page, audience):
 
     # The user goes back, and changes the form that was sent.
     typed = {f"$.variables.{name}": value for name, value in WELCOME.items()}
-    typed |= {"key": key, "audience": audience, "template": "welcome", "made_for": "welcome", "do": "send"}
+    typed |= {"key": key, "audience": audience, "template": GREETING, "made_for": GREETING, "do": "send"}
     origin = {"Origin": stack.ready["console"]["url"]}
     again = await page.request.post("/broadcasts/new", form=typed, headers=origin)
     assert "This form has already sent a broadcast." in await again.text()
@@ -193,7 +279,7 @@ async def test_writing_a_broadcast_without_scripts(stack, plain_page, audience):
 async def test_pausing_and_stopping_a_broadcast(stack, page, audience):
     """The buttons change the broadcast, and disappear when it has ended."""
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        news = BroadcastNotification(channel=Channel.EMAIL, template_id="welcome", variables=WELCOME)
+        news = BroadcastNotification(channel=Channel.EMAIL, template_id=GREETING, variables=WELCOME)
         later = now() + timedelta(days=1)
         new = NewBroadcast(request_id=audience, audience=audience, notification=news, send_at=later)
         broadcast = await tidings.broadcasts.send(new)
@@ -213,12 +299,12 @@ async def test_publishing_names_broadcasts_that_keep_their_version(stack, page, 
     """Before a template is corrected, the page says that its scheduled broadcast will not change."""
     content = {"en": LocalContent(email=EmailContent(subject="News", text="News"))}
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        await tidings.authoring.create(NewTemplate(id=audience, content=content))
+        await tidings.authoring.create(NewTemplate(id=audience, category="marketing", content=content))
         news = BroadcastNotification(channel=Channel.EMAIL, template_id=audience)
         later = now() + timedelta(days=1)
         new = NewBroadcast(request_id=audience, audience=audience, notification=news, send_at=later)
         await tidings.broadcasts.send(new)
-        await tidings.authoring.save_draft(audience, TemplateContent(content=content))
+        await tidings.authoring.save_draft(audience, TemplateContent(category="marketing", content=content))
     await page.goto(f"/templates/{audience}/publish")
     await expect(page.get_by_role("note").filter(has_text="keep their version")).to_contain_text(audience)
 
@@ -232,7 +318,7 @@ async def test_preview_is_in_the_language_of_its_reader(stack, page):
         for locale, greeting in words.items()
     }
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        await tidings.authoring.create(NewTemplate(id=name, content=content))
+        await tidings.authoring.create(NewTemplate(id=name, category="marketing", content=content))
         marta = await tidings.users.add(NewUser(name="Marta", email=f"marta@{name}.example", locale="de-AT"))
         await tidings.audiences.put(name, NewAudience(name=name))
         await tidings.audiences.change_members(name, add=[marta.id])
@@ -243,7 +329,6 @@ async def test_preview_is_in_the_language_of_its_reader(stack, page):
     await page.get_by_role("button", name="Continue").click()
     await page.get_by_role("button", name="Check before sending").click()
     await page.get_by_text("has no visible link to unsubscribe").wait_for()
-    await page.get_by_text("The broadcast is in the default category").wait_for()
 
 
 async def test_confirmation_says_for_whom_the_time_has_passed(page, audience):

@@ -87,6 +87,19 @@ async def test_missing_category_with_the_id_of_the_list_is_created(users):
     assert (await users.get("/categories/own")).json()["name"] == "Renamed"
 
 
+@pytest.mark.parametrize("old", ["marketing", None])
+async def test_own_category_is_off_for_sms(users, add_user, news, old):
+    """Only those who subscribe by SMS get text messages, also if they did so before the category existed."""
+    await users.delete(f"/audiences/{news}")
+    await put(users, news, old)
+    earlier, by_email, by_sms = [await add_user(phone=f"+1202555014{digit}") for digit in range(3)]
+    await change(users, "subscribe", earlier, news, category="marketing", channel="sms")
+    await put(users, news, news)
+    await change(users, "subscribe", by_email, news)
+    await change(users, "subscribe", by_sms, news, channel="sms")
+    assert await find_stopped(users, news, earlier, by_email, by_sms, channel="sms") == [by_email]
+
+
 @pytest.mark.parametrize("between", [[], [None], ["transactional", None], ["general"]])
 async def test_each_kind_of_refusal_follows_the_list(users, add_user, news, between):
     """This holds for cached contacts, and after a time without an optional category. Others get the list."""

@@ -15,7 +15,7 @@ async def test_buttons_for_markdown(tidings, page):
     """Authors choose Markdown, insert bold text, a link and a field with its default, undo, and publish."""
     name = f"tea-{uuid4().hex[:8]}"
     content = {"en": LocalContent(email=EmailContent(subject="Tea for ", html="Green"))}
-    await tidings.authoring.create(NewTemplate(id=name, content=content))
+    await tidings.authoring.create(NewTemplate(id=name, category="marketing", content=content))
     await page.goto(f"/templates/{name}/edit")
     source = page.get_by_role("textbox", name="Email", exact=True)
     buttons = page.get_by_role("group", name="Insert into the email")

@@ -64,7 +64,7 @@ async def source(tidings, page):
     """The text area of an email in Markdown, with its text selected."""
     name = f"tea-{uuid4().hex[:8]}"
     content = {"en": LocalContent(email=EmailContent(subject="Tea", markdown="Green"))}
-    await tidings.authoring.create(NewTemplate(id=name, content=content))
+    await tidings.authoring.create(NewTemplate(id=name, category="marketing", content=content))
     await page.goto(f"/templates/{name}/edit")
     area = page.get_by_role("textbox", name="Email", exact=True)
     await area.select_text()

@@ -18,7 +18,9 @@ pytestmark = pytest.mark.expensive
 async def listed(caster: Caster, audience: Audience, **changed: object) -> str:
     """A broadcast that has read its audience, and whose recipients in UTC are due in some hours."""
     later = datetime.now(ZoneInfo("UTC")).replace(tzinfo=None) + timedelta(hours=5)
-    broadcast_id = await caster.send(audience, send_at_local=later.isoformat(), late="now", **changed)
+    broadcast_id = await caster.send(
+        audience, send_at_local=later.isoformat(), late="now", time_zone="UTC", **changed
+    )
     await caster.wait_for(broadcast_id, "running", complete=True)
     return broadcast_id
 

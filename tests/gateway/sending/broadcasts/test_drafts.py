@@ -458,3 +458,11 @@ async def test_the_diagnosis_leaves_hidden_templates_out(ada, boss, world):
     assert await mentions("0-copy-") == 1
     for number in range(2):
         await boss.do("DELETE", f"/v1/templates/0-copy-{number}")
+
+
+async def test_source_without_a_category(ada):
+    """The first version is in `marketing`, and a later one keeps the category of the last."""
+    draft = await ada.create()
+    texts = (source("One"), source("Two") | {"category": "transactional"}, source("Three"))
+    categories = [(await ada.publish(draft, text))["category"] for text in texts]
+    assert categories == ["marketing", "transactional", "transactional"]

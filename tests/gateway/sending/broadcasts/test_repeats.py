@@ -139,7 +139,11 @@ async def test_reason_of_a_cancelled_replay(caster: Caster, audience: Audience, 
 async def test_notification_that_a_pause_replaced(caster: Caster, audience: Audience):
     """It is only repeated with `again`, and it does not count in the results of its template."""
     template_id = f"{audience.id}-news"
-    template = {"id": template_id, "content": {"en": {"email": {"subject": "News", "text": "News"}}}}
+    template = {
+        "id": template_id,
+        "category": "marketing",
+        "content": {"en": {"email": {"subject": "News", "text": "News"}}},
+    }
     (await caster.http.post("/v1/templates", json=template)).raise_for_status()
     await audience.fill(*people(1))
     broadcast_id = await caster.send(audience, notification={"template_id": template_id, "content": None})
@@ -158,7 +162,11 @@ async def test_template_version_and_person(caster: Caster, audience: Audience, a
     """A replay keeps the broadcast's version until a correction, which may need the user's details."""
     template_id = f"{audience.id}-news"
     content = {"en": {"email": {"subject": "May", "text": "News"}}}
-    (await caster.http.post("/v1/templates", json={"id": template_id, "content": content})).raise_for_status()
+    (
+        await caster.http.post(
+            "/v1/templates", json={"id": template_id, "category": "marketing", "content": content}
+        )
+    ).raise_for_status()
     notification = {"template_id": template_id, "content": None}
     broadcast_id, (first, second, third) = await failed(caster, audience, admin, 3, notification=notification)
     content["en"]["email"]["subject"] = "June, {{ person.name }}"
@@ -183,7 +191,11 @@ async def test_present_person(*, caster: Caster, audience: Audience, admin, entr
     """The user's details are read again, unless an edit of the dead letter has changed them."""
     template_id = f"{audience.id}-news"
     content = {"en": {"email": {"subject": "{{ month }}", "text": "Hello {{ person.name }}"}}}
-    (await caster.http.post("/v1/templates", json={"id": template_id, "content": content})).raise_for_status()
+    (
+        await caster.http.post(
+            "/v1/templates", json={"id": template_id, "category": "marketing", "content": content}
+        )
+    ).raise_for_status()
     notification = {"template_id": template_id, "variables": {"month": "May"}, "content": None}
     _, (first,) = await failed(caster, audience, admin, notification=notification)
     user_id = (await read(caster, first))["user_id"]

@@ -49,8 +49,15 @@ async def test_restored_work_is_paused(
         running, stopped = await before.send(audience), await before.send(audience)
         scheduled = await before.send(audience, send_at=TOMORROW)
         first, _ = await before.created(running, 3), await before.created(stopped, 3)
-        rule = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=2), "notification": notification}
-        overdue, future = [(await http.post("/v1/schedules", json=rule)).json()["id"] for _ in range(2)]
+        rule = {
+            "rrule": "FREQ=DAILY",
+            "time_zone": "UTC",
+            "start_at_local": wall(days=2),
+            "notification": notification,
+        }
+        overdue, future = [
+            (await http.post("/v1/schedules", json=rule | {"name": name})).json()["id"] for name in "ab"
+        ]
         single = {**notification, "request_id": "single", "send_at": TOMORROW}
         assert (await http.post("/v1/notifications", json=single)).is_success
     # The backup was taken just after a stop, and time has passed since.

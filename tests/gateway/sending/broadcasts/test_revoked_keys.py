@@ -42,10 +42,11 @@ class Key:
     async def start_work(self, audience, user_id):
         """Start a broadcast, a schedule and a reminder; returns their ids by their paths."""
         news = {"channel": "email", "content": NEWS}
-        to_user = news | {"user_id": user_id}
+        to_user = news | {"user_id": user_id, "category": "general"}
+        rule = {"name": str(uuid4()), "rrule": "FREQ=YEARLY", "time_zone": "UTC"}
         bodies = {
             "broadcasts": {"request_id": str(uuid4()), "audience": audience.id, "notification": news},
-            "schedules": {"rrule": "FREQ=YEARLY", "start_at_local": tomorrow()[:19], "notification": to_user},
+            "schedules": rule | {"start_at_local": tomorrow()[:19], "notification": to_user},
             "notifications": to_user | {"request_id": str(uuid4()), "send_at": tomorrow()},
         }
         return {path: (await self.post(path, **body))["id"] for path, body in bodies.items()}
@@ -115,7 +116,7 @@ async def test_revoking_lists_and_stops_the_work(caster, audience, new_key, user
 async def test_more_notifications_than_one_cancel_takes(caster, new_key, user_id):
     """They are counted, the newest are named, and one request cancels all."""
     key = await new_key()
-    defaults = {"channel": "email", "content": NEWS, "send_at": tomorrow()}
+    defaults = {"channel": "email", "content": NEWS, "category": "general", "send_at": tomorrow()}
     for size in (500, 500, 1):
         items = [{"request_id": str(uuid4()), "user_id": user_id} for _ in range(size)]
         batch = await key.post("notifications/batch", defaults=defaults, notifications=items)

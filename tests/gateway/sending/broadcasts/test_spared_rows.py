@@ -371,9 +371,11 @@ async def test_correction_spares_the_new_revision(caster, audience, admin):
     """A correction only cancels what waits from its broadcast's earlier revisions. A stop takes the rest."""
     ada, bo = await audience.join(*people(2))
     ours, made = await caster.start(audience, request_id=audience.id)
-    # Another API key uses the same request id.
+    # Another API key uses the same request id, for another audience with the same users.
     key = {"Authorization": f"Bearer {await add_key(admin, '*')}"}
-    body = {"request_id": audience.id, "audience": audience.id, "notification": FIXED}
+    same = {"name": "Same", "filter": {"field": "audience", "is": audience.id}}
+    await audience.world.users.http.put(f"/audiences/same-{audience.id}", json=same)
+    body = {"request_id": audience.id, "audience": f"same-{audience.id}", "notification": FIXED}
     other = (await caster.http.post("/v1/broadcasts", json=body, headers=key)).json()["id"]
     theirs = await caster.advance(other)
     await caster.report([made[ada], *theirs.values()])
@@ -608,7 +610,7 @@ async def test_deleted_draft_keeps_a_template_in_use(caster, admin, user_id, use
         notification = {"channel": "email", "user_id": user_id, "template_id": used["template_id"]}
         notification["variables"] = {"person": {"name": "Ada"}}
         body = {"rrule": "FREQ=YEARLY", "start_at_local": TOMORROW[:19], "notification": notification}
-        await caster.call("POST", "/v1/schedules", body)
+        await caster.call("POST", "/v1/schedules", body | {"time_zone": "UTC"})
     else:
         await admin.execute(
             """

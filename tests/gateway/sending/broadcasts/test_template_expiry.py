@@ -12,7 +12,7 @@ pytestmark = pytest.mark.expensive
 
 async def test_expiry_counts_from_each_notification(caster, audience, world):
     """The time before the broadcast reaches a recipient does not count."""
-    template_id = await add_choosing_template(world, expires_after={"hours": 2})
+    template_id = await add_choosing_template(world, category="marketing", expires_after={"hours": 2})
     await audience.fill(*people(2))
     notification = {"content": None, "template_id": template_id, "variables": {"name": "Ada"}}
     for one in await caster.created(await caster.send(audience, notification=notification), 2):
