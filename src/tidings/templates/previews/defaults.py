@@ -22,11 +22,13 @@ _NULLABLE: Final = frozenset({"name", "locale", "external_id"})
 """Fields that are null if the user has no value. All others are missing."""
 
 
-def missing_defaults(template: CompiledTemplate, sample: Mapping[str, Any]) -> Iterator[RenderWarning]:
-    """Warnings about each field of `person` without which a part of the template cannot be rendered.
+def missing_defaults(template: CompiledTemplate, sample: Mapping[str, Any]) -> list[RenderWarning]:
+    """Warnings about each field of `person` without which a part of the template cannot be rendered."""
+    return [*_try_without_each_field(template, sample)]
 
-    The template is rendered without one field at a time, so that every kind of condition counts as a guard.
-    """
+
+def _try_without_each_field(template: CompiledTemplate, sample: Mapping[str, Any]) -> Iterator[RenderWarning]:
+    """Render without one field at a time, so that every kind of condition counts as a guard."""
     if PERSON not in template.provided:
         return
     reader = TemplateReader(template.forms, template.partials)

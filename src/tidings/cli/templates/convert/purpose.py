@@ -70,6 +70,8 @@ class Purpose:
             if self.required:
                 yield f"Required: {', '.join(map(dotted, self.required))}. Requests without them get a 422."
             yield "Expiry: none, so a code or link can arrive when it no longer works. Set `expires_after`."
+        else:
+            yield "Secret variables: none. --secret hides a code or a link, and requires it in each request."
 
     def describe_fields(self) -> Iterator[str]:
         """Sentences about where the values of the variables come from."""
