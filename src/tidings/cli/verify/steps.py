@@ -25,6 +25,7 @@ from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification, Notification
 from tidings.contracts.provider_tests import NewProviderTest, content_of_test
+from tidings.contracts.templates import GENERAL_CATEGORY
 from tidings.contracts.users import SuppressionReason
 
 SEND_TIMEOUT = 60.0
@@ -147,7 +148,7 @@ class Verification:
             return skipped_after("bounce")
         address = self._plan.bounce_to
         content = content_of_test(Channel.EMAIL, self._setup.name)
-        request = NewNotification(to=address, content=content, category="general")
+        request = NewNotification(to=address, content=content, category=GENERAL_CATEGORY)
         # Workers store a suppression before they report the bounce, so there is no need to wait.
         dry_run = await self._client.notifications.dry_run(request)
         if dry_run.reason is Reason.ADDRESS_SUPPRESSED:

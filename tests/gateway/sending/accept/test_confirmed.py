@@ -4,11 +4,11 @@ from uuid import uuid4
 
 import pytest
 
-CONTENT = {"email": {"subject": "Welcome", "text": "Hello"}}
+TEXT = {"content": {"email": {"subject": "Welcome", "text": "Hello"}}, "category": "general"}
 
 
 async def send(gateway, to, headers=None):
-    body = {"request_id": uuid4().hex, "to": to, "content": CONTENT}
+    body = {"request_id": uuid4().hex, "to": to, **TEXT}
     return await gateway.post("/v1/notifications", json=body, headers=headers)
 
 
@@ -51,7 +51,7 @@ async def test_takeover_warns(gateway, stated):
     name = uuid4().hex
     to = {"external_id": name, "email": f"{name}@example.com", **stated}
     assert warnings_in(await send(gateway, to["email"])) == []
-    body = {"request_id": name, "to": to, "content": CONTENT}
+    body = {"request_id": name, "to": to, **TEXT}
     for dry_run in (True, False, False):
         response = await gateway.post("/v1/notifications", json=body, params={"dry_run": dry_run})
         assert warnings_in(response) == ([] if stated else [("guest_taken_over", "$.to.confirmed")])

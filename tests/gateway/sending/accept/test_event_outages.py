@@ -42,9 +42,9 @@ async def test_busy(gateway: Gateway, world: World, admin: asyncpg.Connection) -
     variables = {"name": "x" * 1_800_000, "link": "https://example.com"}
     stuck, late = (crowd.event(dedupe_key=key, variables=variables) for _ in range(2))
     async with admin.transaction():
-        await admin.execute("select from dedupe_keys where key = $1 for update", key)
+        await admin.execute("lock table dedupe_keys")
         sending = asyncio.create_task(gateway.post(PATH, json=stuck, timeout=TIMEOUT))
-        await until_waiting(admin, "insert into dedupe_keys")
+        await until_waiting(admin, "from dedupe_keys")
         await accepted(gateway, crowd.event())
         busy = await gateway.post(PATH, json=late, timeout=TIMEOUT)
     assert (busy.status_code, busy.json()["code"], busy.headers["retry-after"]) == (429, "busy", "5")

@@ -85,7 +85,8 @@ async def test_requests_with_own_ids_share_their_commit(gateway, new_body, admin
 
 async def test_waiting_requests_hold_up_no_others(open_gateway: OpenGateway, new_body: NewBody) -> None:
     """While requests wait for the template service, those that do not need it are accepted."""
-    own_text = {"template_id": None, "variables": None, "content": {"email": {"subject": "Hi", "text": "Hi"}}}
+    content = {"email": {"subject": "Hi", "text": "Hi"}}
+    own_text = {"template_id": None, "variables": None, "content": content, "category": "general"}
     hanging: list[asyncio.StreamWriter] = []
     async with (
         await asyncio.start_server(lambda _, writer: hanging.append(writer), "127.0.0.1", 0) as templates,

@@ -6,7 +6,7 @@ from uuid import uuid4
 import pytest
 
 from gateway.keys import add_key
-from gateway.sending.accept.crowds import PATH
+from gateway.sending.accept.crowds import FOLLOWERS, PATH
 from support.locks import until_waiting, waiting_sessions
 from support.polling import eventually
 from support.timeouts import TIMEOUT
@@ -17,7 +17,7 @@ async def test_hanging_events_leave_connections_for_other_requests(gateway, user
     """The requests have the same API key and priority, and the user service has no shared connection left."""
     async with asyncio.TaskGroup() as tasks, users_admin.transaction():
         await users_admin.execute("lock table users.followers")
-        bodies = [new_body(user_id=None, topic="order/1") for _ in range(8)]
+        bodies = [new_body(user_id=None, to=FOLLOWERS, topic="order/1") for _ in range(8)]
         events = [tasks.create_task(gateway.post(PATH, json=body)) for body in bodies]
         await until_waiting(users_admin, "from followers", sessions=7)
         assert (await gateway.post(PATH, json=new_body(user_id=None, to=fresh_address()))).status_code == 202
@@ -56,6 +56,8 @@ async def test_locked_key_fails_no_other_caller(open_gateway, admin, new_body, t
     async with open_gateway(database_seconds=3) as gateway:
         first = (await gateway.post(PATH, json=new_body(**fields))).json()["id"]
         assert (await gateway.post(PATH, json=new_body(), headers=other)).status_code == 202
+        # A `dedupe_key` in use is only read, so its lock stops no one.
+        await admin.execute("update dedupe_keys set expires_at = now() where notification_id = $1", first)
         async with admin.transaction():
             await admin.execute(f"delete from {table} where notification_id = $1", first)  # noqa: S608 - a constant of ours
             locked, free = await asyncio.gather(

@@ -31,12 +31,11 @@ async def test_local_time(gateway, new_body, zone, in_list):
     [
         ({"rrule": "FREQ=DAILY"}, True),
         ({"rrule": "FREQ=HOURLY;BYHOUR=9,17"}, True),
-        ({"rrule": "FREQ=HOURLY"}, False),
         ({"rrule": "FREQ=DAILY", "time_zone": "UTC"}, False),
     ],
 )
 async def test_schedule(gateway, new_body, fields, is_refused):
-    """A new schedule is refused if it names times of day, and has no time zone."""
+    """A new schedule is refused if neither it nor its recipient has a time zone."""
     body = {"start_at_local": wall(days=1), "notification": new_body(request_id=None), **fields}
     assert refused_in(await gateway.post("/v1/schedules", json=body)) == ["$.time_zone"] * is_refused
 

@@ -12,7 +12,7 @@ from support.locks import end_waiting
 from support.polling import eventually
 from tidings.gateway.sending.batches.acceptance import MAX_IN_FLIGHT
 
-CONTENT = {"content": {"email": {"subject": "Hi", "text": "Hi"}}}
+CONTENT = {"content": {"email": {"subject": "Hi", "text": "Hi"}}, "category": "general"}
 
 
 @pytest.fixture

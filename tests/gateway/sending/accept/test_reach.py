@@ -25,7 +25,7 @@ async def status_of(client: httpx.AsyncClient, notification_id: str) -> str:
 @pytest.fixture
 def later(new_body: NewBody) -> dict[str, Any]:
     """A request for a scheduled notification."""
-    return new_body(request_id=f"reach-{uuid4()}", send_at_local=wall(days=30))
+    return new_body(request_id=f"reach-{uuid4()}", send_at=f"{wall(days=30)}Z")
 
 
 @pytest.mark.parametrize(
@@ -97,6 +97,7 @@ async def test_test_key_cannot_find_live_schedules(
     body = {
         "rrule": "FREQ=DAILY",
         "start_at_local": wall(days=1),
+        "time_zone": "UTC",
         "notification": new_body(request_id=None),
     }
     await assert_out_of_reach(trying, gateway, "/v1/schedules", body)

@@ -25,7 +25,7 @@ async def create_credential(gateway, kind):
     if kind == "unknown key":
         return "tdg_live_" + "x" * 40
     key = (await gateway.post("/v1/api-keys", json={"name": "old", "scopes": ["notifications:write"]})).json()
-    token = await gateway.post("/v1/tokens", json={}, headers=bearer(key["key"]))
+    token = await gateway.post("/v1/tokens", json={"scopes": ["*"]}, headers=bearer(key["key"]))
     (await gateway.delete(f"/v1/api-keys/{key['id']}")).raise_for_status()
     return token.json()["access_token"]
 
@@ -61,6 +61,6 @@ async def test_new_signing_key_beside_an_unknown_one(gateway, open_gateway, new_
         rejected = await gateway.get("/v1/notifications", headers=bearer(sign_foreign_token()))
         assert rejected.status_code == 401
         (await other.post("/v1/tokens/rotate-keys")).raise_for_status()
-        token = (await other.post("/v1/tokens", json={})).json()["access_token"]
+        token = (await other.post("/v1/tokens", json={"scopes": ["*"]})).json()["access_token"]
     accepted = await gateway.post("/v1/notifications", json=new_body(), headers=bearer(token))
     assert accepted.status_code == 202
