@@ -11,7 +11,9 @@ from support.stack import Stack
 
 pytestmark = pytest.mark.journey
 
-ABOUT = "sample: {name: Ada}\n"
+SAMPLE = "sample: {name: Ada}\n"
+GENERAL = "category: general\n"
+ABOUT = SAMPLE + GENERAL
 HELLO = "---\nsubject: 'Hello {{ name }}'\n---\n<p>Hello {{ name }}</p>\n"
 
 
@@ -54,11 +56,11 @@ async def test_push_dry_run_and_diff(stack: Stack, folder: Path) -> None:
 
 async def test_template_errors_name_the_file(stack: Stack, folder: Path) -> None:
     """Errors are printed with the file and line to correct, also in partials, and the exit code is 1."""
-    _write(folder, "broken/template.yaml", "")
+    _write(folder, "broken/template.yaml", GENERAL)
     _write(folder, "broken/email.en.txt", "---\nsubject: Hello\n---\nOne\n{% endif %}\n")
     _write(folder, "partials/foot.html", "<p>\n{{ }}\n")
     _write(folder, "partials/note.html", "\n\n{{ name|uper }}\n")
-    _write(folder, "noted/template.yaml", "")
+    _write(folder, "noted/template.yaml", GENERAL)
     _write(folder, "noted/email.en.txt", "---\nsubject: Hello\n---\n{% include 'note' %}\n")
     for arguments in (("lint",), ("push", "--home", str(stack.home))):
         code, shown = await _run(*arguments, "--folder", str(folder))
@@ -75,7 +77,7 @@ async def test_mjml_errors_name_the_line(folder: Path) -> None:
         "partials/page.mjml",
         "<mjml><mj-body>\n\n\n{% block all %}{% endblock %}\n</mj-body></mjml>\n",
     )
-    _write(folder, "hello/template.yaml", "")
+    _write(folder, "hello/template.yaml", GENERAL)
     mjml = "---\nsubject: Hello\n---\n{% extends 'page' %}\n{% block all %}\n<mj-foo/>\n{% endblock %}\n"
     _write(folder, "hello/email.en.mjml", mjml)
     (folder / "hello" / "email.en.html").unlink()
@@ -94,12 +96,12 @@ async def test_mjml_errors_name_the_line(folder: Path) -> None:
 
 async def test_lint_warns(folder: Path) -> None:
     """Probable mistakes are printed as warnings, and are not faults."""
-    _write(folder, "hello/template.yaml", f"{ABOUT}category: marketing\n")
+    _write(folder, "hello/template.yaml", f"{SAMPLE}category: marketing\n")
     _write(folder, "hello/push.de.yaml", "title: Hallo\n")
     _write(folder, "hello/push.en.yaml", "title: Hello\n")
-    _write(folder, "due/template.yaml", "default_locale: en\n")  # without a sample
+    _write(folder, "due/template.yaml", GENERAL)  # without a sample
     _write(folder, "due/push.en.yaml", "title: Due\nbody: '{{ due|date(\"dd.mm.yyyy\") }}'\n")
-    _write(folder, "hi/template.yaml", "default_locale: en\n")
+    _write(folder, "hi/template.yaml", GENERAL)
     _write(folder, "hi/push.en.yaml", "title: Hi\nbody: 'Hi {{ person.name }}'\n")
     code, shown = await _run("lint", "--folder", str(folder))
     assert code == 0
@@ -111,35 +113,44 @@ async def test_lint_warns(folder: Path) -> None:
 
 async def test_lint_expects_no_unsubscribe_link_in_own_category(folder: Path) -> None:
     """Without a server, `lint` cannot know whether recipients can turn a category of your own off."""
-    _write(folder, "hello/template.yaml", f"{ABOUT}category: invoices\n")
+    _write(folder, "hello/template.yaml", f"{SAMPLE}category: invoices\n")
     code, shown = await _run("lint", "hello", "--folder", str(folder))
     assert code == 0
     assert "missing_unsubscribe_link" not in shown
 
 
 async def test_lint_warns_about_secrets(folder: Path) -> None:
-    """A reset link without a category and an expiry gets a warning for each."""
-    _write(folder, "reset/template.yaml", "schema: {properties: {link: {writeOnly: true}}}\n")
+    """A reset link without an expiry gets a warning."""
+    _write(folder, "reset/template.yaml", GENERAL + "schema: {properties: {link: {writeOnly: true}}}\n")
     _write(folder, "reset/email.en.txt", "---\nsubject: Reset\n---\n{{ link }}\n")
     code, shown = await _run("lint", "reset", "--folder", str(folder))
     assert code == 0
-    assert "(optional_category)" in shown
     assert "(missing_expiry)" in shown
 
 
-async def test_lint_warns_about_unmarked_secrets(folder: Path) -> None:
-    """An optional reset link without a mark is named, and so is the category that an opt-out stops."""
-    _write(folder, "password-reset/template.yaml", "default_locale: en\n")
-    _write(folder, "password-reset/email.en.txt", "---\nsubject: Reset\n---\n{{ action_url|default }}\n")
-    code, shown = await _run("lint", "password-reset", "--folder", str(folder))
-    assert code == 0
-    assert "`action_url` seems to let someone in" in shown
-    assert "(optional_category)" in shown
+@pytest.mark.parametrize("command", ["lint", "render"])
+async def test_template_without_a_category(folder: Path, command: str) -> None:
+    """The error names the file, and lists the usual categories."""
+    _write(folder, "hello/template.yaml", SAMPLE)
+    code, shown = await _run(command, "hello", "--folder", str(folder))
+    assert code == 1
+    assert "hello/template.yaml: has no category" in shown
+    assert "`transactional`" in shown
+
+
+async def test_lint_names_times_without_a_zone(folder: Path) -> None:
+    """The errors name the line in the email and in the partial."""
+    _write(folder, "partials/clock.html", "<p>\n{{ at|time }}</p>")
+    _write(folder, "hello/email.en.html", '---\nsubject: Hi\n---\n{% include "clock" %}\n{{ at|datetime }}')
+    code, shown = await _run("lint", "hello", "--folder", str(folder))
+    assert code == 1
+    assert "hello/email.en.html:5: a time of day needs a time zone" in shown
+    assert "partials/clock.html:2: a time of day needs a time zone" in shown
 
 
 async def test_lint_warns_about_the_manner(folder: Path) -> None:
     """The warnings name the translation without a sound, and the line of a sound with a variable."""
-    _write(folder, "taxi/template.yaml", "default_locale: en\n")
+    _write(folder, "taxi/template.yaml", GENERAL)
     _write(folder, "taxi/push.en.yaml", "title: Taxi\nmanner: {sound: '{{ tone }}'}\n")
     _write(folder, "taxi/push.de.yaml", "title: Taxi\n")
     code, shown = await _run("lint", "taxi", "--folder", str(folder))

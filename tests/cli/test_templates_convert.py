@@ -209,7 +209,9 @@ def test_plain_conditions_of_listmonk(person: dict[str, Any], text: str) -> None
 
 
 async def _convert(folder: Path, *arguments: str) -> tuple[int, str]:
-    return await run_command("templates", "convert", "--folder", str(folder), *arguments)
+    return await run_command(
+        "templates", "convert", "--folder", str(folder), "--category", "general", *arguments
+    )
 
 
 async def test_files_become_a_template(tmp_path: Path) -> None:

@@ -14,9 +14,7 @@ from tidings.rendering.schemas.variables import check_variables
 pytestmark = pytest.mark.expensive
 
 LINK = '<a href="{{action_url}}">Open</a> <a href="{{support_url}}">Help</a>'
-UNSUBSCRIBE = '<a href="{{{unsubscribe}}}">Unsubscribe</a>'
-TOKEN_LINK = '<a href="https://x.example/reset?x={{uuid}}">Open</a>'
-SECURITY = ("--category", "security")
+GENERAL = ("--category", "general")
 NOBODY = {"name": None, "locale": None, "external_id": None}
 ONLY_FIRST = {**NOBODY, "name": "Mary Ann", "first_name": "Mary Ann"}
 ONLY_LAST = {**NOBODY, "name": "van Dam", "last_name": "van Dam"}
@@ -31,7 +29,12 @@ def convert(tmp_path):
         (tmp_path / "export.json").write_text(json.dumps(export))
         folder = tmp_path / "templates"
         code, shown = await run_command(
-            "templates", "convert", "--folder", str(folder), str(tmp_path / "export.json"), *options
+            "templates",
+            "convert",
+            "--folder",
+            str(folder),
+            str(tmp_path / "export.json"),
+            *(options or GENERAL),
         )
         assert code == 0, shown
         contents = Folder(folder).read()
@@ -45,6 +48,10 @@ def secrets_of(template):
     return sorted(map(dotted, write_only_marks(template.content.schema)))
 
 
+def as_secrets(*names):
+    return ["--category", "security", *(word for name in names for word in ("--secret", name))]
+
+
 def sendgrid(name, html, subject="Hello", **version):
     return {"name": name, "versions": [{"active": 1, "subject": subject, "html_content": html, **version}]}
 
@@ -53,46 +60,23 @@ def postmark(alias, html, **fields):
     return {"Alias": alias, "Subject": "Hello", "HtmlBody": html, **fields}
 
 
-@pytest.mark.parametrize(
-    ("export", "category", "secrets"),
-    [
-        (postmark("password-reset", LINK), "security", ["action_url"]),
-        (sendgrid("Forgot password", LINK + UNSUBSCRIBE), "security", ["action_url"]),
-        (sendgrid("Template 7", LINK, "Reset your password"), "security", ["action_url"]),
-        (sendgrid("Confirm your email", LINK), "security", ["action_url"]),
-        (sendgrid("Hello", "{{verificationCode}}"), "security", ["verificationCode"]),
-        (sendgrid("Newsletter", LINK + UNSUBSCRIBE), "marketing", []),
-        (sendgrid("Spring reset", LINK + UNSUBSCRIBE), "marketing", []),
-        (postmark("news", "{{code}} {{{ pm:unsubscribe }}}"), "marketing", []),
-        (sendgrid("Campaign", "Hi {{ .Subscriber.FirstName }}"), "marketing", []),
-        (sendgrid("Spring reset", '<a href="*|SHOP_URL|*">*|FNAME|*</a>'), "marketing", []),
-        (postmark("receipt", LINK), "transactional", []),
-        (postmark("welcome", LINK + "{{login_url}}"), "general", []),
-        (postmark("code-review", LINK), "general", []),
-        (postmark("discount-code", "{{code}}"), "general", []),
-    ],
-)
-async def test_category_and_secrets_are_chosen_and_printed(convert, export, category, secrets):
-    """Resets reach everyone and hide their links, and emails with a link to unsubscribe are marketing."""
-    template, shown = await convert(export)
+async def test_nothing_is_guessed(tmp_path):
+    """Without options, the files have no category and no secrets. `lint` passes once the category is added."""
+    (tmp_path / "password-reset.html").write_text(f"<title>Reset your password</title>{LINK}")
+    folder = ("--folder", str(tmp_path / "templates"))
+    about = tmp_path / "templates" / "password-reset" / "template.yaml"
 
-    assert (template.content.category, secrets_of(template)) == (category, secrets)
-    assert f"Category: {category}, because" in shown
-    assert f"Secret variables: {', '.join(secrets) or 'none'}" in shown
-    assert "--category" in shown
+    code, shown = await run_command("templates", "convert", *folder, str(tmp_path / "password-reset.html"))
+
+    assert (code, about.read_text()) == (1, "default_locale: en\n")
+    assert all(one in shown for one in ("has no category", "`security`", "--category", "--secret"))
+    about.write_text("category: security\n")
+    assert (await run_command("templates", "lint", *folder))[0] == 0
 
 
-async def test_link_in_the_layout_counts(convert):
-    """A template is marketing if only its layout has the link to unsubscribe."""
-    await convert(postmark("base", "{{{ @content }}} {{{ pm:unsubscribe }}}", TemplateType="Layout"))
-    template, _ = await convert(postmark("news", "News", LayoutTemplate="base"))
-
-    assert template.content.category == "marketing"
-
-
-async def test_chosen_category_wins(convert):
-    """With `--category`, the secrets are still marked. Another language changes neither."""
-    await convert(postmark("password-reset", LINK), "--category", "account")
+async def test_another_language_keeps_the_category(convert):
+    """It needs no `--category`, and changes neither the category nor the secrets."""
+    await convert(postmark("password-reset", LINK), "--category", "account", "--secret", "action_url")
     template, shown = await convert(postmark("password-reset", LINK), "--locale", "de")
 
     assert (template.content.category, template.content.schema is None) == ("account", False)
@@ -156,7 +140,14 @@ async def test_contact_fields_come_from_the_recipient(tmp_path, html, variables,
     (tmp_path / "hi.html").write_text(f"<p>{html}</p>")
     folder = tmp_path / "templates"
     await run_command(
-        "templates", "convert", "--folder", str(folder), str(tmp_path / "hi.html"), "--subject", "Hi"
+        "templates",
+        "convert",
+        "--folder",
+        str(folder),
+        str(tmp_path / "hi.html"),
+        "--subject",
+        "Hi",
+        *GENERAL,
     )
 
     template = LocalTemplate.compile("hi", Folder(folder).read())
@@ -171,7 +162,7 @@ async def test_subject_with_a_default_passes_lint(tmp_path):
     (tmp_path / "hi.html").write_text("<p>Hi</p>")
     folder = ("--folder", str(tmp_path / "templates"))
     subject = ("--subject", 'For {{insert first_name "default=you"}}')
-    await run_command("templates", "convert", *folder, str(tmp_path / "hi.html"), *subject)
+    await run_command("templates", "convert", *folder, str(tmp_path / "hi.html"), *subject, *GENERAL)
 
     code, shown = await run_command("templates", "lint", *folder)
 
@@ -213,77 +204,31 @@ async def test_legacy_placeholders_are_named(convert, html, tags):
     assert f"has {tags}, which recipients see unchanged" in shown if tags else "see unchanged" not in shown
 
 
-async def test_unknown_purpose_is_said(convert):
-    """The command says who gets `general`, names the options, and repeats the template in its last line."""
-    _, shown = await convert(postmark("einladung", LINK))
-
-    assert "could not tell" in shown
-    assert "Users who have only unsubscribed from marketing still get it" in shown
-    assert "--category marketing" in shown
-    assert shown.endswith("Check the category of einladung\n")
-
-
-@pytest.mark.parametrize(
-    ("options", "secrets"),
-    [
-        (("--category", "security"), ["action_url"]),
-        (("--secret", "kennwort"), ["action_url", "kennwort"]),
-        (("--category", "security", "--secret", "kennwort"), ["action_url", "kennwort"]),
-    ],
-)
-async def test_options_mark_secrets(convert, options, secrets):
-    """In any language, the category `security` hides links and codes, and `--secret` a variable."""
-    template, _ = await convert(postmark("einladung", LINK + "{{kennwort}}"), *options)
+@pytest.mark.parametrize("secrets", [[], ["kennwort"], ["action_url", "kennwort"]])
+async def test_option_marks_secrets(convert, secrets):
+    """Exactly the variables that `--secret` names become secret."""
+    template, _ = await convert(postmark("password-reset", LINK + "{{kennwort}}"), *as_secrets(*secrets))
 
     assert (template.content.category, secrets_of(template)) == ("security", secrets)
 
 
 @pytest.mark.parametrize(
-    ("export", "options", "secrets"),
+    ("html", "secret", "variables", "faulty"),
     [
-        (
-            postmark("a", '<a href="https://x.example/r/{{uid}}/{{hash}}">{{plan}}</a>'),
-            SECURITY,
-            ["hash", "uid"],
-        ),
-        (sendgrid("a", "<a href='{{support_url}}?t={{{t}}}&e={{email}}'>Go</a>"), SECURITY, ["t"]),
-        (
-            postmark("a", '{{#user}}<a href="https://x.example/{{key}}">Go</a>{{/user}}'),
-            SECURITY,
-            ["user.key"],
-        ),
-        (postmark("a", None, TextBody="https://x.example/{{key}} {{day}}/{{month}}"), SECURITY, ["key"]),
-        (postmark("a", None, TextBody="{{home_url}}/reset/{{key}}"), SECURITY, ["key"]),
-        (postmark("a", '<img src="https://x.example/{{pic}}"><a href="mailto:{{us}}">Us</a>'), SECURITY, []),
-        (sendgrid("Reset password", TOKEN_LINK + UNSUBSCRIBE), (), ["uuid"]),
-        (sendgrid("a", TOKEN_LINK + "{{otp}}"), (), ["otp", "uuid"]),
-        (sendgrid("News", TOKEN_LINK + UNSUBSCRIBE), (), []),
+        (LINK, "action_url", {"action_url": "https://x.example"}, []),
+        (LINK, "action_url", {"actionurl": "https://x.example"}, ["action_url"]),
+        (LINK, "action_url", {"action_url": ""}, ["action_url"]),
+        (LINK, "action_url", {"action_url": None}, ["action_url"]),
+        ('<a href="{{{reset_url}}}">Go</a>', "reset_url", {}, ["reset_url"]),
+        ("{{reset.url}}", "reset.url", {"reset": {}}, ["reset.url"]),
+        ("{{code}}", "code", {"code": 123456}, []),
+        ("{{#if code}}{{code}}{{else}}{{link}}{{/if}}", "code", {}, []),
+        ('{{insert code "default=none"}}', "code", {}, []),
     ],
 )
-async def test_parts_of_links_are_secret(convert, export, options, secrets):
-    """In `security`, a variable in a link is secret whatever its name is, unless it is a contact's field."""
-    template, _ = await convert(export, *options)
-
-    assert secrets_of(template) == secrets
-
-
-@pytest.mark.parametrize(
-    ("html", "variables", "faulty"),
-    [
-        (LINK, {"action_url": "https://x.example"}, []),
-        (LINK, {"actionurl": "https://x.example"}, ["action_url"]),
-        (LINK, {"action_url": ""}, ["action_url"]),
-        (LINK, {"action_url": None}, ["action_url"]),
-        ('<a href="{{{reset_url}}}">Go</a>', {}, ["reset_url"]),
-        ("{{reset.url}}", {"reset": {}}, ["reset.url"]),
-        ("{{code}}", {"code": 123456}, []),
-        ("{{#if code}}{{code}}{{else}}{{link}}{{/if}}", {}, []),
-        ('{{insert code "default=none"}}', {}, []),
-    ],
-)
-async def test_printed_secrets_are_required(convert, html, variables, faulty):
+async def test_printed_secrets_are_required(convert, html, secret, variables, faulty):
     """A reset cannot be sent with an empty link, but a secret in a condition may be missing."""
-    template, _ = await convert(sendgrid("a", html), *SECURITY)
+    template, _ = await convert(sendgrid("a", html), *as_secrets(secret))
 
     faults = check_variables(template.content.schema, variables)
     assert [fault.path.removeprefix("$.variables.") for fault in faults] == faulty
@@ -292,7 +237,10 @@ async def test_printed_secrets_are_required(convert, html, variables, faulty):
 async def test_sample_gets_the_required_secrets(convert):
     """Test data without a required secret would not match the schema, and could not be published."""
     data = json.dumps({"code": "A1", "token": "", "plan": "Pro"})
-    template, _ = await convert(sendgrid("a", "{{code}} {{token}} {{reset.url}}", test_data=data), *SECURITY)
+    template, _ = await convert(
+        sendgrid("a", "{{code}} {{token}} {{reset.url}}", test_data=data),
+        *as_secrets("code", "token", "reset.url"),
+    )
 
     examples = {"token": "123456", "reset": {"url": "https://example.com"}}
     assert template.content.sample == {"code": "A1", "plan": "Pro", **examples}
@@ -301,7 +249,7 @@ async def test_sample_gets_the_required_secrets(convert):
 async def test_secret_inside_a_layout_is_required(convert):
     """The block that the layout surrounds is not a condition."""
     await convert(postmark("base", "{{{ @content }}}", TemplateType="Layout"))
-    template, shown = await convert(postmark("a", LINK, LayoutTemplate="base"), *SECURITY)
+    template, shown = await convert(postmark("a", LINK, LayoutTemplate="base"), *as_secrets("action_url"))
 
     assert template.content.schema["required"] == ["action_url"]
     assert "Required: action_url." in shown
@@ -372,7 +320,7 @@ async def test_variables_that_nothing_fills_in_are_named(convert):
     """Lists and the values that Mailchimp makes itself are not fields of a contact."""
     html = "*|BIRTHDAY|* *|ARCHIVE|* *|CURRENT_YEAR|* {{#each teas}}{{name}}{{/each}} *|UNSUB|*"
     html += '{{insert last_name "default=friend"}}'
-    _, shown = await convert(sendgrid("News", html))
+    _, shown = await convert(sendgrid("News", html), "--category", "marketing")
 
     assert "birthday from person.birthday" in shown
     assert "Nothing fills in: archive, current_year, teas." in shown

@@ -72,7 +72,7 @@ def test_templates_survive_a_round_trip_through_files(content: TemplateContent) 
 def test_other_line_ends_become_unix_ones(tmp_path: Path) -> None:
     """Other line ends do not change the content of a file."""
     (tmp_path / "hello").mkdir()
-    (tmp_path / "hello" / "template.yaml").write_bytes(b"default_locale: en\r\n")
+    (tmp_path / "hello" / "template.yaml").write_bytes(b"category: general\r\n")
     (tmp_path / "hello" / "email.en.txt").write_bytes(b"---\r\nsubject: Hello\r\n---\r\nOne\r\nTwo\rThree")
     contents = Folder(tmp_path).read()
     assert contents.faults == []
@@ -85,7 +85,7 @@ def test_other_line_ends_become_unix_ones(tmp_path: Path) -> None:
 def test_byte_order_mark_is_ignored(tmp_path: Path, encoding: str) -> None:
     """Notepad and PowerShell begin files with one, and Windows puts files of its own beside them."""
     texts = {
-        "hello/template.yaml": "default_locale: en\n",
+        "hello/template.yaml": "category: general\n",
         "hello/email.en.html": "--- \nsubject: Grüße\n---\t\n<p>{% include 'foot' %}",
         "hello/email.en.txt": "Grüße",
         "partials/foot.html": "<p>Köln</p>",
@@ -102,7 +102,7 @@ def test_byte_order_mark_is_ignored(tmp_path: Path, encoding: str) -> None:
     assert (email.subject, email.html, email.text) == ("Grüße", "<p>{% include 'foot' %}", "Grüße")
 
 
-ABOUT = "default_locale: en\n"
+ABOUT = "category: general\n"
 FAULTY: list[tuple[Mapping[str, str], str]] = [
     ({}, "template.yaml: is missing"),
     ({"template.yaml": ABOUT}, "template.yaml: has no content"),
@@ -156,7 +156,7 @@ def test_invalid_files_are_named(tmp_path: Path) -> None:
 
 
 PLACED = {
-    "template.yaml": "default_locale: en\nschema:\n  type: object\n",
+    "template.yaml": "category: general\nschema:\n  type: object\n",
     "email.en.html": "---\nsubject: a\npreheader: b\n---\n<p>\n",
     "email.en.txt": "text\n",
     "push.en.yaml": "title: a\nactions:\n- id: a\n  title: b\ndata:\n  k: v\n",

@@ -12,14 +12,14 @@ HEAD = "---\nsubject: Tea\n---\n"
 @pytest.fixture
 def folder(tmp_path):
     folder = Folder(tmp_path)
-    folder.write("tea/template.yaml", "sample: {order: tea}")
+    folder.write("tea/template.yaml", "category: general\nsample: {order: tea}")
     return folder
 
 
 def test_markdown_files_are_written_and_read():
     """The file with the front matter is `email.<locale>.md`, and a plain text can stand beside it."""
     files = {"email.en.md": f"{HEAD}# Tea\n\n---\n", "email.en.txt": "Tea"}
-    content = content_of(files | {"template.yaml": ""})
+    content = content_of(files | {"template.yaml": "category: general"})
     assert content.content["en"].email.markdown == "# Tea\n\n---\n"
     assert files.items() <= files_of(content).items()
 

@@ -1,10 +1,13 @@
 """A push from a fresh checkout goes by the hashes that the server keeps of the last push."""
 
 from collections.abc import Awaitable, Callable
+from hashlib import sha256
 from pathlib import Path
 from uuid import UUID
 
 import pytest
+from msgspec import json
+from msgspec.structs import replace
 
 from cli import test_templates_sync
 from cli.test_templates_sync import _email, _numbers, _pull, _push, _write
@@ -12,6 +15,8 @@ from tidings.cli.templates.files.content import files_of
 from tidings.cli.templates.files.folder import Folder
 from tidings.cli.templates.sync.hashes import hash_of
 from tidings.client.api.authoring import AuthoringClient
+from tidings.contracts.codes import Channel, Reached
+from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import TemplateContent
 
 pytestmark = pytest.mark.expensive
@@ -174,6 +179,18 @@ async def test_undoing_a_pulled_edit(authoring: AuthoringClient, template_id: st
     await _pull(authoring, tmp_path, template_id)
     _write(tmp_path, template_id, _email("Ours"))
     assert (await _push(authoring, tmp_path, template_id)).done == 1
+
+
+@pytest.mark.parametrize(("unless", "line"), [("displayed", ""), ("reached", "  unless: reached\n")])
+def test_hash_of_a_fallback_never_changes(unless: str, line: str) -> None:
+    """A fallback has the hash that servers already keep for it, whatever the default of `unless` is."""
+    files = files_of(replace(_email(), fallback=Fallback(channel=Channel.SMS, unless=Reached(unless))))
+    kept = files | {
+        "template.yaml": f"default_locale: en\ncategory: general\nfallback:\n  channel: sms\n{line}"
+    }
+
+    assert f"unless: {unless}" in files["template.yaml"]
+    assert hash_of(files) == sha256(json.encode(kept, order="sorted")).hexdigest()[:32]
 
 
 def test_hash_of_files_never_changes() -> None:

@@ -6,10 +6,8 @@ from functools import cache
 
 import pytest
 
-from support.old_brand import OLD_PARTIALS
 from tidings.cli.setup.templates import ready_made
 from tidings.cli.templates.local_template import LocalTemplate
-from tidings.contracts.example_brand import find_examples, with_sender_brand
 from tidings.contracts.senders import Brand, Sender, default_sender_variable, sender_variable
 from tidings.templates.previews.rendered import preview
 
@@ -275,25 +273,6 @@ def test_layout_shows_the_sender(sender, shown, has_logo) -> None:
 async def test_no_made_up_brand(template: LocalTemplate) -> None:
     """Not even a preview shows a made-up name or address."""
     assert [html for html in _htmls(template) if "Example" in html] == []
-
-
-def test_update_of_earlier_partials() -> None:
-    """The partials of release 1.0 become today's, and own text stays."""
-    for name, source in OLD_PARTIALS.items():
-        assert with_sender_brand(name, source) == CONTENTS.partials[name]
-        own = source.replace("Example", "Acme")
-        assert (find_examples({name: own}), with_sender_brand(name, own)) == ([], own)
-    assert find_examples(CONTENTS.partials) == []
-
-
-def test_update_of_the_blue_layout() -> None:
-    """The layout of release 1.1 gets the sender's colour, unless its buttons have another one already."""
-    layout = CONTENTS.partials["email-layout"]
-    blue = re.sub(r'\{\{ \([^|]+color_on_\w+\|default\("(#\w+)", true\) \}\}', r"\1", layout)
-    blue = re.sub(r"\{% if [^%]+%\}box-shadow: [^{]+\{% endif %\}", "", blue)
-    red = blue.replace("#1d4ed8", "#b00020")
-    assert "color_on" not in blue
-    assert [with_sender_brand("email-layout", one) for one in (blue, layout, red)] == [layout, layout, red]
 
 
 def _contrast(one: str, other: str) -> float:

@@ -93,7 +93,7 @@ def template_id() -> str:
 
 def _email(subject: str = "Hello", **fields: str) -> TemplateContent:
     email = EmailContent(subject=subject, **{"text": "Text", **fields})
-    return TemplateContent(content={"en": LocalContent(email=email)})
+    return TemplateContent(content={"en": LocalContent(email=email)}, category="general")
 
 
 def _write(folder: Path, template_id: str, content: TemplateContent) -> None:
@@ -134,6 +134,7 @@ def _texts(folder: Path) -> dict[str, bytes]:
 
 CONTENT = st.builds(
     lambda subject, preheader, text, title, sample: TemplateContent(
+        category="general",
         content={
             "en": LocalContent(
                 email=EmailContent(subject=subject, preheader=preheader, text=text, html=f"<p>{text}</p>\n"),
@@ -182,9 +183,9 @@ async def test_channels_in_files(authoring: AuthoringClient, template_id: str, t
     """`channels` and `fallback` are pushed and pulled, and a push without them removes them."""
     local = LocalContent(email=EmailContent(subject="Hi", text="Hi"), push=PushContent(title="Hi"))
     ours, theirs = tmp_path / "ours", tmp_path / "theirs"
-    _write(ours, template_id, TemplateContent(content={"en": local}))
+    _write(ours, template_id, TemplateContent(content={"en": local}, category="general"))
     about = ours / template_id / "template.yaml"
-    about.write_text("channels: [push]\nfallback: {channel: email, after_seconds: 60}\n")
+    about.write_text("category: general\nchannels: [push]\nfallback: {channel: email, after_seconds: 60}\n")
     await _push(authoring, ours)
     await _pull(authoring, theirs, template_id)
 
@@ -192,9 +193,23 @@ async def test_channels_in_files(authoring: AuthoringClient, template_id: str, t
     assert (pulled.channels, pulled.fallback.after_seconds) == (["push"], 60)
     assert (await _pushing(authoring, ours)).plan() == []
 
-    about.write_text("")
+    about.write_text("category: general\n")
     assert (await _push(authoring, ours)).done == 1
     assert (await _pushing(authoring, ours)).plan() == []
+
+
+async def test_push_removes_what_the_files_lack(authoring, template_id, tmp_path) -> None:
+    """The files are the whole template, so a push keeps no schema or sample from the server."""
+    fields = {"schema": {"type": "object"}, "sample": {"name": "Ada"}, "when_ambiguous": "give_up"}
+    await authoring.create(
+        NewTemplate(id=template_id, category="general", content=_email().content, **fields)
+    )
+    _write(tmp_path, template_id, _email())
+
+    assert (await _push(authoring, tmp_path)).done == 1
+
+    live = (await authoring.template(template_id)).value
+    assert (live.schema, live.sample, live.when_ambiguous) == (None, {}, "retry")
 
 
 async def test_expiry_in_files(authoring: AuthoringClient, template_id: str, tmp_path: Path) -> None:
@@ -202,14 +217,14 @@ async def test_expiry_in_files(authoring: AuthoringClient, template_id: str, tmp
     ours, theirs = tmp_path / "ours", tmp_path / "theirs"
     _write(ours, template_id, _email())
     about = ours / template_id / "template.yaml"
-    about.write_text("expires_after: {minutes: 10}\n")
+    about.write_text("category: general\nexpires_after: {minutes: 10}\n")
     await _push(authoring, ours)
     await _pull(authoring, theirs, template_id)
 
     assert Folder(theirs).read().templates[template_id].expires_after.minutes == 10
     assert (await _pushing(authoring, ours)).plan() == []
 
-    about.write_text("")
+    about.write_text("category: general\n")
     assert (await _push(authoring, ours)).done == 1
     assert (await _pushing(authoring, ours)).plan() == []
 
@@ -240,7 +255,7 @@ async def test_pull_removes_obsolete_files(
     authoring: AuthoringClient, template_id: str, tmp_path: Path
 ) -> None:
     """A language that was dropped on the server is dropped here."""
-    await authoring.create(NewTemplate(id=template_id, content=_email().content))
+    await authoring.create(NewTemplate(id=template_id, category="general", content=_email().content))
     _write(tmp_path, template_id, _email())
     Folder(tmp_path).write(f"{template_id}/push.de.yaml", "title: Hallo\n")
     assert await _pull(authoring, tmp_path, template_id) == [f"removed  {template_id}/push.de.yaml"]
@@ -267,7 +282,7 @@ async def test_change_during_a_push_is_refused(
     authoring: AuthoringClient, template_id: str, tmp_path: Path
 ) -> None:
     """A folder that knows nothing of the server overwrites nothing that came after it looked."""
-    await authoring.create(NewTemplate(id=template_id, content=_email().content))
+    await authoring.create(NewTemplate(id=template_id, category="general", content=_email().content))
     _write(tmp_path, template_id, _email("Ours"))
     push = await _pushing(authoring, tmp_path)
     plan = push.plan()
@@ -310,7 +325,7 @@ async def test_draft_without_a_version_is_published_over(
     http: ServiceHttp, authoring: AuthoringClient, template_id: str, tmp_path: Path
 ) -> None:
     """A template that is only a draft on the server is published from the folder."""
-    draft = NewTemplate(id=template_id, content=_email("Draft").content)
+    draft = NewTemplate(id=template_id, category="general", content=_email("Draft").content)
     await http.call("POST", "/templates", params={"draft": "true"}, body=draft)
     _write(tmp_path, template_id, _email("Ready"))
     assert (await _push(authoring, tmp_path)).faults == []

@@ -5,7 +5,6 @@ from uuid import uuid4
 import pytest
 from playwright.async_api import expect
 
-from support.old_brand import OLD_PARTIALS
 from support.polling import eventually
 from tidings.cli.setup.templates import ready_made
 from tidings.client.sdk import Tidings
@@ -20,15 +19,14 @@ async def tidings(stack):
     """A client. After the test, the default sender has no brand again."""
     async with Tidings(stack.gateway, stack.ready["api_key"]) as client:
         yield client
-        await client.senders.put_default_brand(NewBrand(color=None))
+        await client.senders.put_default_brand(
+            NewBrand(name=None, logo_url=None, postal_address=None, color=None)
+        )
 
 
-async def test_replacing_the_made_up_brand(stack, page, check, tidings):
-    """With the partials of release 1.0, a colleague follows the warning, and emails get the brand."""
+async def test_saving_the_brand(stack, page, check, tidings):
+    """A colleague fills in the form, and the ready-made emails get the brand."""
     newsletter = ready_made().templates["digest"]
-    for name, source in OLD_PARTIALS.items():
-        await tidings.authoring.put_partial(name, source)
-    await tidings.authoring.publish("digest", newsletter)
 
     await page.goto("/senders")
     await page.get_by_role("link", name="Default sender").click()
@@ -40,13 +38,9 @@ async def test_replacing_the_made_up_brand(stack, page, check, tidings):
     await expect(page.get_by_label("Logo")).to_have_attribute("aria-invalid", "true")
     await page.get_by_label("Logo").fill("")
     await page.get_by_role("button", name="Save").click()
-    await page.get_by_text("Now update the templates").wait_for()
+    await page.get_by_text("Saved.").wait_for()
     await expect(page.locator(".look.light rect")).to_have_attribute("fill", "#0a7f5a")
     await check()
-    await page.get_by_role("button", name="Update the templates").click()
-    await page.wait_for_url("**/partials/brand/publish")
-    await page.get_by_role("button", name="Publish the selected templates").click()
-    await page.get_by_text("Published: digest").wait_for()
 
     async def shows_the_brand():
         address = f"reader-{uuid4().hex[:8]}@brand.example"
@@ -64,8 +58,6 @@ async def test_replacing_the_made_up_brand(stack, page, check, tidings):
 
 async def test_previews_and_test_emails_show_the_brand(stack, tidings):
     """Without a brand, they show the name in From, as real emails do. Neither shows an example."""
-    for name in OLD_PARTIALS:
-        await tidings.authoring.put_partial(name, ready_made().partials[name])
     source = ready_made().templates["digest"]
 
     async def shows(text):

@@ -84,13 +84,11 @@ def test_invalid_json_is_reported_with_its_line():
 
 
 def test_expiry_has_fields():
-    """The amount is a number or a variable. An empty one removes the expiry, and an older form keeps it."""
+    """The amount is a number or a variable. An empty one removes the expiry."""
     fields = fields_of(ready_made().templates["email-verification"])
     assert (fields["expires_after"], fields["expires_unit"]) == ("valid_hours", "hours")
     assert content_of(fields | {"expires_after": " 12"}).expires_after.hours == 12
     assert content_of(fields | {"expires_after": ""}).expires_after is None
-    older = {name: text for name, text in fields.items() if not name.startswith("expires_")}
-    assert content_of(older).expires_after is msgspec.UNSET
     with pytest.raises(UnreadableFields) as refused:
         content_of(fields | {"expires_after": "12 hours"})
     assert [fault.field for fault in refused.value.faults] == ["expires_after"]

@@ -22,7 +22,8 @@ numbers = count()
 
 def words(text="Hello {{ name }}", subject="Hello", **more):
     email = EmailContent(subject=subject, html=f"<p>{text}</p>")
-    return {"content": {"en": LocalContent(email=email)}, "sample": {"name": "Ada"}} | more
+    content = {"en": LocalContent(email=email)}
+    return {"content": content, "category": "general", "sample": {"name": "Ada"}} | more
 
 
 @pytest.fixture
@@ -161,18 +162,17 @@ async def test_preview_if_the_editor_loads_last(page, template_id):
 
 
 async def test_review_names_lost_protection(page, authoring, check):
-    """Before a draft is published, the page names its weaker category and its unmarked link."""
+    """Before a draft is published, the page names its weaker category."""
     name = f"password-reset-{next(numbers)}"
     email = EmailContent(subject="Reset", text="{{ link|default }}")
     content = {"en": LocalContent(email=email)}
     await authoring.publish(name, TemplateContent(content=content, category="security"))
-    await authoring.save_draft(name, TemplateContent(content=content))
+    await authoring.save_draft(name, TemplateContent(content=content, category="general"))
 
     await page.goto(f"/templates/{name}/publish")
 
     await page.get_by_text("protects recipients less than version 1").wait_for()
     await page.get_by_text("the category changes from security to general").wait_for()
-    await page.get_by_text("seems to let someone in, but everyone").wait_for()
     await check()
 
 
@@ -247,19 +247,25 @@ async def test_copying_a_template(page, authoring, template_id):
     assert copied == (await authoring.template(template_id)).value.content
 
 
-async def test_template_without_an_email(page, authoring):
-    """A template can start as a push notification, and is shown as one."""
+async def test_template_without_an_email(page, authoring, check):
+    """A template can start as a push notification, and is shown as one. Its author must choose a category."""
     await page.goto("/new-template")
     name = f"parcel-{next(numbers)}"
     await page.get_by_role("textbox", name="Name").fill(name)
     await page.get_by_text("A push notification").click()
+    await page.get_by_role("button", name="Create template").click()
+    await page.get_by_role("alert").get_by_text("Choose a category").wait_for()
+    await check()
+    await page.get_by_label("Category").select_option("transactional")
     await page.get_by_role("button", name="Create template").click()
     await page.get_by_role("textbox", name="Title").fill("Your parcel is here, {{ name }}")
     await page.locator(".banner", has_text="Your parcel is here, Ada").wait_for()
     await page.get_by_role("button", name="Review and publish").click()
     await page.get_by_role("button", name="Publish version 1").click()
     await page.get_by_text("Version 1 is live").wait_for()
-    local = (await authoring.template(name)).value.content["en"]
+    published = (await authoring.template(name)).value
+    local = published.content["en"]
+    assert published.category == "transactional"
     assert (local.email, local.push.title) == (None, "Your parcel is here, {{ name }}")
 
 
@@ -478,7 +484,9 @@ async def test_template_of_two_mebibytes(page, authoring):
     name, line = f"large-{next(numbers)}", f"<p>{'One of very many sentences. ' * 30}</p>\n"
     html = line * (490_000 // len(line))
     local = LocalContent(email=EmailContent(subject="Large", html=html))
-    await authoring.create(NewTemplate(id=name, content=dict.fromkeys(["en", "de", "es", "fr"], local)))
+    await authoring.create(
+        NewTemplate(id=name, category="general", content=dict.fromkeys(["en", "de", "es", "fr"], local))
+    )
     await page.goto(f"/templates/{name}/edit")
     source = source_in(page)
     await source.evaluate("area => { area.focus(); area.setSelectionRange(0, 0); }")

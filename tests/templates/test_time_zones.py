@@ -65,7 +65,7 @@ async def test_published_time_without_a_zone(templates, templates_database, temp
     """A stored version renders as before, and the doctor lists it until it is published with a zone."""
 
     async def is_listed():
-        findings = (await templates.get("/diagnosis")).raise_for_status().json()["findings"]
+        findings = (await templates.get("/diagnosis")).raise_for_status().json()
         (finding,) = [one for one in findings if one["subject"] == "times in templates"]
         return template_id in finding["message"]
 

@@ -22,14 +22,17 @@ LOOKS = {"reply_to": None, "logo_url": None, "color": None, "sms": {}}
 
 
 async def test_adding_and_replacing_a_sender(users: httpx.AsyncClient) -> None:
-    """PUT returns 201 for a new sender, and 200 for one that it replaces completely."""
+    """PUT returns 201 for a new sender, and 200 for a change. Omitted fields stay, and null removes them."""
     added = await users.put("/senders/shop", json=SHOP)
     read = await users.get("/senders/shop")
-    replaced = await users.put("/senders/shop", json={"address": " Hi@SHOP.example ", "name": " Shop "})
+    renamed = {"address": " Hi@SHOP.example ", "name": " Shop "}
+    changed = await users.put("/senders/shop", json=renamed)
+    emptied = await users.put("/senders/shop", json=renamed | dict.fromkeys(LOOKS))
     assert (added.status_code, added.json()) == (201, {"id": "shop", **SHOP})
     assert read.json() == added.json()
-    expected = {"id": "shop", "address": "Hi@shop.example", "name": "Shop", **LOOKS}
-    assert (replaced.status_code, replaced.json()) == (200, expected)
+    expected = {"id": "shop", "address": "Hi@shop.example", "name": "Shop"}
+    assert (changed.status_code, changed.json()) == (200, SHOP | expected)
+    assert emptied.json() == expected | LOOKS
 
 
 @pytest.mark.parametrize(
@@ -125,7 +128,7 @@ async def test_postal_address(users: httpx.AsyncClient) -> None:
 
 
 async def test_brand_of_the_default_sender(users: httpx.AsyncClient) -> None:
-    """PUT replaces the whole brand. An invalid field is named, and changes nothing."""
+    """Omitted fields stay, and null removes them. An invalid field is named, and changes nothing."""
     path = "/senders/default/brand"
     brand = {"name": "Shop", "logo_url": SHOP["logo_url"], "postal_address": "5 Mill Lane"}
     assert (await users.put(path, json=brand)).status_code == 200
@@ -133,7 +136,9 @@ async def test_brand_of_the_default_sender(users: httpx.AsyncClient) -> None:
         refused = await users.put(path, json={field: value})
         assert [fault["field"] for fault in refused.json()["errors"]] == [f"$.{field}"]
     assert (await users.get(path)).json() == brand | {"configured_name": "Example & Sons"}
-    await users.put(path, json={})
+    moved = await users.put(path, json={"postal_address": "7 High Street"})
+    assert moved.json() == brand | {"postal_address": "7 High Street", "configured_name": "Example & Sons"}
+    await users.put(path, json=dict.fromkeys(brand))
     assert (await users.get(path)).json() == dict.fromkeys(brand) | {"configured_name": "Example & Sons"}
 
 

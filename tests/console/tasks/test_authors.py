@@ -18,7 +18,9 @@ def content(html):
 async def test_changing_a_template_and_going_back(tidings, page, visit):
     """Five clicks: an author changes a sentence and publishes it. One more click restores the old version."""
     name = f"tea-{uuid4().hex[:8]}"
-    await tidings.authoring.create(NewTemplate(id=name, content=content("<p>Our tea is green</p>")))
+    await tidings.authoring.create(
+        NewTemplate(id=name, category="general", content=content("<p>Our tea is green</p>"))
+    )
     await visit.search(name)
     await page.get_by_role("link", name="Edit").click()
     email = page.frame_locator("iframe[title='The email']")
@@ -44,7 +46,9 @@ async def test_publishing_a_changed_brand(tidings, page, visit):
     await tidings.authoring.put_partial(brand, "<p>Green Tea Ltd</p>")
     names = [f"{brand}-news", f"{brand}-offers"]
     for name in names:
-        await tidings.authoring.create(NewTemplate(id=name, content=content(f'{{% include "{brand}" %}}')))
+        await tidings.authoring.create(
+            NewTemplate(id=name, category="general", content=content(f'{{% include "{brand}" %}}'))
+        )
     await visit.search(brand)
     await page.get_by_role("textbox", name="Source").fill("<p>Black Tea Ltd</p>")
     async with page.expect_navigation():
@@ -62,7 +66,7 @@ async def test_changing_pictures_and_their_order(tidings, page, visit):
     """Authors change, move, copy and remove parts of an email in its preview, without reading the source."""
     name = f"tea-{uuid4().hex[:8]}"
     source = '<p>Green</p>\n<p><img src="data:image/gif;base64,R0" alt="Cup" width="40"></p>\n<h1>Black</h1>'
-    await tidings.authoring.create(NewTemplate(id=name, content=content(source)))
+    await tidings.authoring.create(NewTemplate(id=name, category="general", content=content(source)))
     await visit.search(name)
     await page.get_by_role("link", name="Edit").click()
     email, written = (
@@ -88,7 +92,7 @@ async def test_changing_pictures_and_their_order(tidings, page, visit):
 async def test_large_and_slow_drafts(tidings, page):
     """The editor immediately shows that a pasted text is too long, and that a draft is being saved."""
     name = f"tea-{uuid4().hex[:8]}"
-    await tidings.authoring.create(NewTemplate(id=name, content=content("<p>Green</p>")))
+    await tidings.authoring.create(NewTemplate(id=name, category="general", content=content("<p>Green</p>")))
     await page.goto(f"/templates/{name}/edit")
     source = page.get_by_role("textbox", name="Email", exact=True)
     paste = """(area, length) => {
@@ -118,7 +122,9 @@ async def test_large_and_slow_drafts(tidings, page):
 async def test_choosing_what_recipients_can_turn_off(tidings, page):
     """An author chooses the category of a newsletter by its name, and sees the subject before publishing."""
     name = f"news-{uuid4().hex[:8]}"
-    await tidings.authoring.create(NewTemplate(id=name, content=content("<p>Green tea</p>")))
+    await tidings.authoring.create(
+        NewTemplate(id=name, category="general", content=content("<p>Green tea</p>"))
+    )
     await page.goto(f"/templates/{name}/edit")
     await page.get_by_role("link", name="Settings").click()
     await page.get_by_label("Category").select_option(label="News and offers")

@@ -80,7 +80,6 @@ class ShownTimes(NamedTuple):
     """
 
     zoned: list[Path]
-    unzoned: tuple[Path, ...] = ()
 
 
 class TemplateReader:
@@ -159,13 +158,17 @@ class TemplateReader:
         return {channel: found - PROVIDED for channel, found in names.items()}
 
     def formats_times(self) -> bool:
-        """Whether there may be `shown_times`. This is quick, because it parses nothing."""
+        """Whether there may be `zoned_times`. This is quick, because it parses nothing."""
         sources = (*(field.source for field in self._fields), *self._partials.values())
         return any(map(_TIME_FILTER.search, sources))
 
     def shown_times(self) -> ShownTimes:
         """The variables whose UTC offset decides which hour the recipient reads."""
-        return ShownTimes(sorted({use.path for use in self._all_variable_uses() if use.is_zoned}))
+        return ShownTimes(self.zoned_times())
+
+    def zoned_times(self) -> list[Path]:
+        """The sorted paths of the variables that a filter converts to a time zone."""
+        return sorted({use.path for use in self._all_variable_uses() if use.is_zoned})
 
     def unzoned_times(self) -> list[Fault]:
         """Find fields and partials that show a time of day without the argument for its time zone.

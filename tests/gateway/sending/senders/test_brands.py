@@ -52,7 +52,9 @@ def news(new_body: NewBody) -> NewBody:
     """Creates a request with content of its own and the given changes."""
 
     def make(**changed: object) -> dict[str, Any]:
-        return new_body(template_id=None, variables=None, **{"content": TEXT, **changed})
+        return new_body(
+            template_id=None, variables=None, **{"content": TEXT, "category": "general", **changed}
+        )
 
     return make
 
@@ -70,7 +72,7 @@ async def test_foreign_sender_is_rejected(brands: Brands, news: NewBody, changed
     batch = await brands.shop.post(f"{SEND}/batch", json={"notifications": [news(**changed), news()]})
     together = {"notifications": [news(), news(**changed)], "all_or_nothing": True}
     joint = await brands.shop.post(f"{SEND}/batch", json=together)
-    token = (await brands.shop.post("/v1/tokens", json={})).json()["access_token"]
+    token = (await brands.shop.post("/v1/tokens", json={"scopes": ["*"]})).json()["access_token"]
     with_token = await brands.shop.post(
         SEND, json=news(**changed), headers={"Authorization": f"Bearer {token}"}
     )
@@ -124,7 +126,7 @@ async def test_schedule_keeps_the_limit_of_its_key(
 ) -> None:
     """A schedule is rejected like a request. Its occurrences are, if the category gets a foreign sender."""
     notification = {"channel": "email", "user_id": user_id, "content": TEXT}
-    schedule = {"rrule": "FREQ=HOURLY", "start_at_local": wall(days=-1)}
+    schedule = {"rrule": "FREQ=HOURLY", "start_at_local": wall(days=-1), "time_zone": "UTC"}
     foreign = schedule | {"notification": notification | {"category": "club"}}
     rejected = await brands.shop.post("/v1/schedules", json=foreign)
     await put(brands.admin, "/v1/categories/moving", {"name": "Moving", "sender": "shop"})
@@ -153,7 +155,12 @@ async def test_foreign_schedule_cannot_be_resumed(brands: Brands, user_id: str) 
     responses = []
     for category in ("club", "general", "shop"):
         notification = {"channel": "email", "user_id": user_id, "content": TEXT, "category": category}
-        schedule = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=1), "notification": notification}
+        schedule = {
+            "rrule": "FREQ=DAILY",
+            "start_at_local": wall(days=1),
+            "time_zone": "UTC",
+            "notification": notification,
+        }
         path = (await brands.admin.post("/v1/schedules", json=schedule)).headers["Location"]
         await brands.admin.post(f"{path}/pause")
         responses.append(await brands.shop.post(f"{path}/resume"))
@@ -178,7 +185,7 @@ async def test_removed_sender_stops_working(brands: Brands, news: NewBody) -> No
     key = (await brands.new_key(senders=["shop", "club"])).json()
     tokens = [
         (await brands.admin.post("/v1/tokens", json=body, headers=bearer(key["key"]))).json()["access_token"]
-        for body in ({}, {"recipient": "ada"})
+        for body in ({"scopes": ["*"]}, {"recipient": "ada"})
     ]
 
     async def status_as(sender: str, credential: str) -> int:
