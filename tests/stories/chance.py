@@ -296,7 +296,7 @@ class _Author:
                     warm_up,
                     once_per_address,
                     audience,
-                    skip_one_off=audience is not None and self.chance(0.5),
+                    skip_one_off=None if audience is None or self.chance(0.5) else False,
                     valid=send.valid,
                 )
         return send
@@ -327,7 +327,7 @@ class _Author:
         if self.uses("also"):
             send = replace(send, also=other)
         elif self.uses("fallback") and not self.has_cap:
-            usual = self.one_of(["reached", "displayed" if channel == "inbox" else "sent"])
+            usual = self.one_of([None, "displayed" if channel == "inbox" else "sent"])
             unless = self.mostly(usual, ["delivered", "displayed"])
             send = replace(send, fallback=other, unless=unless)
         if self.uses("expires"):

@@ -29,7 +29,8 @@ class Send(Step):
     """The address beside the id, if it is not the user's confirmed one."""
     also: str | None = None
     fallback: str | None = None
-    unless: str = "sent"
+    unless: str | None = "sent"
+    """None leaves it out, which means `reached`."""
     at: str | None = None
     """The act for `send_at`, which may have passed."""
     local: bool = False
@@ -52,10 +53,6 @@ class Send(Step):
     @property
     def channels(self) -> list[str]:
         return [channel for channel in (self.channel, self.also, self.fallback) if channel]
-
-    @property
-    def is_event(self) -> bool:
-        return bool(self.topic or self.actor or (len(self.to) > 1 and not self.batch))
 
     def is_possible(self, world):
         users = [world.user(person) for person in self.to if not mailbox_of(person)]
@@ -80,11 +77,7 @@ class Send(Step):
 
     def body(self, app, world) -> dict:
         to = [app.recipient(one, places, self.by) for one, places in self.addresses(world).items()]
-        fallback = {
-            "channel": self.fallback,
-            "after_seconds": int(FALLBACK_AFTER * 3600),
-            "unless": self.unless,
-        }
+        fallback = given(channel=self.fallback, after_seconds=int(FALLBACK_AFTER * 3600), unless=self.unless)
         return app.content(self.name, self.category, sender=self.sender, valid=self.valid) | given(
             to=to[0] if len(to) == 1 else to or {"followers": True},
             channel=self.channel,
@@ -160,8 +153,6 @@ class Send(Step):
             for (key, user), end in world.dedupe_keys.items()
             if key == self.key and world.now < end
         ]
-        if had_key and not self.is_event:
-            return
         for user, named in recipients:
             if user is world.user(self.actor) or user.number in had_key:
                 continue
@@ -226,7 +217,7 @@ class Send(Step):
         first = messages[0]
         if self.fallback:
             fallback = messages[-1]
-            fallback.first, fallback.unless = first, self.unless
+            fallback.first, fallback.unless = first, self.unless or "reached"
             fallback.state, fallback.due = State.STANDBY, first.due + FALLBACK_AFTER
             fallback.awaits_queue = world.now < first.due
             # An event that the user cannot get is not held, so that its fallback can be.
@@ -405,7 +396,8 @@ class Broadcast(Step):
     once_per_address: bool = False
     audience: str | None = None
     """`subscribers`, or `everyone` with an email address. It replaces the list of the people in `to`."""
-    skip_one_off: bool = False
+    skip_one_off: bool | None = None
+    """None leaves it out, which skips them."""
     valid: float | None = None
     starts_work = True
 
@@ -429,7 +421,7 @@ class Broadcast(Step):
             )
         body = given(
             request_id=app.own(self.name),
-            skip_one_off=self.skip_one_off or None,
+            skip_one_off=self.skip_one_off,
             audience=audience,
             notification=self.notification(app, 1),
             send_at=app.just_before(self.at),
@@ -452,7 +444,7 @@ class Broadcast(Step):
             once_per_address=self.once_per_address,
             remaining=[] if self.audience else [world.user(person) for person in self.to],
             audience=self.audience,
-            skip_one_off=self.skip_one_off,
+            skip_one_off=self.skip_one_off is not False,
             valid=self.valid,
         )
 

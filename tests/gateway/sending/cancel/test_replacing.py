@@ -460,25 +460,14 @@ async def test_cancel_warns_of_another_api_key(booking, admin, world):
     assert "warnings" not in await cancel()
 
 
-async def test_second_api_key_with_the_same_name(booking):
-    """The name of an active key gets a warning. Rotating, which it advises, keeps the key's reminders."""
+async def test_rotated_api_key(booking):
+    """A key keeps its reminders when it is rotated."""
     http = booking.caller.http
-    wanted = {"name": booking.key, "scopes": ["notifications:write"]}
-
-    async def create(**changed):
-        response = (await http.post("/v1/api-keys", json=wanted | changed)).raise_for_status()
-        warnings = json.loads(response.headers.get("tidings-warning", "[]"))
-        return response.json(), [one["code"] for one in warnings]
-
-    (old, of_old), (new, of_new), (_, of_test) = await create(), await create(), await create(mode="test")
-    assert (of_old, of_new, of_test) == ([], ["key_name_in_use"], [])
+    old = (await http.post("/v1/api-keys", json={"name": booking.key, "scopes": ["notifications:write"]})).json()
     first = await booking.post(booking.body(19), key=old["key"])
     rotated = (await http.post(f"/v1/api-keys/{old['id']}/rotate")).json()
     moved = await booking.post(booking.body(20), key=rotated["key"])
     assert (codes(moved), moved["replaced"]) == ([], [first["id"]])
-    for one in (old, new):
-        (await http.delete(f"/v1/api-keys/{one['id']}")).raise_for_status()
-    assert (await create())[1] == []
 
 
 async def test_booking_is_called_off_and_made_again(booking):

@@ -64,7 +64,7 @@ async def cancel_notification(
             ". ".join([error.detail, *(one.message for one in warnings)]), code=error.code
         ) from error
     # It may have been deleted at this very moment.
-    found = NOTIFICATION.found(await search_store.notification(known_id), notification_id)
+    found = NOTIFICATION.found(await search_store.notification(known_id, request.user), notification_id)
     left, warnings = await _count_waiting_siblings(found, canceller, request.user)
     return CancelledNotification(**msgspec.structs.asdict(found), left=left, warnings=warnings)
 
