@@ -20,7 +20,7 @@ SCOPES = set(Scope) - {Scope.EVERYTHING, Scope.CONTENT_READ, Scope.API_KEYS_WRIT
 NO_TEXT = {
     *("audience_id", "broadcast_id", "draft_id", "dry_run_id"),
     *("category_id", "name", "sender_id", "template_id", "topic"),
-    *("destination_id", "reply_id", "suppression_id", "token_id"),
+    *("destination_id", "external_id", "reply_id", "suppression_id", "token_id"),
     *("key_id", "session_id"),
 }
 """Parameters of paths that name nothing with the text of a notification. A new one must be classified."""
@@ -34,7 +34,6 @@ _IDS = {
     "letter_id": "select id from gateway.dead_letters where user_id = any($1)",
     "schedule_id": "select id from gateway.schedules where notification ->> 'user_id' = any($1)",
     "user_id": "select unnest($1::text[])",
-    "external_id": "select external_id from users.users where id::text = any($1) and external_id is not null",
 }
 _SHARED_IDS = {
     "job_id": "select id from gateway.replay_jobs",

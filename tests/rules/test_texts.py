@@ -11,7 +11,6 @@ from rules.system import HEADING, NOT_A_NUMBER
 from rules.table import Case, holds_everywhere
 from rules.test_rules import NO_NOTIFICATION, NO_PROVIDER
 from rules.ways import SINGLE, WAYS
-from support.digests import close_digest
 from support.polling import eventually
 from tidings.contracts.codes import Channel
 from tidings.contracts.secrets import HIDDEN
@@ -145,21 +144,3 @@ async def test_own_texts(system):
         category="letters",
         key=shop,
     )
-
-
-@pytest.mark.parametrize("senders", [1, 2])
-async def test_text_of_a_digest(system, senders):
-    """The key of a digest's newest event reads the digest only if it has sent the other events too."""
-    keys = [await new_key(system, "notifications:write") for _ in range(senders)]
-    name = f"reader{next(system.numbers)}"
-    user = await system.call("POST", "/v1/users", {"email": f"{name}@example.com", "time_zone": "UTC"})
-    weekly = {"categories": {"letters": {"every": "week"}}}
-    await system.call("PATCH", f"/v1/users/{user['id']}/preferences", weekly)
-    for number, key in enumerate((keys[0], keys[-1])):
-        request = {"request_id": f"{name}-{number}", "user_id": user["id"], "channel": "email"}
-        request |= {"template_id": "letters", "variables": {"word": "first", "code": "second", "parts": 1}}
-        event = await system.call("POST", "/v1/notifications", request, key)
-    await close_digest(system.database, event["id"])
-    digest_id = (await system.call("GET", f"/v1/notifications/{event['id']}"))["digest_id"]
-    content = await system.call("GET", f"/v1/notifications/{digest_id}/content", key=keys[-1])
-    assert ("first" in content["email"]["text"]) == (senders == 1)

@@ -39,7 +39,7 @@ _SHORTEST_VALUE: Final = 12
 
 
 def may_read_text(caller: "Principal", sent_by: str | None, *, of_broadcast: bool = False) -> bool:
-    """Whether a caller may read a text. `sent_by` is None unless one known API key has sent all of it."""
+    """Whether a caller may read a text. `sent_by` is the API key that sent it, if that is known."""
     return of_broadcast or caller.owner == sent_by or caller.may(Scope.CONTENT_READ)
 
 
@@ -89,15 +89,17 @@ def without_quoted_text(response: str, message: DeliveryMessage) -> str:
     part = message.content and message.content.on(message.channel)
     values = list(texts_in([message.variables, to_builtins(part)]))
     text = "\n".join(values)
-    whole = [one for one in values if _SHORTEST_VALUE <= len(one) < _PHRASE and one in response]
+    short = [one for one in values if _SHORTEST_VALUE <= len(one) < _PHRASE]
+    spans = [
+        found.span() for one in short if one in response for found in re.finditer(re.escape(one), response)
+    ]
+    starts = range(len(response) - _PHRASE + 1)
+    spans += [(start, start + _PHRASE) for start in starts if response[start : start + _PHRASE] in text]
 
     def checked(found: re.Match[str]) -> str:
         word = found[0].rstrip(PUNCTUATION)
-        start = found.start()
-        end = start + len(word)
-        phrases = (response[start : start + _PHRASE], response[max(0, end - _PHRASE) : end])
-        pieces = [*split_into_pieces(word), *(one for one in phrases if len(one) == _PHRASE)]
-        is_quoted = any(word in one for one in whole) or any(one in text for one in pieces)
+        is_quoted = any(start < found.end() and found.start() < end for start, end in spans)
+        is_quoted = is_quoted or any(piece in text for piece in split_into_pieces(word))
         is_address = "@" in word and "/" not in word
         return HIDDEN + found[0][len(word) :] if word and is_quoted and not is_address else found[0]
 

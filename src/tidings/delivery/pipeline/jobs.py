@@ -15,6 +15,7 @@ from prometheus_client import Counter, Histogram
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
 from tidings.contracts.quiet_hours import quiet_channels
+from tidings.contracts.texts import detail_without_text
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
 from tidings.delivery.outcome import Attempt, Outcome, Retry, Sent
@@ -176,7 +177,7 @@ def _log_and_count_event(message: DeliveryMessage, event: StatusEvent, outcome: 
         reason=event.reason,
         provider=provider,
         target=event.target,
-        detail=event.detail,
+        detail=event.detail and detail_without_text(event.detail, event.reason),
     )
     if event.target is not None:
         return

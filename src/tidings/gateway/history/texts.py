@@ -1,7 +1,6 @@
 """Looks up whose texts a caller may read, and keeps texts out of the reports of providers."""
 
 from collections.abc import Collection, Sequence
-from typing import Final
 from uuid import UUID
 
 import msgspec
@@ -13,13 +12,6 @@ from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.security.auth import Principal
 
-SENT_BY: Final = """
-case when not n.message @> '{"is_digest": true}'
-    or (select bool_and(event.owner = n.owner) from notifications event where event.digest_id = n.id)
-then n.owner end
-"""
-"""SQL for the API key that sent the notification `n`. A digest has one only if it sent all the events."""
-
 
 async def find_readable(database: Database, reader: Principal, ids: Collection[UUID]) -> set[UUID]:
     """Those of these notifications whose texts `reader` may read."""
@@ -27,7 +19,7 @@ async def find_readable(database: Database, reader: Principal, ids: Collection[U
         return set(ids)
     rows = await database.fetch(_ORIGINS, *span_of(ids))
     return {
-        row["id"] for row in rows if may_read_text(reader, row["sent_by"], of_broadcast=row["of_broadcast"])
+        row["id"] for row in rows if may_read_text(reader, row["owner"], of_broadcast=row["of_broadcast"])
     }
 
 
@@ -51,11 +43,11 @@ def _reports_problem(event: StatusEvent) -> bool:
     return bool(not event.attempt and event.provider and event.reason and event.detail)
 
 
-_ORIGINS = f"""
-select id, {SENT_BY} as sent_by, broadcast_of(id) is not null as of_broadcast
+_ORIGINS = """
+select id, owner, broadcast_of(id) is not null as of_broadcast
 from notifications n where id = any($1::uuid[]) and id between $2 and $3
-"""  # noqa: S608 - a constant of ours
+"""
 _MESSAGES = f"""
 select id, {WHOLE_MESSAGE.format(row="n")} as message
 from notifications n where id = any($1::uuid[]) and id between $2 and $3
-"""  # noqa: S608 - the same
+"""  # noqa: S608 - a constant of ours

@@ -4,6 +4,7 @@ import re
 from datetime import datetime, timedelta
 from typing import Any
 
+import asyncpg
 import httpx
 
 from delivery.outside import misbehave
@@ -17,6 +18,12 @@ from support.world import World
 from tidings.kit.ids import new_id, now
 
 BY_PUSH = {"channel": "push", "variables": {"name": "Ada", "link": "https://example.com"}}
+# While the user service is down, the gateway accepts any category.
+_AS_IF_UNCHECKED = """
+update notifications set message = jsonb_set(message, '{content,category}', to_jsonb($2::text)),
+    send_at = now(), dispatch_at = now()
+where id = $1
+"""
 
 
 async def accept(client: httpx.AsyncClient, body: dict[str, Any]) -> str:
@@ -55,6 +62,7 @@ async def test_explaining_quiet_hours(
     caller: httpx.AsyncClient, world: World, body: dict[str, Any], explained: Followed
 ) -> None:
     """At night, the last step says that the notification waits for the end of the quiet hours."""
+    await world.users.http.patch(f"/users/{body['user_id']}", json={"time_zone": "UTC"})
     await preferences(quiet_hours=LONG)(world, body["user_id"])
     explanation = await explained(caller, await accept(caller, body))
     assert (explanation["status"], explanation["reason"], explanation["settled"]) == (
@@ -69,14 +77,16 @@ async def test_explaining_quiet_hours(
 
 
 async def test_explaining_an_unknown_category(
-    caller: httpx.AsyncClient, world: World, body: dict[str, Any], explained: Followed
+    caller: httpx.AsyncClient, world: World, body: dict[str, Any], explained: Followed, admin: asyncpg.Pool
 ) -> None:
     """If an opt-out stops a misspelt category, the advice names the category instead of the user's choice."""
     await preferences(email=False)(world, body["user_id"])
     inline = {name: value for name, value in body.items() if name not in {"template_id", "variables"}}
     inline |= {"content": {"email": {"subject": "Reset", "text": "Reset"}}, "confidential": True}
     for category, advice in (("transactionl", "`transactionl` does not exist"), ("marketing", "has chosen")):
-        one = await accept(caller, inline | {"request_id": str(new_id()), "category": category})
+        later = {"category": "marketing", "send_at": (now() + timedelta(hours=1)).isoformat()}
+        one = await accept(caller, inline | later | {"request_id": str(new_id())})
+        await admin.execute(_AS_IF_UNCHECKED, one, category)
         explanation = await explained(caller, one)
         assert (explanation["reason"], advice in explanation["advice"]) == ("channel_switched_off", True)
 
@@ -88,7 +98,7 @@ async def test_explaining_deleted_content(
     await suppressed(world, body["user_id"])
     inline = {name: value for name, value in body.items() if name not in {"template_id", "variables"}}
     inline |= {"content": {"email": {"subject": "Reset", "text": "Reset"}}, "confidential": True}
-    one = await accept(caller, inline)
+    one = await accept(caller, inline | {"category": "general"})
     assert "with a new `request_id`" in (await explained(caller, one))["advice"]
     assert (
         "with a new `request_id`" in (await caller.post(f"/v1/notifications/{one}/repeat")).json()["detail"]
@@ -183,7 +193,7 @@ async def test_explaining_a_fallback(
     explanation = await explained(caller, first, lambda now: now["status"] == "queued")
     fallback = await explained(caller, explanation["fallback_id"])
     assert (fallback["fallback_of"], fallback["group_id"]) == (first, first)
-    assert fallback["waits_for"] == f"whether {first} is displayed"
+    assert fallback["waits_for"] == f"whether {first} reaches the user"
     assert steps_of(explanation, "fallback")[0]["detail"] == f"the fallback is {explanation['fallback_id']}"
     assert steps_of(fallback, "fallback")[0]["verdict"] == "waits"
 

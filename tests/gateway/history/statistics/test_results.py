@@ -51,7 +51,7 @@ async def test_shares_groups_and_periods(gateway, workers, new_body):
     gmail, yahoo, no_mailbox = (ResultLabels(0, "news", sender, name, "") for name in ("gmail", "yahoo", ""))
     bodies = [
         *(new_body() for _ in range(5)),
-        new_body(channel="push", template_id=None, variables={}, content=PUSH),
+        new_body(channel="push", template_id=None, variables={}, content=PUSH, category="general"),
     ]
     ids = [UUID((await gateway.post("/v1/notifications", json=one)).json()["id"]) for one in bodies]
     events = [
@@ -91,7 +91,10 @@ async def test_pushes_count_only_if_one_was_seen(gateway, workers, new_body):
     """A group whose push notifications report nothing, as in an app, has no shares `seen` and `clicked`."""
     sender = uuid4().hex
     app, browser = (ResultLabels(0, name, sender, "", "") for name in ("app", "browser"))
-    pushes = [new_body(channel="push", template_id=None, variables={}, content=PUSH) for _ in range(4)]
+    pushes = [
+        new_body(channel="push", template_id=None, variables={}, content=PUSH, category="general")
+        for _ in range(4)
+    ]
     bodies = [*pushes, new_body()]
     ids = [UUID((await gateway.post("/v1/notifications", json=one)).json()["id"]) for one in bodies]
     events = [

@@ -35,7 +35,7 @@ async def plain(world: World, new_body: NewBody, address: str) -> dict[str, Any]
     """A request with a subject and a text, for a user of this test alone."""
     content = {"email": {"subject": SUBJECT, "text": TEXT}}
     user_id = await world.add_user(email=address)
-    return new_body(user_id=user_id, template_id=None, variables=None, content=content)
+    return new_body(user_id=user_id, template_id=None, variables=None, content=content, category="general")
 
 
 async def sent(caller: httpx.AsyncClient, explained: Followed, body: dict[str, Any]) -> dict[str, Any]:

@@ -17,7 +17,6 @@ from tidings.contracts.subjects import SubjectSearch
 from tidings.contracts.texts import may_read_text
 from tidings.gateway.access.merges.store import read_other_ids
 from tidings.gateway.history.search.search import NotificationSearch
-from tidings.gateway.history.texts import SENT_BY
 from tidings.kit.errors import invalid_field
 from tidings.kit.postgres.database import Connection
 from tidings.kit.security.auth import Principal
@@ -67,7 +66,7 @@ async def find_subjects(
         most = MAX_READ
         source = _ALL
         searched = before or _LAST
-    statement = _FIND.format(source=source, sent_by=SENT_BY, most=most, limit=limit)
+    statement = _FIND.format(source=source, most=most, limit=limit)
     words = sorted(_split_search_words(text), key=len, reverse=True)  # a long word rules out most subjects
     only_of = None if may_read_text(reader, sent_by=None) else reader.owner
     rows = await connection.fetch(statement, searched, [_word_pattern(word) for word in words], only_of)
@@ -129,7 +128,7 @@ select id, coalesce(bool_or(fits), false) as fits, bool_or(place = {most}) as is
 from (
     select id,
         case when subject ~ all($2::text[]) then $3::text is null or (
-            select channel <> 'sms' or {sent_by} = $3 or broadcast_of(n.id) is not null
+            select channel <> 'sms' or owner = $3 or broadcast_of(n.id) is not null
             from notifications n where n.id = newest.id
         ) end as fits,
         row_number() over (order by id desc rows unbounded preceding) as place

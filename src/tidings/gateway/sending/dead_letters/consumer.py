@@ -19,6 +19,7 @@ from tidings.contracts.codes import Reason
 from tidings.contracts.messages import DeliveryMessage, decode_message
 from tidings.contracts.queues import WORK_QUEUES
 from tidings.contracts.secrets import without_secrets
+from tidings.contracts.texts import detail_without_text
 from tidings.gateway.notifications.secrets import kept_until
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, FailedMessage, cause_of
 from tidings.kit.broker.deadletters import DETAIL, QUEUE, REASON
@@ -74,7 +75,8 @@ class DeadLetterRecorder:
             await self._batches.submit(letter)
         except Unavailable:
             return Delay(DATABASE_DOWN_SECONDS, counted=False)
-        log.warning("dead_letter", queue=letter.queue, reason=letter.reason, detail=letter.detail)
+        detail = detail_without_text(letter.detail, letter.reason)
+        log.warning("dead_letter", queue=letter.queue, reason=letter.reason, detail=detail)
         return Acknowledge()
 
     async def note_providers(self) -> bool:
