@@ -10,6 +10,7 @@ import sys
 import textwrap
 from datetime import timedelta
 from pathlib import Path
+from uuid import uuid4
 
 import pytest
 from click.testing import CliRunner
@@ -147,7 +148,7 @@ async def waiting_work(stack: Stack) -> str:
         "time_zone": "UTC",
         "notification": notification,
     }
-    made = await stack.http.post(f"{stack.gateway}/v1/schedules", json=schedule)
+    made = await stack.http.post(f"{stack.gateway}/v1/schedules", json=schedule | {"name": uuid4().hex})
     assert made.is_success, made.text
     return (
         f"export LATER={later} ID={await stack.accept(send_at=f'{later}Z')} SCHEDULE_ID={made.json()['id']}\n"

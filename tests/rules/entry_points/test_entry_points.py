@@ -438,14 +438,13 @@ async def test_no_content(table):
 
 
 async def test_content_without_a_category(table):
-    """It is refused. Entry points that replace a mail server send it as `transactional`."""
+    """It is refused. Entry points that replace a mail server send it in a required category."""
 
     async def check(visit):
         if visit.entry_point_name in EMAIL_ENTRY_POINTS:
             await visit.send(to=visit.ada, **TEXT)
-            (row,) = await visit.notifications()
-            found = await visit.system.call("GET", f"/v1/notifications/{row['id']}")
-            assert found["category"] == "transactional"
+            (email,) = (await visit.emails())["ada"]
+            assert not UNSUBSCRIBE.search(shown(email))
         else:
             assert "`security` (password" in await visit.refusal(to=visit.ada, **TEXT)
 
