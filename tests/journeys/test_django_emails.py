@@ -263,10 +263,10 @@ async def test_reset_reaches_bounced_address(site: Site, backend, page) -> None:
 
 
 @both_backends
-async def test_reset_that_release_1_0_has_sent(site: Site, backend) -> None:
+async def test_reset_that_was_first_sent_as_transactional(site: Site, backend) -> None:
     """The repeat of a reset that was `transactional` counts as sent, and does not arrive again."""
     (ada,), key = addresses("ada"), str(uuid4())
-    for options in ({"category": "transactional"}, {}):
+    for options in ({"category": "transactional", "confidential": True}, {}):
         message = EmailMessage("Reset", RESET, to=[ada])
         message.tidings = {"request_id": key, **options}
         assert await site.send(backend, message) == 1
@@ -332,9 +332,7 @@ async def test_text_that_is_not_an_address(site: Site) -> None:
 @pytest.mark.parametrize("names", [["ada"], ["ada", "bob"]])
 async def test_warnings_are_logged_once(site: Site, backend, names, caplog) -> None:
     """A warning shows in the application's log, however many emails have it."""
-    actor, to = f"typo-{uuid4().hex[:8]}", addresses(*names)
+    misspelt_tag, to = "{{ unsubscribe_url|" + uuid4().hex[:8] + " }}", addresses(*names)
     for _ in range(2):
-        message = EmailMessage("Hi", "Hi", to=to)
-        message.tidings = {"actor": actor}
-        assert await site.send(backend, message) == 1
-    assert caplog.text.count("unknown_actor") == 1
+        assert await site.send(backend, EmailMessage("Hi", misspelt_tag, to=to)) == 1
+    assert caplog.text.count(misspelt_tag) == 1
