@@ -128,11 +128,11 @@ async def test_lint_warns_about_secrets(folder: Path) -> None:
     assert "(missing_expiry)" in shown
 
 
-@pytest.mark.parametrize("command", ["lint", "render"])
-async def test_template_without_a_category(folder: Path, command: str) -> None:
+@pytest.mark.parametrize("command", [["lint"], ["render", "--file"]])
+async def test_template_without_a_category(folder: Path, command: list[str]) -> None:
     """The error names the file, and lists the usual categories."""
     _write(folder, "hello/template.yaml", SAMPLE)
-    code, shown = await _run(command, "hello", "--folder", str(folder))
+    code, shown = await _run(*command, "hello", "--folder", str(folder))
     assert code == 1
     assert "hello/template.yaml: has no category" in shown
     assert "`transactional`" in shown

@@ -61,7 +61,7 @@ def postmark(alias, html, **fields):
 
 
 async def test_nothing_is_guessed(tmp_path):
-    """Without options, the files have no category and no secrets. `lint` passes once the category is added."""
+    """Without options, the files have no category and no secrets. With a category, `lint` passes."""
     (tmp_path / "password-reset.html").write_text(f"<title>Reset your password</title>{LINK}")
     folder = ("--folder", str(tmp_path / "templates"))
     about = tmp_path / "templates" / "password-reset" / "template.yaml"

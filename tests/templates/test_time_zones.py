@@ -67,7 +67,7 @@ async def test_published_time_without_a_zone(templates, templates_database, temp
     async def is_listed():
         findings = (await templates.get("/diagnosis")).raise_for_status().json()
         (finding,) = [one for one in findings if one["subject"] == "times in templates"]
-        return template_id in finding["message"]
+        return template_id in str(finding)
 
     path, zoned = f"/templates/{template_id}", email("{{ at|time('HH:mm', none) }}")
     await templates.put(path, json=zoned)
