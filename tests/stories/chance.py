@@ -199,7 +199,7 @@ class _Author:
             yield (
                 Steer(self.names[-1], "retry")
                 if retries
-                else self.mostly(Replay("ada", self.chance(0.3)), [ReplayInJob("ada")])
+                else self.mostly(Replay("ada", self.address_choice()), [ReplayInJob("ada")])
             )
         if self.chance(0.4):
             yield self.request("now")
@@ -343,6 +343,10 @@ class _Author:
             written = self.mostly(None, [self.past_act()])
             return replace(send, replaces=self.mostly("table", ["table", "room"]), written=written)
         return replace(send, key="key") if self.uses("key") and not send.batch else send
+
+    def address_choice(self) -> bool | None:
+        """The `to_current_address` of a repeat or a replay."""
+        return self.one_of([None, False, True])
 
     def person(self) -> str:
         return self.mostly("ada", self.people)
@@ -492,7 +496,7 @@ class _Author:
             yield Store(who)
 
     def again(self, who: str, channel: str) -> Iterator[Step]:
-        repeat = Repeat(who, self.mostly(self.recent_name(), ["digest"]), channel, self.chance(0.3))
+        repeat = Repeat(who, self.mostly(self.recent_name(), ["digest"]), channel, self.address_choice())
         yield self.one_of([repeat, repeat, SendTwice(self.recent_name())])
 
     def other(self, who: str, _channel: str) -> Iterator[Step]:

@@ -42,7 +42,7 @@ FAULTS = [
         "the replay of a digest follows each event's address",
         [
             *[Store("ada"), Trouble("ada", "reject"), *ONE_NAMES_THE_ADDRESS],
-            *[Until("afternoon"), Move("ada", ("new",)), Trouble("ada", None), Replay("ada")],
+            *[Until("afternoon"), Move("ada", ("new",)), Trouble("ada", None), Replay("ada", False)],
         ],
     ),
     Story(

@@ -78,7 +78,7 @@ def value_of(notification, name):
 async def test_search_with_every_combination_of_filters(watched):
     """Pages contain the notifications that match all filters, newest first."""
     store = SearchStore(watched)
-    everything = await store.page(NotificationFilter(), before=None, limit=100_000, only_tests=False)
+    everything = await store.page(NotificationFilter(), None, before=None, limit=100_000)
     choices = [
         [(choice, places_of(choice, name, everything)) for choice in listed]
         for name, listed in CHOICES.items()
@@ -90,7 +90,7 @@ async def test_search_with_every_combination_of_filters(watched):
         expected = [everything[place].id for place in sorted(set.intersection(*places))]
         for before in (None, *expected[9:10]):
             rest = [one for one in expected if before is None or one < before]
-            page = await store.page(wanted, before=before, limit=10, only_tests=False)
+            page = await store.page(wanted, None, before=before, limit=10)
             assert [one.id for one in page] == rest[:10], wanted
     assert await watched.whole_scans() == []
 
@@ -196,7 +196,7 @@ async def test_topics_and_actors(watched):
     """Searches by topic, a removal and the erasure of an actor do not read other notifications."""
     watched.forget()
     for wanted in ({"topic": "team:4/"}, {"topic": "team:4/issue:17"}, {"digest_id": BROADCAST}):
-        await SearchStore(watched).page(NotificationFilter(**wanted), before=None, limit=50, only_tests=False)
+        await SearchStore(watched).page(NotificationFilter(**wanted), None, before=None, limit=50)
     removal = FollowerRemoval(BROADCAST, [str(BUSY_PERSON)], "team:4/", actor="", removed_at=now())
     await RemovalStore(watched).waiting(removal, without=[])
     async with watched.transaction() as connection:
@@ -215,7 +215,7 @@ async def test_metrics(watched):
     await store.waits()
     await store.held()
     await BacklogStore(watched).read(sandbox=False)
-    newest = await SearchStore(watched).page(NotificationFilter(), before=None, limit=1, only_tests=False)
+    newest = await SearchStore(watched).page(NotificationFilter(), None, before=None, limit=1)
     await ExplanationStore(watched).count_ahead(newest[0])
     assert await watched.whole_scans() == []
 

@@ -5,8 +5,11 @@ import pytest
 from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.subjects import SubjectSearch
 from tidings.gateway.history.search.store import SearchStore
+from tidings.kit.security.auth import Principal
 
 pytestmark = pytest.mark.expensive
+
+READER = Principal(owner="tests", kind="api_key", scopes=frozenset({"*"}))
 
 
 async def test_search_continues_to_the_oldest_notification(watched):
@@ -22,7 +25,7 @@ async def test_search_continues_to_the_oldest_notification(watched):
             search = SubjectSearch(
                 text="needle", filter=wanted, cursor=pages[-1].next_cursor if pages else None
             )
-            pages.append(await SearchStore(watched).by_subject(search, only_tests=False))
+            pages.append(await SearchStore(watched).by_subject(search, READER))
         assert pages[0].notifications == []
         assert [one.id for page in pages for one in page.notifications] == [oldest]
         assert (

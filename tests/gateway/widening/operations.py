@@ -196,7 +196,12 @@ def _addressed(shop: Shop) -> list[Body]:
         TEMPLATE | {"to": shop.ada | details, "topic": shop.topic, "channel": "email", "also": ["push"]},
         COMMON
         | own_text
-        | {"user_id": shop.ada_id, "topic": shop.topic, "fallback": fallback, "email": EMAIL_OPTIONS | COPIES},
+        | {
+            "user_id": shop.ada_id,
+            "topic": shop.topic,
+            "fallback": fallback,
+            "email": EMAIL_OPTIONS | COPIES,
+        },
     ]
 
 

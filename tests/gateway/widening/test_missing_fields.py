@@ -35,7 +35,9 @@ REASONS = {
     ("cancel", "before", BOTH): "It only continues a cancel, whose first request has none",
 }
 """Why a request may reach further, by its operation, the field, and the ways in which it is missing."""
-NEVER_ALLOWED = {"broadcast": {f"notification.email.{name}" for name in ("cc", "bcc", "shown_to", "shown_cc")}}
+NEVER_ALLOWED = {
+    "broadcast": {f"notification.email.{name}" for name in ("cc", "bcc", "shown_to", "shown_cc")}
+}
 
 
 @pytest.fixture(scope="module")

@@ -14,10 +14,14 @@ from stories.steps.facts import (
     Trouble,
     Turn,
 )
-from stories.steps.sending import Broadcast
+from stories.steps.sending import Broadcast, BroadcastOfContent
 from stories.steps.step import Until
 
 BROADCASTS = [
+    story(
+        "a broadcast without a category is marketing",
+        *[BroadcastOfContent("m"), Turn("ada", False, category="marketing"), BroadcastOfContent("n")],
+    ),
     story(
         "a broadcast and consent",
         NO,

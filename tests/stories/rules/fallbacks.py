@@ -18,6 +18,13 @@ UNREAD = Send("m", channel="inbox", fallback="email", unless="reached")
 EMAIL = Send("m", fallback="sms", unless="reached")
 
 FALLBACKS = [
+    *(
+        story(
+            f"a fallback of {channel} without `unless`",
+            Send("m", channel=channel, fallback="sms", unless=None),
+        )
+        for channel in ("push", "inbox")
+    ),
     story("a fallback that is not needed", Send("m", channel="push", fallback="email")),
     story("a fallback after a suppression", NO, Send("m", fallback="sms")),
     story("a fallback after a failure", REJECT, Send("m", fallback="sms"), ACCEPT, Replay("ada")),

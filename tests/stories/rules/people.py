@@ -174,12 +174,16 @@ _OPT_OUTS = [
     ),
 ]
 _ONE_OFF = [
-    story("everyone includes one-off guests", ORDER, Broadcast("m", audience="everyone")),
+    story(
+        "a broadcast can include one-off guests",
+        ORDER,
+        Broadcast("m", audience="everyone", skip_one_off=False),
+    ),
     story(
         "a broadcast skips one-off guests",
         Send("m", ("home@", "other@")),
         SUBSCRIBE,
-        Broadcast("n", audience="everyone", skip_one_off=True),
+        Broadcast("n", audience="everyone"),
     ),
 ]
 _ERASURES = [

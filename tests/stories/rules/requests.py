@@ -52,6 +52,7 @@ REQUESTS = [
         *[Send("m", key="k"), Send("n", ("bo",), key="k"), Send("o", key="other"), Until("afternoon")],
         *[Send("p", key="k"), Until("night"), Send("q", key="k")],
     ),
+    story("a dedupe key in a batch", Send("m", key="k"), Send("n", BOTH, key="k", batch=True)),
     story("a dedupe key in a list", Send("m", key="k", at="night"), Cancel("m"), Send("n", BOTH, key="k")),
     story(
         "a cancellation of a request",
@@ -68,7 +69,7 @@ REQUESTS = [
     story(
         "repeats and addresses",
         *[Send("m", by=NAMED), Send("n"), Move("ada", ("new",)), Repeat("ada", "m"), Repeat("ada", "n")],
-        Repeat("ada", "m", to_current_address=True),
+        *[Repeat("ada", "m", to_current_address=choice) for choice in (False, True)],
     ),
     story(
         "a repeat keeps its version",
@@ -81,13 +82,13 @@ REQUESTS = [
         Repeat("ada", "n"),
     ),
     story("a repeat keeps its topic", Send("m", topic="a"), Mute("ada", "a"), Repeat("ada", "m")),
-    story(
-        "a replay keeps a named address",
-        REJECT,
-        Send("m", by=NAMED),
-        ACCEPT,
-        Move("ada", ("new",)),
-        Replay("ada"),
+    *(
+        story(
+            f"{step.__name__} needs a choice after a change of address",
+            *[REJECT, Send("m", by=NAMED), ACCEPT, Move("ada", ("new",)), step("ada")],
+            *[Until("afternoon"), step("ada", False)],
+        )
+        for step in (Replay, ReplayInJob)
     ),
     story(
         "a replay to the current address",

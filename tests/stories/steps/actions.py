@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from stories.application import given
 from stories.model import digests, identity
 from stories.model.people import topic_covers
 from stories.model.promise import Message, State
@@ -139,12 +140,12 @@ class Replay(Action):
     """Replay each of a user's dead letters that was not sent again yet."""
 
     who: str
-    to_current_address: bool = False
+    to_current_address: bool | None = None
 
     async def perform(self, app, _):
         letters = await app.call("GET", f"/v1/dead-letters?replayed=false&user_id={app.user_id(self.who)}")
         for letter in letters["dead_letters"]:
-            body = {"to_current_address": self.to_current_address}
+            body = given(to_current_address=self.to_current_address)
             await app.call("POST", f"/v1/dead-letters/{letter['id']}/replay", body, allow=TOO_LATE)
 
     def apply(self, world):
@@ -156,7 +157,8 @@ class Replay(Action):
 class ReplayInJob(Replay):
     async def perform(self, app, _):
         letters = {"user_id": app.user_id(self.who), "replayed": False}
-        await app.call("POST", "/v1/dead-letters/replays", {"filter": letters})
+        job = given(filter=letters, to_current_address=self.to_current_address)
+        await app.call("POST", "/v1/dead-letters/replays", job)
 
 
 class Repeat(Action):
@@ -165,12 +167,12 @@ class Repeat(Action):
     who: str
     name: str
     channel: str = "email"
-    to_current_address: bool = False
+    to_current_address: bool | None = None
 
     async def perform(self, app, _):
         for record in (await _records(app, self.who, self.name, self.channel))[:1]:
             if record["settled"]:
-                body = {"to_current_address": self.to_current_address}
+                body = given(to_current_address=self.to_current_address)
                 await app.call("POST", f"/v1/notifications/{record['id']}/repeat", body, allow=TOO_LATE)
 
     def apply(self, world):
@@ -179,13 +181,16 @@ class Repeat(Action):
                 _send_again(world, message, to_current_address=self.to_current_address)
 
 
-def _send_again(world: World, message: Message, *, to_current_address: bool) -> None:
+def _send_again(world: World, message: Message, *, to_current_address: bool | None) -> None:
     """The row for dead letters in docs/reference/waiting.md."""
     events = [event for event in message.events if not event.removed]
     broadcast = world.broadcasts.get(message.name)
     is_gone = message.events and (not events or message.state is State.REPLACED)
+    current = message.user.places_on(message.channel)
+    has_moved = any(one.named and current and one.named not in current for one in events or [message])
     if (
         is_gone
+        or (has_moved and to_current_address is None)
         or message.has_expired(world.now)
         or (broadcast and not broadcast.allows_again(world, message))
     ):

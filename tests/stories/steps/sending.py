@@ -449,6 +449,17 @@ class Broadcast(Step):
         )
 
 
+class BroadcastOfContent(Broadcast):
+    """A broadcast by email to one person, with its own text and no category, which means `marketing`."""
+
+    category: str = "marketing"
+
+    def notification(self, app, revision: int) -> dict:
+        text = f"For {app.own(self.to[0])}: {self.name} r{revision} v1."
+        email = {"subject": text, "text": text + " {{ unsubscribe_url }}"}
+        return {"channel": "email", "content": {"email": email}, "metadata": {"name": self.name}}
+
+
 class BroadcastTest(Broadcast):
     """The test of a broadcast, which is sent as the broadcast would be."""
 

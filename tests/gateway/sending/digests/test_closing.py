@@ -18,7 +18,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.sending.digests.store import MAX_EVENTS
 from tidings.kit.ids import new_id
 
-TO_EMAIL = {"channel": "email", "after_seconds": 60}
+TO_EMAIL = {"channel": "email", "after_seconds": 60, "unless": "displayed"}
 
 
 async def copy(comments: Comments, event: str, count: int) -> None:

@@ -75,7 +75,7 @@ async def test_careful_events_are_never_held(comments, where, of_event, of_diges
     await comments.set_digest("10m", template_id=digest)
     await add("/templates", {"id": own, "category": comments.name, **with_policy(where, of_event)})
     if of_digest:
-        await add("/templates", {"id": digest, **with_policy(where, of_digest)})
+        await add("/templates", {"id": digest, "category": comments.name, **with_policy(where, of_digest)})
     [event] = await comments.send(template_id=own)
     assert await comments.states(event) == [WAITING if is_held else ("accepted", None)]
 

@@ -70,6 +70,7 @@ class Discussion:
             "template_id": "remark",
             "topic": self.prefix + topic,
             "variables": {"text": text},
+            **({} if "user_id" in fields else {"to": {"followers": True}}),
         }
         return (await self.call("POST", "notifications", body | fields))["id"]
 

@@ -91,7 +91,7 @@ async def test_new_address_splits_a_digest(discussion, closing, outside, way):
     if way == "replay":
         replay = await fail(discussion, outside, ada, events)
         await discussion.call("PATCH", f"users/{ada}", {"email": new})
-        await discussion.call("POST", replay, {})
+        await discussion.call("POST", replay, {"to_current_address": False})
     else:
         async with closing(events):
             await discussion.call("PATCH", f"users/{ada}", {"email": new if way == "attempt" else old})

@@ -90,6 +90,7 @@ async def test_fallback_uses_the_remaining_user(discussion):
         "request_id": str(uuid4()),
         "channel": "push",
         "user_id": merged,
+        "category": "marketing",
         "content": {"push": {"title": "Offer"}, "email": {"subject": "Offer", "text": "Only today"}},
         "fallback": {"channel": "email", "after_seconds": 3600},
     }
@@ -172,7 +173,12 @@ async def test_confirmed_in_to_merges_the_guest(discussion, address, way):
         "batch": ("notifications/batch", {"notifications": [request]}),
         "schedule": (
             "schedules",
-            {"rrule": "FREQ=DAILY", "start_at_local": f"{now():%Y-%m-%d}T09:00:00", "notification": fields},
+            {
+                "rrule": "FREQ=DAILY",
+                "start_at_local": f"{now():%Y-%m-%d}T09:00:00",
+                "time_zone": "UTC",
+                "notification": fields,
+            },
         ),
     }
     await discussion.call("POST", *requests[way])
