@@ -253,7 +253,7 @@ async def test_the_inbox_of_a_person(page, tidings, ada, check):
     """Support staff see the messages in an inbox, and can withdraw one."""
     content = InlineContent(inbox=InlineInbox(title="<b>Sold</b> out"))
     sent = await tidings.notifications.send(
-        NewNotification(channel=Channel.INBOX, user_id=str(ada.id), content=content)
+        NewNotification(channel=Channel.INBOX, user_id=str(ada.id), category="general", content=content)
     )
 
     async def arrived():

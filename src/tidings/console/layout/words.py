@@ -18,8 +18,7 @@ from tidings.contracts.users import SuppressionReason, User
 from tidings.contracts.users.destinations import BUILT_IN_PROVIDERS
 
 ROLES: Final[Mapping[Role, str]] = {
-    Role.VIEWER: "Sees notifications without their texts, users, templates, dead letters and callbacks. "
-    "Changes nothing.",
+    Role.VIEWER: "Sees notifications, users, templates, dead letters and callbacks. Changes nothing.",
     Role.DEVELOPER: "Writes and publishes templates, sends notifications, changes users and callbacks. "
     "Cannot see the audit log.",
     Role.OPERATOR: "Sends, cancels and replays notifications, changes users and callbacks, sees keys and "

@@ -105,5 +105,5 @@ async def test_send_with_details_leaves_a_live_user(gateway, trying, new_body):
     sent = await trying.post("/v1/notifications", json=body)
     assert sent.status_code == 202, sent.text
     found = (await trying.get(f"/v1/notifications/{sent.json()['id']}")).json()
-    assert found["recipient"]["email"] == developer
+    assert found["recipient"]["address"] == developer
     assert (await gateway.get(f"/v1/users/{name}")).json() == before
