@@ -99,7 +99,7 @@ _FILTERS = {
     "format_number": ("Twig", "write number"),
     "format_currency": ("Twig", 'write currency("EUR")'),
     "format_date": ("Twig", 'write date("long")'),
-    "format_datetime": ("Twig", 'write datetime("long")'),
+    "format_datetime": ("Twig", 'write datetime("long", "Europe/London")'),
     "raw": ("Twig", "write safe"),
     "trans": ("Twig", _LANGUAGES),
     "strftime": ("Jinja", 'write date("d MMMM y")'),
