@@ -152,7 +152,7 @@ class TemplateChecks:
             return self._zoned_times.setdefault(version, ())
         async with self._reading:
             if version not in self._zoned_times:
-                self._zoned_times[version] = (await asyncio.to_thread(reader.shown_times)).zoned
+                self._zoned_times[version] = await asyncio.to_thread(reader.zoned_times)
             return self._zoned_times[version]
 
     async def _fetch_template(
