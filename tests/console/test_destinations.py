@@ -29,7 +29,7 @@ async def test_message_to_the_channel_of_a_team(stack, page, check):
         await expect(page.locator(".reach dl > div", has_text="#orders <b>")).to_contain_text("Reachable")
         await check()
 
-        await page.request.post("/new-template", form={"id": name, "source": "chat"})
+        await page.request.post("/new-template", form={"id": name, "source": "chat", "category": "general"})
         await page.goto(f"/templates/{name}/edit")
         await page.get_by_label("Button 1", exact=True).fill("Open {{ name }}")
         await page.get_by_label("Link of button 1").fill("https://shop.example/orders/7")

@@ -98,7 +98,7 @@ async def ids(stack, tidings, key, die, receiver):  # noqa: F811 - the imported 
     (letter,) = await die(name)
     await eventually(deliveries)
     await tidings.authoring.put_partial(name, "<p>Hello</p>")
-    await tidings.authoring.save_draft(name, TemplateContent(content=words_of(WHOLE)))
+    await tidings.authoring.save_draft(name, TemplateContent(content=words_of(WHOLE), category="general"))
     await call("PUT", f"senders/{name}", {"name": name, "address": f"{name}@tidings.example"})
     found = {
         "audience_id": "everyone",

@@ -29,7 +29,9 @@ def content(html):
 async def broken(tidings):
     """A template that cannot be filled in with zero cups, and two dead letters because of it."""
     name = f"tea-{uuid4().hex[:8]}"
-    await tidings.authoring.create(NewTemplate(id=name, content=content("<p>{{ 12 / cups }} g each</p>")))
+    await tidings.authoring.create(
+        NewTemplate(id=name, category="general", content=content("<p>{{ 12 / cups }} g each</p>"))
+    )
     ada = await tidings.users.add(NewUser(name=f"Ada {name}", email=f"{name}@example.com"))
     email = NewNotification(
         channel=Channel.EMAIL, user_id=str(ada.id), template_id=name, variables={"cups": 0}
@@ -51,7 +53,9 @@ async def test_replaying_dead_letters_after_a_fix(tidings, page, visit, broken):
     plan = page.locator("#plan").filter(has=page.locator(f"[name=template_id][value={broken}]"))
     await plan.wait_for()
     await expect(page.locator("#letters tbody")).to_contain_text("The template could not be filled in")
-    await tidings.authoring.publish(broken, TemplateContent(content=content("<p>{{ cups }} cups</p>")))
+    await tidings.authoring.publish(
+        broken, TemplateContent(category="general", content=content("<p>{{ cups }} cups</p>"))
+    )
     await plan.get_by_role("button", name="Replay 2", exact=True).click()
     await page.get_by_role("heading", name="2 of 2 replayed", exact=True).wait_for()
     await visit.took(at_most=2)
