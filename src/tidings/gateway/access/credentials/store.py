@@ -222,7 +222,7 @@ def effective_scopes(scopes: Iterable[str], *, sandbox: bool, is_development: bo
     if not sandbox or is_development:
         return sorted(held)
     if Scope.EVERYTHING in held:
-        held = set(Scope) - {Scope.EVERYTHING}
+        held = {scope for scope in Scope if scope is not Scope.EVERYTHING}
     return sorted(held - LIVE_SCOPES)
 
 
