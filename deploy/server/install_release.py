@@ -298,9 +298,8 @@ def _deploy(home: Path, config: Path, processes: Processes, patience: float) -> 
     if is_first and before and not any(_listens(before, settings.port(name)) for name in PORTS):
         before = None  # it was installed, but does not run
     folder = _install(home, config)
-    is_major = before is not None and _major_version(before) != _major_version(folder)
     try:
-        if before and is_major:
+        if before and _is_other_major_version(before, folder):
             _require_stopped(before, folder, settings)
         if is_first:
             _initialise(folder, settings)
@@ -315,22 +314,7 @@ def _deploy(home: Path, config: Path, processes: Processes, patience: float) -> 
         release.start(patience)
     except FAILURES as failure:
         print(f"{failure}\nThe reason is in the log, such as `journalctl -u 'tidings@*'`.", flush=True)
-        if before is None:
-            raise Failure("There is no previous release to restore.") from failure
-        if is_major:
-            raise Failure(
-                f"{before.name} cannot use the same data. Correct the cause, and deploy again. "
-                "To go back, restore your backup (docs/upgrading.md)."
-            ) from failure
-        print(f"restoring {before.name}", flush=True)
-        _lead(current, before)
-        processes.revert()
-        try:
-            Release(before, settings, processes).start(patience)
-        except FAILURES as again:
-            raise Failure(f"{before.name} was restored, but does not work either: {again}") from again
-        shutil.rmtree(folder)
-        raise Failure(f"{folder.name} was removed, and {before.name} is running again.") from failure
+        raise Failure(_take_back(folder, before, settings, processes, patience)) from failure
     if is_first:
         release.store_templates()
         (home / UNFINISHED).unlink()
@@ -340,8 +324,30 @@ def _deploy(home: Path, config: Path, processes: Processes, patience: float) -> 
             shutil.rmtree(old)
 
 
-def _major_version(release: Path) -> str:
-    return release.name.partition(".")[0]
+def _take_back(
+    failed: Path, before: Path | None, settings: Settings, processes: Processes, patience: float
+) -> str:
+    """Return to the previous release, if that is possible. Returns the result, for people."""
+    if before is None:
+        return "There is no previous release to restore."
+    if _is_other_major_version(before, failed):
+        return (
+            f"{before.name} cannot use the same data. Correct the cause, and deploy again. "
+            "To go back, restore your backup (docs/upgrading.md)."
+        )
+    print(f"restoring {before.name}", flush=True)
+    _lead(failed.parents[1] / "current", before)
+    processes.revert()
+    try:
+        Release(before, settings, processes).start(patience)
+    except FAILURES as again:
+        return f"{before.name} was restored, but does not work either: {again}"
+    shutil.rmtree(failed)
+    return f"{failed.name} was removed, and {before.name} is running again."
+
+
+def _is_other_major_version(before: Path, new: Path) -> bool:
+    return before.name.partition(".")[0] != new.name.partition(".")[0]
 
 
 def _require_stopped(before: Path, new: Path, settings: Settings) -> None:

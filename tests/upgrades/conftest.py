@@ -15,6 +15,7 @@ import tidings
 from simulator.running import running, settings_in
 from support.ports import free_port
 from support.programs import require_program
+from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, SERVICE_SECRET, ValkeyNode, client_of, create_database, provision
 from support.serving import service_process
 from support.timeouts import TIMEOUT
@@ -35,12 +36,13 @@ SEVENTH_FORMAT = "8dd2b9c2b"
 """Release 1.2.0, with a later correction of its manual."""
 RELEASE_1_3 = "ef7f289df"
 """Release 1.3.0, with a later correction of its manual. It also has the seventh format."""
-PREVIOUS = RELEASE_1_3
-"""The only release that can run beside the current one. Older ones are stopped before that starts."""
+PREVIOUS = "931a8d05e"
+"""Release 1.4.0, with the commit that names it. It also has the seventh format."""
 NEED_OLD_CSS_INLINE = {RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT}
 """scripts/setup.sh installs a version for them."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
+RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"
 PACKAGE = Path(tidings.__file__).parent
 
@@ -88,7 +90,7 @@ def valkey_url(valkey):
 
 @pytest.fixture
 def release():
-    """The earlier release of a test. By default, it is the one that can run beside the current one."""
+    """The earlier release of a test. By default, it is the previous one."""
     return PREVIOUS
 
 
@@ -125,6 +127,8 @@ def process_of(source, program="from tidings.cli.run import run_service; run_ser
     """Starts a service with the code in a folder."""
 
     async def start(service, environment, log):
+        # Tests pass the current default of each setting, and earlier releases reject this one.
+        environment.pop("TIDINGS_OPENID_ROLES", None)
         with log.open("wb") as output:
             return await asyncio.create_subprocess_exec(
                 sys.executable,
@@ -146,10 +150,27 @@ async def simulator(tmp_path):
 
 
 @pytest.fixture
-async def installation(postgres_admin_url, valkey, simulator):
+def broker():
+    return "postgres"
+
+
+@pytest.fixture
+def rabbit_url(broker):
+    """The URL of a RabbitMQ node for this test alone; None if PostgreSQL is the `broker`."""
+    if broker == "postgres":
+        yield None
+        return
+    node = RabbitNode()
+    node.start()
+    yield node.url
+    node.remove()
+
+
+@pytest.fixture
+async def installation(postgres_admin_url, rabbit_url, valkey, simulator):
     """Services on an empty database, which are not running yet."""
     database = await create_database(postgres_admin_url)
-    broker_url = await provision(database, "broker")
+    broker_url = rabbit_url or await provision(database, "broker")
     async with open_installation(database, broker_url, valkey, simulator, is_new=True) as installation:
         yield installation
 

@@ -25,7 +25,7 @@ class Installation:
     def __init__(self, settings, balancers):
         self.gateway = balancers["gateway"].url
         self.users = balancers["users"].url
-        self._settings = settings
+        self.settings = settings
         self._balancers = balancers
         self._running = {service: [] for service in settings}
 
@@ -52,7 +52,7 @@ class Installation:
 
     async def _add(self, service, start):
         port = free_port()
-        settings = msgspec.structs.replace(self._settings[service], port=port)
+        settings = msgspec.structs.replace(self.settings[service], port=port)
         process = service_process(service, settings, start)
         await process.__aenter__()
         self._running[service].append((port, process))

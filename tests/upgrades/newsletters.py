@@ -57,7 +57,10 @@ def subscribe_new_account():
 def greet_by_first_name():
     """Ivy gets a template with her first name and the sender's colour, which the test has stored."""
     email = {"subject": "{{ person|first_name }} in {{ sender.color }}", "text": "Hello"}
-    tidings.call("POST /v1/templates", body={"id": "greeting", "content": {"en": {"email": email}}})
+    tidings.call(
+        "POST /v1/templates",
+        body={"id": "greeting", "category": "general", "content": {"en": {"email": email}}},
+    )
     wait_for(tidings.send("Ivy Green <ivy@example.com>", "greeting"))
 
 

@@ -15,7 +15,9 @@ def confirm_order():
     """Hal's order lacks the fields that the template's conditions read."""
     subject = "Order{% if order.gift %} as a gift{% endif %}{% if order.total > 50 %} by courier{% endif %}"
     email = {"subject": subject, "text": "Order {{ order.id }}"}
-    tidings.call("POST /v1/templates", body={"id": "order", "content": {"en": {"email": email}}})
+    tidings.call(
+        "POST /v1/templates", body={"id": "order", "category": "general", "content": {"en": {"email": email}}}
+    )
     wait_for(tidings.send("hal@example.com", "order", {"order": {"id": 17}}))
 
 

@@ -1,6 +1,6 @@
-"""The ordinary calls of an application, which `test_effects.py` runs with the client of an earlier release.
+"""The ordinary calls of an application, which `test_effects.py` runs with the client of the previous release.
 
-It uses only what all those clients have. Each function has its own people.
+It has taken the steps of the changelog: it names categories and followers. Each function has its own people.
 """
 
 import sys
@@ -16,7 +16,7 @@ from tidings_client.django import EmailBackend
 
 
 def send_email(to, subject, **options):
-    sent = tidings.send(to, subject=subject, text=subject, **options)
+    sent = tidings.send(to, category="general", subject=subject, text=subject, **options)
     return wait_for(sent)
 
 
@@ -83,7 +83,7 @@ def send_batches():
     tidings.send_many(items, category="marketing", subject="Offer", text="Offer")
     items = [{"to": oli.id}, {"to": "pia@example.com", "send_at": None}]
     later = datetime.now(UTC) + timedelta(days=1)
-    batch = tidings.send_many(items, send_at=later, subject="Reminder", text="Reminder")
+    batch = tidings.send_many(items, send_at=later, category="general", subject="Reminder", text="Reminder")
     tidings.cancel(batch.items[0].id)
 
 
@@ -92,7 +92,7 @@ def notify_followers():
     users = {name: tidings.put_user(name, email=f"{name}@example.com") for name in ("fay", "max", "eve")}
     tidings.change_followers("order:1", add=list(users))
     tidings.mute("max", "order:1")
-    wait_for(tidings.send_to_followers("order:1", actor="eve", subject="Comment", text="Comment"))
+    send_email({"followers": True}, "Comment", topic="order:1", actor="eve")
     tidings.erase_user(users["eve"].id)
 
 

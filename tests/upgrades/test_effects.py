@@ -1,4 +1,4 @@
-"""Calls of earlier releases keep their effects: what arrives, who sees it, and what stays stored."""
+"""Calls of the previous release keep their effects: what arrives, who sees it, and what stays stored."""
 
 import asyncio
 import json
@@ -17,13 +17,7 @@ from support.servers import PATIENCE
 from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
 from upgrades.conftest import (
-    FIFTH_FORMAT,
-    FOURTH_FORMAT,
     PACKAGE,
-    RELEASE_1_3,
-    SEVENTH_FORMAT,
-    SIXTH_FORMAT,
-    as_parameters,
     extract_release,
 )
 from upgrades.installation import API_KEY
@@ -38,13 +32,13 @@ TEA = {"attributes": {"tag": "tea"}}
 
 # An address is written without its domain. "Closed to dan" is the subject, and the addresses in the headers.
 # `history` counts a user's notifications.
-IN_ALL = {
+RELEASED = {
     "mailbox ann": ["Hello Ann to ann", "Receipt to ann", "Shipped to ann"],
     "mailbox ann.new": ["Secret to ann.new"],
     "device of-ann": ["Hello Ann"],
     "account ann at ann.new": {"locale": "de", "devices": 1, "inbox": ["Hello Ann"], "history": 6},
     "mailbox tom": ["Subscribed to tom", "Tea to tom"],
-    "guest tom": TEA | {"history": 2},
+    "guest tom": {"attributes": {"tag": "tea"}, "history": 2},
     "mailbox gus": ["Receipt to gus", "Welcome to gus"],
     "account gus at gus": {"name": "Gus", "history": 2},
     "account oli at oli": {"opt_outs": ["marketing"], "history": 3},
@@ -53,9 +47,6 @@ IN_ALL = {
     "account max at max": {},
     "guest dan": {"history": 1},
     "guest dee": {"history": 1},
-}
-SINCE_FIFTH_FORMAT = {
-    **IN_ALL,
     "mailbox ada": ["Receipt to ada"],
     "mailbox bob": ["News to bob"],
     "account bob at bob": {"history": 3},
@@ -65,13 +56,8 @@ SINCE_FIFTH_FORMAT = {
     "mailbox dee": ["Closed to dan, dee"],
     "mailbox archive": ["Closed to dan, dee"],
     "guest archive": {"history": 1},
-}
-SINCE_SIXTH_FORMAT = {
-    **SINCE_FIFTH_FORMAT,
     "mailbox sue": ["Subscribed to sue", "Tea to sue"],
-    "account sue at sue": TEA | {"history": 2},
-}
-OF_NEWSLETTERS = {
+    "account sue at sue": {"attributes": {"tag": "tea"}, "history": 2},
     "mailbox lea": ["Beer to lea"],
     "guest lea": {"opt_outs": ["wine"], "history": 1},
     "mailbox ned": ["Club to ned"],
@@ -82,59 +68,21 @@ OF_NEWSLETTERS = {
     "account val at val": {},
     "mailbox ivy": ["Ivy in #0a7f5a to ivy"],
     "guest ivy": {"name": "Ivy Green", "history": 1},
-}
-OF_ORDERS = {
     "mailbox hal": ["Order to hal"],
     "guest hal": {"history": 1},
     "guest wes": {"opt_outs": ["mead"]},
     "account wes at wes": {"history": 1},
 }
-RELEASED = {
-    FOURTH_FORMAT: {
-        **IN_ALL,
-        "mailbox sue": ["Subscribed to sue", "Tea to sue"],
-        "guest sue": TEA | {"history": 2},
-        "account sue at sue": {},
-        "mailbox ada": ["News to ada", "Receipt to ada"],
-        "guest ada": {"devices": 1, "inbox": ["Hello Ada"], "history": 3},
-        "account bob at bob": {},
-        "mailbox pia": ["Offer to pia"],
-        "guest pia": {"history": 2, "scheduled": 1},
-        "mailbox dan": ["Closed to dan"],
-        "mailbox dee": ["Closed to dee"],
-        "mailbox archive": ["Closed to dan"],
-    },
-    FIFTH_FORMAT: {
-        **SINCE_FIFTH_FORMAT,
-        "mailbox sue": ["Subscribed to sue"],
-        "account sue at sue": {"history": 1},
-        # This client sends None as null, which removes a default in every release.
-        "mailbox oli": ["Offer to oli"],
-    },
-    SIXTH_FORMAT: SINCE_SIXTH_FORMAT,
-    SEVENTH_FORMAT: SINCE_SIXTH_FORMAT | OF_NEWSLETTERS,
-    RELEASE_1_3: SINCE_SIXTH_FORMAT | OF_NEWSLETTERS | OF_ORDERS,
+"""The effects of the applications with the previous release's own client and servers."""
+CHANGED = {
+    # A broadcast to a filter leaves out guests who only got single notifications.
+    "mailbox tom": ["Subscribed to tom"],
+    "guest tom": TEA | {"history": 1},
 }
-"""The effects of the applications with each release's own client and servers."""
-APPLICATIONS = {
-    FOURTH_FORMAT: ["shop.py"],
-    FIFTH_FORMAT: ["shop.py"],
-    SIXTH_FORMAT: ["shop.py"],
-    SEVENTH_FORMAT: ["shop.py", "newsletters.py"],
-    RELEASE_1_3: ["shop.py", "newsletters.py", "orders.py"],
-}
-"""The applications whose calls each release has."""
-CORRECTED = {
-    FOURTH_FORMAT: {},
-    FIFTH_FORMAT: {
-        "mailbox sue": ["Subscribed to sue", "Tea to sue"],
-        "account sue at sue": TEA | {"history": 2},
-    },
-    SIXTH_FORMAT: {},
-    SEVENTH_FORMAT: {},
-    RELEASE_1_3: {},
-}
-"""The wrong results of each release, as they are now. The changelog must name each correction."""
+"""The effects that differ now. The changelog must name each."""
+CHANGED_FIELDS = {}
+"""The fields that are removed, or have become required or optional, by schema. The changelog must name each."""
+APPLICATIONS = ("shop.py", "newsletters.py", "orders.py")
 
 
 @pytest.fixture
@@ -143,49 +91,47 @@ def release_folder(tmp_path_factory, release):
     return extract_release(tmp_path_factory, release)
 
 
-# The effects of 1.3 include those of 1.1 and 1.2, so these two need not run for each change.
-@pytest.mark.parametrize("release", as_parameters(*RELEASED, long={SIXTH_FORMAT, SEVENTH_FORMAT}))
-async def test_effects_after_an_upgrade(installation, simulator, process_of_then, release_folder, release):
-    """The client of a release has the same effects with the current servers, apart from corrections."""
+async def test_effects_after_an_upgrade(installation, simulator, process_of_then, release_folder):
+    """The release's client has the same effects with the current servers, apart from announced changes."""
     await installation.start(process_of_then, "users")  # the origin of its schema decides what PUT does
     await installation.stop()
     await installation.start(SERVICE_PROCESSES.start)
-    effects = await find_effects(installation, simulator, release_folder, release)
-    assert effects == RELEASED[release] | CORRECTED[release]
+    assert await find_effects(installation, simulator, release_folder) == RELEASED | CHANGED
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", RELEASED)
-async def test_effects_in_the_release(installation, simulator, process_of_then, release_folder, release):
+async def test_effects_in_the_release(installation, simulator, process_of_then, release_folder):
     """The expected effects are those of the release's own servers."""
     await installation.start(process_of_then)
-    assert await find_effects(installation, simulator, release_folder, release) == RELEASED[release]
+    assert await find_effects(installation, simulator, release_folder) == RELEASED
 
 
-@pytest.mark.parametrize("release", RELEASED)
-def test_schemas_for_generated_clients(release_folder, release):
-    """No field is lost. Since 1.0, none has become required or optional, which strict clients reject."""
+def test_schemas_for_generated_clients(release_folder):
+    """No field is lost, or has become required or optional, unless the changelog says so."""
     current = read_schemas(PACKAGE.parents[1])
+    changes = {}
     for name, schema in read_schemas(release_folder).items():
-        assert schema.get("properties", {}).keys() <= current[name].get("properties", {}).keys(), name
-        if release != FOURTH_FORMAT:
-            assert set(schema.get("required", ())) == set(current[name].get("required", ())), name
+        lost = schema.get("properties", {}).keys() - current[name].get("properties", {}).keys()
+        if fields := lost | (set(schema.get("required", ())) ^ set(current[name].get("required", ()))):
+            changes[name] = fields
+    assert changes == CHANGED_FIELDS
 
 
 def read_schemas(folder):
     return json.loads((folder / "docs/openapi.json").read_text())["components"]["schemas"]
 
 
-async def find_effects(installation, simulator, release_folder, release):
+async def find_effects(installation, simulator, release_folder):
     """Run the applications, and describe all that has arrived and all users."""
     headers = {"Authorization": f"Bearer {API_KEY}"}
     async with httpx.AsyncClient(base_url=installation.gateway, headers=headers, timeout=TIMEOUT) as http:
-        await call(http, "POST", "templates", {"id": "hello", "content": {"en": HELLO}})
-        if "newsletters.py" in APPLICATIONS[release]:
-            # Before the first send, because a worker remembers the brand that it has read.
-            await call(http, "PUT", "senders/default/brand", {"color": "#0a7f5a"})
+        await call(
+            http, "POST", "templates", {"id": "hello", "category": "general", "content": {"en": HELLO}}
+        )
+        # Before the first send, because a worker remembers the brand that it has read.
+        await call(http, "PUT", "senders/default/brand", {"color": "#0a7f5a"})
         run = partial(run_application, installation.gateway, release_folder / "clients/python/src")
-        for file_name in APPLICATIONS[release]:
+        for file_name in APPLICATIONS:
             await asyncio.to_thread(run, file_name)
         await eventually(partial(is_finished, http))
         notifications = await list_notifications(http)

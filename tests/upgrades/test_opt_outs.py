@@ -1,14 +1,10 @@
 """Opt-outs from before they had a table, and those that the first release has stored since."""
 
-from uuid import UUID, uuid4
+from uuid import uuid4
 
 import pytest
 
 from support.polling import eventually
-from support.servers import SERVICE_SECRET
-from tidings.client.internal.links import preferences_path
-from upgrades.conftest import PREVIOUS
-from users.pages import page_of
 
 pytestmark = pytest.mark.expensive
 
@@ -68,23 +64,3 @@ async def test_opt_outs_from_an_earlier_process(users_connection, users_service)
     async with users_service() as client:
         await client.delete(f"/users/{user_id}")
         assert await gets_news(client, await add(client, "ada@example.com")) is False
-
-
-async def test_preference_forms_between_releases(users_service, earlier_users_service):
-    """Each release saves the other's form, and changes only the switch that the recipient has turned."""
-    async with users_service() as current, earlier_users_service(PREVIOUS) as previous:
-        (await current.put("/audiences/tips", json={"name": "Tips", "category": "tips"})).raise_for_status()
-        stored = {"categories": {"tips": {"email": True, "push": False}, "general": {"push": False}}}
-        for shows, saves in ((previous, current), (current, previous)):
-            user_id = await add(current, f"{uuid4().hex}@example.com")
-            preferences = f"/users/{user_id}/preferences"
-            expected = (await current.put(preferences, json=stored)).raise_for_status().json()
-            path = preferences_path(SERVICE_SECRET, UUID(user_id))
-            page = page_of(await shows.get(path))
-            (await saves.post(path, data=page.form(general_email=False))).raise_for_status()
-            expected["categories"]["general"]["email"] = False
-            assert (await current.get(preferences)).json() == expected
-        # The current page also has a button that unsubscribes from all.
-        ((name, value),) = page.submits
-        (await previous.post(path, data={name: ["", value]})).raise_for_status()
-        assert (await current.get(preferences)).json() == expected | {"email": False}

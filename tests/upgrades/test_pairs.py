@@ -1,10 +1,10 @@
-"""Users that an earlier release stored twice, and changes that the previous release makes beside ours."""
+"""Users that an earlier release stored twice."""
 
 import msgspec
 import pytest
 
 from tidings.kit.ids import now
-from upgrades.conftest import FOURTH_FORMAT, PREVIOUS
+from upgrades.conftest import FOURTH_FORMAT
 
 ADDRESS = "ada@example.com"
 
@@ -36,7 +36,7 @@ async def test_pairs_of_an_earlier_release(users_service, earlier_users_service)
         before_upgrade = now()
         await earlier.put("/users/external/bo", json={"email": "bo@new.example.com"})
 
-    async with users_service() as client, earlier_users_service(PREVIOUS) as earlier:
+    async with users_service() as client:
         for user, other in zip(stored, (own, alone), strict=True):
             assert (await client.get(f"/users/{user['id']}")).json() == user | {"paired_with": [other]}
             contact = (await client.get(f"/users/{user['id']}/contact")).json()
@@ -46,17 +46,16 @@ async def test_pairs_of_an_earlier_release(users_service, earlier_users_service)
         export = (await client.get("/users/ada/export?include_paired=true")).json()
         assert [len(one["user"]["tokens"]) for one in (export, *export["paired"])] == [0, 1]
         assert (await client.delete("/users/ada?include_paired=true")).status_code == 204
-        assert (await earlier.get("/users", params={"email": ADDRESS})).json()["users"] == []
+        assert (await client.get("/users", params={"email": ADDRESS})).json()["users"] == []
 
         older = {"external_id": "bo", "email": "bo@old.example.com"}
         assert await send(client, before_upgrade, **older) == "bo@new.example.com"
         after_upgrade = now()
-        await earlier.put("/users/external/bo", json={"email": "bo@newest.example.com"})
+        await client.put("/users/external/bo", json={"email": "bo@newest.example.com"})
         assert await send(client, after_upgrade, **older) == "bo@newest.example.com"
         assert await send(client, now(), **older) == "bo@old.example.com"
 
-        guest = (await earlier.post("/users", json={"email": "cy@example.com"})).json()["id"]
+        guest = (await client.post("/users", json={"email": "cy@example.com"})).json()["id"]
         cy = (await client.put("/users/external/cy", json={"email": "cy@example.com"})).json()["id"]
         assert cy == guest
-        assert (await client.get(f"/users/{cy}/contact")).is_success
-        assert (await earlier.get(f"/users/{cy}/contact")).json()["external_id"] == "cy"
+        assert (await client.get(f"/users/{cy}/contact")).json()["external_id"] == "cy"

@@ -14,9 +14,16 @@ from tidings.client.api.authoring import AuthoringClient
 from tidings.client.http import ServiceHttp, open_session
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
-from upgrades.conftest import PREVIOUS, SEVENTH_FORMAT, SIXTH_FORMAT, as_parameters, extract_release
+from upgrades.conftest import (
+    PREVIOUS,
+    RELEASE_1_3,
+    SEVENTH_FORMAT,
+    SIXTH_FORMAT,
+    as_parameters,
+    extract_release,
+)
 
-OLDER = (SIXTH_FORMAT, SEVENTH_FORMAT)
+OLDER = (SIXTH_FORMAT, SEVENTH_FORMAT, RELEASE_1_3)
 MARKDOWN = """\
 # Hello {{ person.name }}
 

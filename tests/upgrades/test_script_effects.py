@@ -1,4 +1,4 @@
-"""Shell scripts and Django sites of earlier releases keep their effects with the new command and client."""
+"""Shell scripts and Django sites of the previous release keep their effects with the new command and client."""
 
 import asyncio
 import json
@@ -20,11 +20,7 @@ from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
 from tidings.kit.ids import now
 from upgrades.conftest import (
-    FIFTH_FORMAT,
     PACKAGE,
-    RELEASE_1_3,
-    SEVENTH_FORMAT,
-    SIXTH_FORMAT,
     extract_release,
 )
 from upgrades.installation import API_KEY
@@ -41,8 +37,6 @@ CHOICES = {
     "retry": ["--newest-template"],
     "resume": ["--newest-template"],
 }
-"""The options that release 1.1 has added."""
-SITES = {"django", "allauth", "comments"}
 
 # A script's effects are its commands that have failed, its emails as "subject to address", and the state
 # and template version of the broadcast that it resumes.
@@ -51,73 +45,53 @@ WITHOUT_CHOICES = {
     "emails": ["Invoice to old", "Invoice to old", "Nwes to new"],
     "resumed": ("scheduled", 1),
 }
-SINCE_FIFTH_FORMAT = {
+WITH_HEADERS = {"name": "Bo", "unsubscribe": True, "thread": True}
+RELEASED = {
     "piped": WITHOUT_CHOICES,
     "terminal": WITHOUT_CHOICES,
-    "django": {"checks": "pass", "senders": {"Receipt": "shop", "Password": "shop"}},
-}
-WITH_CHOICES = {
-    "failed": [],
-    "emails": ["Invoice to new", "Invoice to new", "News to new"],
-    "resumed": ("scheduled", 2),
-}
-# Since 1.1, resets have the category `security`, with its sender. Sites may rely on that now.
-RESETS_FROM_DEFAULT = {"Receipt": "shop", "Password": "hello"}
-SINCE_SEVENTH_FORMAT = {
-    **SINCE_FIFTH_FORMAT,
-    "choices": WITH_CHOICES,
-    "django": {"checks": "pass", "senders": RESETS_FROM_DEFAULT},
+    "choices": {
+        "failed": [],
+        "emails": ["Invoice to new", "Invoice to new", "News to new"],
+        "resumed": ("scheduled", 2),
+    },
+    "django": {"checks": "pass", "senders": {"Receipt": "shop", "Password": "hello"}},
     # Amy's account has the history of her guest. Ben's account is erased, and his guest is opted out.
     "allauth": {
         "amy": {"external_id": "1", "name": "Amy", "merged": 1, "opt_outs": 0},
         "ben": {"external_id": None, "name": None, "merged": 0, "opt_outs": 1},
     },
-}
-SINCE_1_3 = {
-    **SINCE_SEVENTH_FORMAT,
     "comments": {
-        "Kept": {"name": "Bo", "unsubscribe": True, "thread": True},
+        "Kept": WITH_HEADERS,
         "Plain": {"name": "Shop", "unsubscribe": False, "thread": False},
     },
 }
-RELEASED = {
-    FIFTH_FORMAT: SINCE_FIFTH_FORMAT,
-    SIXTH_FORMAT: {
-        "piped": WITHOUT_CHOICES,
-        "terminal": {
-            "failed": ["replay", "repeat", "retry", "resume"],
-            "emails": [],
-            "resumed": ("paused", 1),
-        },
-        "choices": WITH_CHOICES,
-        "django": {"checks": "fail", "senders": RESETS_FROM_DEFAULT},
-    },
-    SEVENTH_FORMAT: SINCE_SEVENTH_FORMAT,
-    RELEASE_1_3: SINCE_1_3,
+"""The effects with the previous release's own command, client and servers."""
+REFUSED_FOR_THE_ADDRESS = WITHOUT_CHOICES | {"failed": ["replay", "repeat"], "emails": ["Nwes to new"]}
+CHANGED = {
+    "piped": REFUSED_FOR_THE_ADDRESS,
+    "terminal": REFUSED_FOR_THE_ADDRESS,
+    "comments": {"Kept": WITH_HEADERS, "Plain": WITH_HEADERS},
 }
-"""The effects with each release's own command, client and servers."""
-CURRENT = SINCE_1_3
-"""The changelog must name each difference from a release."""
+"""The effects that differ now. The changelog must name each."""
 
 
 async def test_script_effects_now(installation, simulator):
     """Commands ask no new question, also at a terminal, and a Django site still passes its checks."""
     await installation.start(SERVICE_PROCESSES.start)
-    assert await find_effects(installation.gateway, simulator, PACKAGE.parents[1], CURRENT) == CURRENT
+    assert await find_effects(installation.gateway, simulator, PACKAGE.parents[1]) == RELEASED | CHANGED
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", RELEASED)
 async def test_script_effects_in_the_release(
     installation, simulator, process_of_then, tmp_path_factory, release
 ):
     """The expected effects are those of the release itself."""
     await installation.start(process_of_then)
     folder = extract_release(tmp_path_factory, release)
-    assert await find_effects(installation.gateway, simulator, folder, RELEASED[release]) == RELEASED[release]
+    assert await find_effects(installation.gateway, simulator, folder) == RELEASED
 
 
-async def find_effects(gateway, simulator, folder, ways):
+async def find_effects(gateway, simulator, folder):
     """Run the script in each way, and the sites, with the command and the client in a folder."""
     environment = {
         "PYTHONPATH": f"{folder / 'src'}:{folder / 'clients/python/src'}",
@@ -127,13 +101,11 @@ async def find_effects(gateway, simulator, folder, ways):
     }
     headers = {"Authorization": f"Bearer {API_KEY}"}
     async with httpx.AsyncClient(base_url=gateway, headers=headers, timeout=TIMEOUT) as http:
-        scripts = [Script(way, http, simulator, environment) for way in ways if way not in SITES]
+        scripts = [Script(way, http, simulator, environment) for way in ("piped", "terminal", "choices")]
         effects = {script.way: await script.run() for script in scripts}
         effects["django"] = await run_site(http, simulator, environment, folder)
-        if "allauth" in ways:
-            effects["allauth"] = await run_allauth_site(http, environment, folder)
-        if "comments" in ways:
-            effects["comments"] = await run_comments_site(http, simulator, environment, folder)
+        effects["allauth"] = await run_allauth_site(http, environment, folder)
+        effects["comments"] = await run_comments_site(http, simulator, environment, folder)
         return effects
 
 
@@ -176,9 +148,8 @@ class Script:
         await self._set_faults([{"provider": "smtp", "smtp_code": 554, "stage": "data"}])
         to = {"external_id": self.way, "email": f"old@{self.way}.example.com"}
         content = {"email": {"subject": "Invoice", "text": "Invoice"}}
-        sent = await call(
-            http, "POST", "notifications", {"request_id": self.way, "to": to, "content": content}
-        )
+        request = {"request_id": self.way, "to": to, "category": "general", "content": content}
+        sent = await call(http, "POST", "notifications", request)
         await eventually(partial(self._find_dead_letter, sent["id"]))
         letter_id = await self._find_dead_letter(sent["id"])
         await call(http, "PUT", f"users/external/{self.way}", {"email": f"new@{self.way}.example.com"})
@@ -221,7 +192,7 @@ class Script:
 
 
 def template_with(subject):
-    return {"content": {"en": {"email": {"subject": subject, "text": "Hello"}}}}
+    return {"category": "marketing", "content": {"en": {"email": {"subject": subject, "text": "Hello"}}}}
 
 
 async def run_site(http, simulator, environment, folder):

@@ -1,7 +1,6 @@
-"""Rolling upgrades under load and back, and upgrades from the stored data of each release."""
+"""Upgrades from the stored data of each release, and the replacement of all processes under load."""
 
 import asyncio
-import re
 from collections import Counter
 from datetime import timedelta
 from functools import partial
@@ -9,19 +8,16 @@ from functools import partial
 import httpx
 import pytest
 
-from serve.hosting import PUBLIC_URL, open_platform
-from support.commands import run_command, run_process
 from support.polling import eventually
-from support.rabbitmq import RabbitNode
 from support.servers import provision
 from support.serving import SERVICE_PROCESSES
 from support.timeouts import TIMEOUT
 from tidings.kit.ids import now
 from upgrades.conftest import (
-    DESTINATION,
     FIFTH_FORMAT,
     FOURTH_FORMAT,
     PREVIOUS,
+    RABBITMQ,
     RELEASE,
     RELEASE_1_3,
     SECOND_FORMAT,
@@ -29,15 +25,13 @@ from upgrades.conftest import (
     SIXTH_FORMAT,
     THIRD_FORMAT,
     as_parameters,
-    extract_release,
     first_database,
 )
 from upgrades.installation import API_KEY, open_installation
 from upgrades.seventh_format import stock_complaint, stock_newsletter, use_complaint, use_newsletter
 from upgrades.third_format import assert_whole, call, has, stock, use, within
 
-RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
-STOPPED_FIRST = (
+RELEASES = (
     RELEASE,
     SECOND_FORMAT,
     THIRD_FORMAT,
@@ -45,6 +39,8 @@ STOPPED_FIRST = (
     FIFTH_FORMAT,
     SIXTH_FORMAT,
     SEVENTH_FORMAT,
+    RELEASE_1_3,
+    PREVIOUS,
 )
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
@@ -60,20 +56,8 @@ CONTENT = {
 
 @pytest.fixture
 async def database(postgres_admin_url):
-    """A database for this test alone, so that the migrations run under load."""
+    """A database of the first release, for this test alone."""
     return await first_database(postgres_admin_url)
-
-
-@pytest.fixture
-def rabbit_url(broker):
-    """The URL of a RabbitMQ node for this test alone; None if PostgreSQL is the `broker`."""
-    if broker == "postgres":
-        yield None
-        return
-    node = RabbitNode()
-    node.start()
-    yield node.url
-    node.remove()
 
 
 @pytest.fixture
@@ -90,31 +74,11 @@ async def add(http, path, body):
     return answer.json()
 
 
-async def add_brand(http):
-    """Add a sender, and use it for the emails of the test; returns an API key that is limited to it."""
-    sender = {"address": "shop@mail.example.com", "name": "Shop"}
-    for path, body in {
-        "/v1/senders/shop": sender,
-        "/v1/categories/general": {"name": "General", "sender": "shop"},
-    }.items():
-        answer = await http.put(path, json=body)
-        assert answer.is_success, answer.text
-    return await add(http, "/v1/api-keys", {"name": "shop", "scopes": ["*"], "senders": ["shop"]})
-
-
-async def add_chat(http, user_id, template_id):
-    """Give the user of the test a destination and a choice for chat, and the template a chat message."""
-    await add(http, f"/v1/users/{user_id}/destinations", DESTINATION)
-    assert (await http.patch(f"/v1/users/{user_id}/preferences", json={"chat": False})).is_success
-    content = {"en": CONTENT | {"chat": {"title": "Hello"}}}
-    assert (await http.put(f"/v1/templates/{template_id}", json={"content": content})).is_success
-
-
 async def add_grace(http, template_id):
     """Add a user with a device, and a template; returns the user's id."""
     user_id = (await add(http, "/v1/users", {"email": "grace@example.com"}))["id"]
     await add(http, f"/v1/users/{user_id}/tokens", {"provider": "fcm", "token": "phone" * 30})
-    await add(http, "/v1/templates", {"id": template_id, "content": {"en": CONTENT}})
+    await add(http, "/v1/templates", {"id": template_id, "category": "general", "content": {"en": CONTENT}})
     return user_id
 
 
@@ -195,37 +159,30 @@ async def assert_sent_once(http, simulator, ids, others):
 
 @pytest.mark.parametrize("broker", [RABBITMQ])
 @pytest.mark.parametrize("order", ORDERS.values(), ids=ORDERS)
-async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, http, order):
-    """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
-    await installation.start(process_of_then)
+async def test_rolling_deploy(installation, simulator, http, order):
+    """All processes are replaced under load, and each notification arrives once."""
+    await installation.start(SERVICE_PROCESSES.start)
     user_id = await add_grace(http, "upgrade")
-    stored = await stock(http, user_id)
     enough, sent = asyncio.Event(), []
     sending = asyncio.create_task(keep_sending(http, user_id, "upgrade", sent, enough))
     await installation.replace_all(SERVICE_PROCESSES.start, order)
-    await assert_whole(http, stored)
-    others = await use(http, stored, has_recipient=True)
-    await add_chat(http, user_id, "upgrade")
-    there, key = len(sent), await add_brand(http)
-    await installation.replace_all(process_of_then, order)
-    with_key = {"headers": {"Authorization": f"Bearer {key['key']}"}}
-    assert (await http.get("/v1/categories/general", **with_key)).json()["name"] == "General"
     enough.set()
     await sending
-    assert 0 < there < len(sent)
-    print(f"{there} notifications until the end of the upgrade, {len(sent)} in all")  # noqa: T201 - a figure
-    await assert_sent_once(http, simulator, [task.result() for task in sent], others)
+    assert sent
+    await assert_sent_once(http, simulator, [task.result() for task in sent], [])
 
 
-# The data of 1.3 includes that of 1.2, so the older one need not run for each change.
+# The data of 1.4 includes that of 1.2 and 1.3, so these need not run for each change.
 @pytest.mark.parametrize("broker", ["postgres", RABBITMQ])
-@pytest.mark.parametrize("release", as_parameters(*STOPPED_FIRST, PREVIOUS, long={SEVENTH_FORMAT}))
-async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release, capsys):
+@pytest.mark.parametrize("release", as_parameters(*RELEASES, long={SEVENTH_FORMAT, RELEASE_1_3}))
+async def test_upgrade_after_a_stop(installation, simulator, process_of_then, http, *, release):
     """A release's data opens whole, and its queued messages arrive once. An outdated process is noticed."""
     await installation.start(process_of_then)
     user_id = await add_grace(http, "upgrade")
-    of_newsletter = await stock_newsletter(http) if release in {SEVENTH_FORMAT, RELEASE_1_3} else []
-    to_complainant = await stock_complaint(http, installation.users) if release == RELEASE_1_3 else None
+    of_newsletter = await stock_newsletter(http) if release in {SEVENTH_FORMAT, RELEASE_1_3, PREVIOUS} else []
+    to_complainant = (
+        await stock_complaint(http, installation.users) if release in {RELEASE_1_3, PREVIOUS} else None
+    )
     stored = None if release in {RELEASE, SECOND_FORMAT} else await stock(http, user_id)
     await installation.stop("email", "push")
     body = {"user_id": user_id, "template_id": "upgrade", "variables": {"name": "Ada"}}
@@ -259,46 +216,14 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     await assert_sent_once(http, simulator, ids, others)
     account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
     assert (account["id"] == user_id) == (release == FIFTH_FORMAT), "PUT keeps the effect that it had"
-    if release in {SEVENTH_FORMAT, PREVIOUS}:  # only an older data format shows that a process is outdated
-        return
 
     await installation.stop("email")
     await installation.start(process_of_then, "email")
     await eventually(partial(is_told_to_stop, http))
-    if release != RELEASE:  # its processes leave nothing in Redis
-        await installation.start(SERVICE_PROCESSES.start, "templates")
-        await eventually(partial(has_reported, http, "2 templates"))
-        await installation.stop("templates")
-        assert "outdated_release_runs" in capsys.readouterr().out
-
-
-async def test_serve_after_a_stop_and_back(postgres_admin_url, tmp_path_factory):
-    """`tidings serve` keeps the keys, links and settings of the previous release, which can then return."""
-    previous = {"PYTHONPATH": str(extract_release(tmp_path_factory, PREVIOUS) / "src")}
-    async with open_platform(postgres_admin_url) as platform:
-        before = await platform.start(**previous)
-        link = re.search(rf"<{PUBLIC_URL}(/unsubscribe/.+?)>", await platform.deliver_welcome(before))[1]
-        push_key = await before.push_key()
-        assert await before.process.end() == 0
-        command = ("serve", "--print-settings")
-        code, settings = await run_process(platform.folder, *command, env=platform.variables | previous)
-        assert (code, "TIDINGS_EMAIL_DKIM_KEY=" in settings) == (0, True), settings
-
-        for release in ({}, previous):
-            container = await platform.start(**release)
-            assert await container.push_key() == push_key
-            assert (await container.http.get(link)).status_code == 200
-            assert "DKIM-Signature:" in await platform.deliver_welcome(container)
-            assert "key_generated" not in container.log
-            assert await container.process.end() == 0
-        _, current = await run_command(*command, env=platform.variables)
-        assert set(current.splitlines()) >= set(settings.splitlines())
 
 
 async def is_told_to_stop(http):
     findings = (await call(http, "GET", "diagnosis"))["findings"]
-    return any(one["severity"] == "error" and "upgrade to 1.3 first" in one["remedy"] for one in findings)
-
-
-async def has_reported(http, processes):
-    return processes in str(await call(http, "GET", "diagnosis"))
+    return any(
+        one["severity"] == "error" and "Stop the processes of 1.x" in one["remedy"] for one in findings
+    )
