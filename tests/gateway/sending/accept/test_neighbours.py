@@ -7,7 +7,7 @@ import pytest
 
 from client.remote import Reply, problem, running_server
 from gateway.keys import add_key
-from gateway.sending.accept.crowds import PATH
+from gateway.sending.accept.crowds import FOLLOWERS, PATH
 from support.locks import end_waiting
 from support.polling import eventually
 from tidings.gateway.sending.batches.acceptance import MAX_IN_FLIGHT
@@ -56,10 +56,10 @@ async def test_code_passes_the_look_ups_of_a_batch(open_gateway, users):
     """The look-ups of a bulk batch wait in the gateway, where a critical request passes them."""
     users.replies(Reply({}, seconds=1))
     async with open_gateway(users_url=users.url) as gateway:
-        events = [email(topic="news", priority="bulk") for _ in range(500)]
+        events = [email(to=FOLLOWERS, topic="news", priority="bulk") for _ in range(500)]
         batch = asyncio.create_task(gateway.post(f"{PATH}/batch", json={"notifications": events}))
         await eventually(lambda: "news" in topics_of(users))
-        code = await gateway.post(PATH, json=email(topic="codes", priority="critical"))
+        code = await gateway.post(PATH, json=email(to=FOLLOWERS, topic="codes", priority="critical"))
         users.replies(Reply({}))
         assert (code.status_code, (await batch).json()["accepted"]) == (202, 500)
     assert topics_of(users).index("codes") < MAX_IN_FLIGHT
@@ -68,7 +68,7 @@ async def test_code_passes_the_look_ups_of_a_batch(open_gateway, users):
 async def test_batch_ends_when_the_database_is_down(open_gateway, admin, users):
     """The items that are not in progress yet do not wait for time limits of their own."""
     users.replies(Reply({}))
-    events = [email(topic="news") for _ in range(MAX_IN_FLIGHT + 50)]
+    events = [email(to=FOLLOWERS, topic="news") for _ in range(MAX_IN_FLIGHT + 50)]
 
     async def has_ended():
         await end_waiting(admin, "idempotency_keys")

@@ -25,7 +25,7 @@ async def create_credential(gateway, kind):
     if kind == "unknown key":
         return "tdg_live_" + "x" * 40
     key = (await gateway.post("/v1/api-keys", json={"name": "old", "scopes": ["notifications:write"]})).json()
-    token = await gateway.post("/v1/tokens", json={"scopes": ["*"]}, headers=bearer(key["key"]))
+    token = await gateway.post("/v1/tokens", json={"scopes": key["scopes"]}, headers=bearer(key["key"]))
     (await gateway.delete(f"/v1/api-keys/{key['id']}")).raise_for_status()
     return token.json()["access_token"]
 

@@ -9,17 +9,25 @@ import pytest
 from gateway.conftest import API_KEY
 from gateway.sending.schedules.conftest import wall
 from support.timeouts import TIMEOUT
+from support.world import WELCOME
 from tidings.console.app import open_app
 from tidings.console.settings import ConsoleSettings
 
 pytestmark = pytest.mark.expensive
 
 
+@pytest.fixture(scope="module", autouse=True)
+async def _offer(world):
+    await world.templates.add(
+        "/templates", {"id": "offer", "category": "marketing", "content": {"en": WELCOME}}
+    )
+
+
 @pytest.mark.parametrize("default", [None, "Asia/Tokyo"])
 async def test_form_suggests_the_default_time_zone(gateway_url, default):
     """The form only suggests the browser's time zone without a default. An empty field means the default."""
-    form = {"audience": "everyone", "template": "welcome", "channel": "email"}
-    form |= {"made_for": "welcome", "$.variables.name": "Ada", "$.variables.link": "https://example.com"}
+    form = {"audience": "everyone", "template": "offer", "channel": "email"}
+    form |= {"made_for": "offer", "$.variables.name": "Ada", "$.variables.link": "https://example.com"}
     times = {"start": "local", "time": wall(days=3), "late": "now", "time_zone": ""}
     async with (
         open_app(ConsoleSettings(port=0, gateway_url=gateway_url, default_time_zone=default)) as app,

@@ -147,9 +147,9 @@ async def test_client_rejects_none_for_followers(gateway, tidings, world, name):
     crowd = await add_crowd(world, 2)
     body, calls = crowd.event(to=None), tidings.notifications
     for lost in (NewNotification(**body, **{name: None}), replace(NewNotification(**body), **{name: None})):
-        for call in (calls.send, calls.dry_run):
-            with pytest.raises(RemoteProblem, match="missing_recipient"):
-                await call(lost)
+        with pytest.raises(RemoteProblem, match="missing_recipient"):
+            await calls.send(lost)
+        assert (await calls.dry_run(lost)).code == "missing_recipient"
         for defaults in (None, BatchDefaults(to=FOLLOWERS)):
             batch = NewBatch(notifications=[lost], defaults=defaults)
             assert (await calls.send_batch(batch)).refused == (await calls.dry_run_batch(batch)).not_send == 1
