@@ -59,7 +59,7 @@ class Operation:
 
 @dataclass(frozen=True)
 class Shop:
-    """Users who differ in all that can keep a notification from them. All but the guest follow the `topic`."""
+    """Users who differ in all that can keep a notification from them. The named ones follow the `topic`."""
 
     gateway: Gateway
     admin: asyncpg.Connection

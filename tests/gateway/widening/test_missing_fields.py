@@ -4,6 +4,7 @@
 """
 
 from fnmatch import fnmatch
+from itertools import product
 
 import pytest
 from hypothesis import given, settings
@@ -67,10 +68,10 @@ async def test_one_missing_field(operations, name):
     for body in operation.examples:
         before = await operation.reach(body)
         assert before is not None, body
-        for path in paths_in(body):
-            for how in BOTH:
-                if (await operation.reach(without(body, path, how)) or set()) - before:
-                    widenings.append((path, how))
+        for path, how in product(paths_in(body), BOTH):
+            after = await operation.reach(without(body, path, how))
+            if after is not None and not after <= before:
+                widenings.append((path, how))
     assert [one for one in widenings if reason_for(name, *one) is None] == []
     assert {(reason_for(name, path, how), how) for path, how in widenings} == {
         (key, how) for key in REASONS if key[0] == name for how in key[2]

@@ -184,7 +184,9 @@ async def new_comments(site: Site, every: str | None = "10m", **digest: Any) -> 
 @pytest.fixture(scope="session")
 async def digest_template(shared_world: World) -> None:
     """The template that all categories here have for their digests."""
-    await shared_world.add_template("comments-digest", DIGEST)
+    # This runs again if the process comes back to this folder.
+    template = {"category": "general", "content": {"en": DIGEST}}
+    (await shared_world.templates.http.put("/templates/comments-digest", json=template)).raise_for_status()
 
 
 @pytest.fixture(scope="module")

@@ -110,9 +110,8 @@ async def add_comments(world: World) -> None:
     (await world.users.http.put("/categories/remarks", json=category)).raise_for_status()
     for template_id, (category_id, text) in TEMPLATES.items():
         content = {"en": {"email": {"subject": "News", "text": text}}}
-        await world.templates.add(
-            "/templates", {"id": template_id, "category": category_id, "content": content}
-        )
+        template = {"category": category_id, "content": content}
+        (await world.templates.http.put(f"/templates/{template_id}", json=template)).raise_for_status()
 
 
 @pytest.fixture(scope="session")

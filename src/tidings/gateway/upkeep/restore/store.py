@@ -19,7 +19,7 @@ from tidings.gateway.notifications.states import WAITING, NotificationStates, ma
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
-from tidings.gateway.sending.schedules.store import ScheduleStore, pause_overdue
+from tidings.gateway.sending.schedules.store import ScheduleStore, StoredSchedule, pause_overdue
 from tidings.kit.audit.store import ACTOR, record
 from tidings.kit.formats.chunks import in_chunks
 from tidings.kit.ids import now
@@ -35,7 +35,7 @@ CANCELLING: Final = CancelTerms(
 )
 PAGE: Final = 1_000
 STEPS_AT_ONCE: Final = 5_000
-_Work = TypeVar("_Work", Broadcast, Schedule)
+_Work = TypeVar("_Work", Broadcast, StoredSchedule)
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +76,7 @@ async def hold_work(database: Database) -> HeldWork:
     )
     return HeldWork(
         broadcasts=await _read_all_pages(BroadcastStore(database).page, status=BroadcastStatus.PAUSED),
-        schedules=[one for one in paused if one.paused_because == BECAUSE],
+        schedules=[one.schedule for one in paused if one.schedule.paused_because == BECAUSE],
         overdue=overdue,
         gateway_runs=gateway_runs,
         newest_accepted_at=newest,
