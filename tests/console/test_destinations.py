@@ -39,7 +39,7 @@ async def test_message_to_the_channel_of_a_team(stack, page, check):
         await tidings.users.add_destination(team.id, other)
         content = {"chat": {"title": "Order 7 has shipped"}}
         sent = await tidings.notifications.send(
-            convert({"user_id": str(team.id), "content": content}, NewNotification)
+            convert({"user_id": str(team.id), "category": "general", "content": content}, NewNotification)
         )
         await stack.wait_settled(str(sent.id))
         await page.goto(f"/notifications/{sent.id}?view=attempts")

@@ -80,7 +80,8 @@ async def ids(stack, tidings, key, die, receiver):  # noqa: F811 - the imported 
     name = f"link-{uuid4().hex[:8]}"
     later = now() + timedelta(days=1)
     news = {"channel": "email", "template_id": "welcome", "variables": stack.request()["variables"]}
-    to_all = {"request_id": name, "audience": "everyone", "notification": news, "send_at": later.isoformat()}
+    offer = {"channel": "email", "content": {"email": {"subject": "Tea", "text": "{{ unsubscribe_url }}"}}}
+    to_all = {"request_id": name, "audience": "everyone", "notification": offer, "send_at": later.isoformat()}
     daily = {"rrule": "FREQ=DAILY", "start_at_local": f"{later:%FT%T}", "time_zone": "UTC"}
 
     async def call(method, path, body=None):

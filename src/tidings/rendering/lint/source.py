@@ -73,15 +73,6 @@ class _Field(NamedTuple):
         return field_path(self.locale, self.channel, self.name)
 
 
-class ShownTimes(NamedTuple):
-    """The sorted paths of the variables that a template shows as times.
-
-    `zoned`: a filter converts them to a time zone.
-    """
-
-    zoned: list[Path]
-
-
 class TemplateReader:
     """Reads the sources of a template and its partials, without rendering them.
 
@@ -161,10 +152,6 @@ class TemplateReader:
         """Whether there may be `zoned_times`. This is quick, because it parses nothing."""
         sources = (*(field.source for field in self._fields), *self._partials.values())
         return any(map(_TIME_FILTER.search, sources))
-
-    def shown_times(self) -> ShownTimes:
-        """The variables whose UTC offset decides which hour the recipient reads."""
-        return ShownTimes(self.zoned_times())
 
     def zoned_times(self) -> list[Path]:
         """The sorted paths of the variables that a filter converts to a time zone."""
