@@ -330,7 +330,9 @@ async def test_copy_of_literal_content_stays_literal(stack, page, tidings, audie
     text = "Write {{ name }}, *2* < 3"
     news = BroadcastNotification(
         channel=Channel.EMAIL,
-        content=InlineContent(email=InlineEmail(subject="On {{ tags }}", text=text)),
+        content=InlineContent(
+            email=InlineEmail(subject="On {{ tags }}", text=text), fill_unsubscribe_url=False
+        ),
         email=EmailOptions(headers={"X-Season": "spring"}),
     )
     later = now() + timedelta(days=1)

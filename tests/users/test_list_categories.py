@@ -97,7 +97,9 @@ async def test_own_category_is_off_for_sms(users, add_user, news, old):
     await put(users, news, news)
     await change(users, "subscribe", by_email, news)
     await change(users, "subscribe", by_sms, news, channel="sms")
-    assert await find_stopped(users, news, earlier, by_email, by_sms, channel="sms") == [by_email]
+    query = {"user_ids": [earlier, by_email, by_sms], "channel": "sms", "category": news}
+    reachable = (await users.post("/reachable-users", json=query)).json()["address_keys"]
+    assert reachable.keys() == {earlier, by_sms}
 
 
 @pytest.mark.parametrize("between", [[], [None], ["transactional", None], ["general"]])

@@ -93,7 +93,8 @@ async def export(*, broadcast_id: UUID, output: BinaryIO, client: Tidings, **wan
 @broadcasts.command(
     cls=SectionedCommand,
     sections={
-        "Broadcast": "--audience --channel --name --topic --skip-one-off --once-per --request-id",
+        "Broadcast": "--audience --channel --name --topic --skip-one-off --once-per --request-id "
+        "--no-fill-unsubscribe-url",
         **CONTENT_SECTIONS,
         "Time": "--send-at --send-at-local --late --time-zone",
         **_PACE_SECTION,

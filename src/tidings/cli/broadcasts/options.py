@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 import click
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from tidings.cli.notifications import options
 from tidings.cli.options import EnumChoice, wanted_options
@@ -25,7 +25,12 @@ def _build_broadcast(**asked: Any) -> NewBroadcast:  # noqa: ANN401 - click's op
     if (own["late"] is None) != (own["send_at_local"] is None):
         raise click.UsageError("Use --send-at-local and --late together.")
     warm_up = warm_up_of({name: asked.pop(name) for name in OF_WARM_UP})
+    keeps_tags = asked.pop("no_fill_unsubscribe_url")
     notification = BroadcastNotification(**options.notification_fields(**asked))
+    if keeps_tags and notification.content:
+        notification = replace(
+            notification, content=replace(notification.content, fill_unsubscribe_url=False)
+        )
     return NewBroadcast(**own, warm_up=warm_up, notification=notification)
 
 
@@ -83,6 +88,11 @@ _OPTIONS: Final = [
     ),
     click.option("--name", metavar="TEXT", help="Name of the broadcast, for lists."),
     *options.field_options(broadcast=True),
+    click.option(
+        "--no-fill-unsubscribe-url",
+        is_flag=True,
+        help="Send all tags in your own text unchanged, even {{ unsubscribe_url }}.",
+    ),
     click.option(
         "--send-at",
         metavar="TIME",

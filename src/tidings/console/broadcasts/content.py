@@ -165,7 +165,8 @@ def _read_literal_content(form: Form, channel: Channel, before: InlineContent) -
     empty = {one.name: "" if one.required else one.default for one in msgspec.structs.fields(kind)}
     typed = {name: form.text(f"{OWN}.{name}") or empty[name] for name in CHANNELS[channel].fields}
     part = msgspec.structs.replace(before.on(channel) or kind.saying(""), **typed)
-    return msgspec.structs.replace(before, **{channel: part})
+    fill = False if form.text("keep_tags") else before.fill_unsubscribe_url or None
+    return msgspec.structs.replace(before, fill_unsubscribe_url=fill, **{channel: part})
 
 
 async def _choose_category(
@@ -199,6 +200,8 @@ async def content_fields(context: RequestContext, broadcast: Broadcast) -> dict[
     if saved.template_id is None:
         part = saved.content.on(saved.channel) if saved.content else None
         texts = {f"{OWN}.{name}": getattr(part, name, None) or "" for name in CHANNELS[saved.channel].fields}
+        if saved.content and saved.content.fill_unsubscribe_url is False:
+            fields["keep_tags"] = "yes"
         return fields | texts | {"source": LITERAL, "category": saved.category or GENERAL_CATEGORY}
     if written := await saved_text(context, broadcast):
         return fields | written.fields
