@@ -451,7 +451,7 @@ async def test_key_that_cannot_read_users_sends_literal_content(stack, browser, 
         await press(page, "Continue")
         await page.get_by_text("can only be sent with the permission to read users").wait_for()
         await page.get_by_label("Send it exactly as typed").check()
-        await page.get_by_text("Everything else is sent as you write it").wait_for()
+        await page.get_by_text("No other tag is filled in").wait_for()
         await press(page, "Continue", "Check before sending", "Send to")
         await page.wait_for_url(re.compile(r"/broadcasts/[0-9a-f-]+$"))
     assert (await only_email(stack, f"ada@{audience}.example"))["text"].strip() == "On **Monday**"
