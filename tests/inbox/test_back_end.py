@@ -110,11 +110,11 @@ async def test_links_of_test_notifications_open_no_user(installation):
 async def test_export_contains_what_still_waits(installation):
     """The export lists schedules without their secrets, and waiting broadcasts. A test key gets neither."""
     api, name = installation.api, f"e{uuid4().hex}"
-    user = (await api.post("/v1/users", json={"external_id": name})).json()["id"]
+    user = (await api.post("/v1/users", json={"external_id": name, "time_zone": "UTC"})).json()["id"]
     await api.put(
         f"/v1/audiences/{name}", json={"name": "One", "filter": {"field": "external_id", "is": name}}
     )
-    notification = {"channel": "inbox", "category": "general", "content": {"inbox": {"title": "kqzwvhx"}}}
+    notification = {"channel": "inbox", "category": "marketing", "content": {"inbox": {"title": "kqzwvhx"}}}
     later = f"{now() + timedelta(days=2):%Y-%m-%dT09:00}"
     repeated = {**notification, "user_id": user, "confidential": True}
     schedule = await api.post(
@@ -123,6 +123,7 @@ async def test_export_contains_what_still_waits(installation):
     )
     soon = f"{now() + timedelta(hours=2):%Y-%m-%dT%H:%M:00}"
     request = {"request_id": name, "audience": name, "send_at_local": soon, "late": "skip"}
+    request |= {"time_zone": "UTC"}
     broadcast = await api.post("/v1/broadcasts", json={**request, "notification": notification})
     assert (schedule.is_success, broadcast.is_success) == (True, True), (schedule.text, broadcast.text)
 

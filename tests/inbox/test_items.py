@@ -162,7 +162,7 @@ async def test_back_end_reads_and_withdraws(inboxes, user_id, person):
     await inboxes.send(message)
     await inboxes.reports.settled(message.notification_id)
     place = f"/users/{user_id}/inbox"
-    async with inboxes.as_service("notifications:read", "notifications:write") as back_end:
+    async with inboxes.as_service("notifications:read", "notifications:write", "content:read") as back_end:
         assert (await back_end.get(place)).json() == (await person.get("/inbox")).json()
         assert (await back_end.get(f"{place}/counts")).json()["unread"] == 1
         withdrawn = [await back_end.delete(f"{place}/{message.notification_id}") for _ in range(2)]

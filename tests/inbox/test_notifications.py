@@ -58,7 +58,7 @@ async def test_broadcast_to_inboxes(installation, titles):
         await installation.token_for(recipient)  # stores the user
     await api.put(f"/v1/audiences/{audience}", json={"name": "Two customers"})
     await api.post(f"/v1/audiences/{audience}/members", json={"add": recipients})
-    notification = {"channel": "inbox", "category": "general", "content": {"inbox": {"title": title}}}
+    notification = {"channel": "inbox", "content": {"inbox": {"title": title}}}
     body = {"request_id": audience, "audience": audience, "notification": notification}
     answer = await api.post("/v1/broadcasts", json=body)
     assert answer.is_success, answer.text

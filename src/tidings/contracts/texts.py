@@ -34,6 +34,8 @@ Content = TypeVar("Content", InlineContent, MessageContent, NotificationContent)
 
 _PHRASE: Final = 20
 """So many characters in a row are not both in a text and in a provider's response by chance."""
+_STEP: Final = 5
+"""The distance between the phrases that are tried. Each try reads the whole text."""
 _SHORTEST_VALUE: Final = 12
 """A shorter value, such as "unavailable", may be a word of the provider too."""
 
@@ -93,7 +95,8 @@ def without_quoted_text(response: str, message: DeliveryMessage) -> str:
     spans = [
         found.span() for one in short if one in response for found in re.finditer(re.escape(one), response)
     ]
-    starts = range(len(response) - _PHRASE + 1)
+    last = len(response) - _PHRASE
+    starts = [*range(0, last, _STEP), last] if last >= 0 else []
     spans += [(start, start + _PHRASE) for start in starts if response[start : start + _PHRASE] in text]
 
     def checked(found: re.Match[str]) -> str:

@@ -87,7 +87,7 @@ async def test_explaining_an_unknown_category(
         later = {"category": "marketing", "send_at": (now() + timedelta(hours=1)).isoformat()}
         one = await accept(caller, inline | later | {"request_id": str(new_id())})
         await admin.execute(_AS_IF_UNCHECKED, one, category)
-        explanation = await explained(caller, one)
+        explanation = await explained(caller, one, lambda now: now["settled"])
         assert (explanation["reason"], advice in explanation["advice"]) == ("channel_switched_off", True)
 
 

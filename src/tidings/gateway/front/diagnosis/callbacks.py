@@ -31,7 +31,7 @@ def outbox_callbacks_check(database: Database) -> DiagnosticCheck:
 
 
 def endpoint_keys_check(database: Database) -> DiagnosticCheck:
-    """Build the check that warns, for a day, about a new endpoint whose API key sends nothing."""
+    """Build the check that warns, for a day, about a new endpoint whose API key cannot send."""
     subject = Subject(Area.SERVICES, "API keys of new endpoints")
 
     async def examine() -> Iterable[Finding]:

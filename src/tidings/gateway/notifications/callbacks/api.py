@@ -65,7 +65,7 @@ async def add_callback_endpoint(
     if added is None:
         raise _too_many_endpoints_error()
     await callbacks.subscriptions.try_refresh()
-    warnings = await _warn_of_wrong_key(added.id, callbacks, is_chosen=data.owner is not None)
+    warnings = await _warn_of_wrong_key(added.id, callbacks)
     headers = {"Location": f"{routes.path}/{added.id}"} | warning_headers(warnings)
     return Response(_with_secret(added, secret), headers=headers)
 
@@ -97,7 +97,7 @@ async def put_callback_endpoint(
     callbacks.dispatcher.wakeup.wake()
     headers = {"Location": f"{routes.path}/{endpoint.id}"}
     if is_new:
-        headers |= warning_headers(await _warn_of_wrong_key(endpoint.id, callbacks, is_chosen=False))
+        headers |= warning_headers(await _warn_of_wrong_key(endpoint.id, callbacks))
     return Response(endpoint, status_code=HTTPStatus.CREATED if is_new else HTTPStatus.OK, headers=headers)
 
 
@@ -223,15 +223,12 @@ async def _update_endpoint(
     return changed
 
 
-async def _warn_of_wrong_key(
-    endpoint_id: UUID, callbacks: Callbacks, *, is_chosen: bool
-) -> list[RequestWarning]:
-    """Warn if the key of a new endpoint sends nothing. If the caller has chosen it, only if it cannot."""
+async def _warn_of_wrong_key(endpoint_id: UUID, callbacks: Callbacks) -> list[RequestWarning]:
+    """Warn if the key of a new endpoint cannot send."""
     with suppress(Unavailable):  # the endpoint is stored, and only this response has its secret
         return [
             RequestWarning(code="key_sends_nothing", field="$", message=f"{one.detail}. {one.remedy}")
             for one in await callbacks.wrong_keys.find(endpoint_id)
-            if one.sender_id is None or not is_chosen
         ]
     return []
 
