@@ -17,7 +17,8 @@ const NUL = /(\\\\)|\\u0000/g;
  * PostgreSQL can store the result as `jsonb`: U+0000 is removed, and half an emoji becomes U+FFFD. For the followers of
  * a `topic`, `to` is `{ followers: true }`.
  *
- * @throws `Refused` if `to` or the content's `category` is missing, JSON lacks a value, or the row provides an option.
+ * @throws `Refused` if `to` or the content's `category` is missing, JSON cannot represent a value, or the row provides
+ * an option.
  */
 export function outboxRequest(to: Recipients, ...what: What): NewNotification {
   const blobs: Blob[] = [];

@@ -20,6 +20,7 @@ from tidings.cli.installation.serve_defaults import is_meant_for_serve
 from tidings.cli.installation.serve_listeners import read_public_port
 from tidings.cli.options import gateway_options
 from tidings.cli.ready_file import read_ready
+from tidings.cli.remedies import word_for_command
 from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
 from tidings.kit.errors import FieldFault
 from tidings.kit.secrets_folder import FOLDER_VARIABLE
@@ -151,10 +152,11 @@ def explained(url: str) -> Iterator[None]:
 
 
 def _name_options(text: str, faults: Iterable[FieldFault]) -> str:
-    """The text with the running command's options, such as `--category`, for the fields at fault."""
+    """The text with the running command's options, such as `--category`, for fields and remedies."""
     context = click.get_current_context(silent=True)
     options = {one.name: one.opts[0] for one in (context.command.params if context else ())}
     for fault in faults:
+        text = word_for_command(text, fault.remedies)
         name = fault.field.removeprefix("$.").removeprefix("notification.")
         if (option := options.get(name, "")).startswith("--"):
             prefix = "" if f"`{name}`" in fault.message else f"{option}: "

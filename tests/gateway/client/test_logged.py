@@ -34,11 +34,13 @@ async def test_warnings_are_logged(client: AsyncTidings, caplog) -> None:
     """A correct request logs nothing. A warning is logged once, for a send and for a batch."""
     await client.send(fresh_address(), **HELLO, category="transactional")
     assert not logged(caplog)
+    # A process logs each message once an hour, so these quote a tag of their own.
+    single, in_batch = ("{{ unsubscribe_url|" + uuid4().hex[:8] + " }}" for _ in range(2))
     for _ in range(2):
-        await client.send(fresh_address(), subject="Hi", text="{{ unsubscribe_url }}", category="general")
-        await client.send_many([{"to": fresh_address()}], **HELLO, category="general", actor=uuid4().hex)
-    for line, code in zip(logged(caplog), ("unfilled_unsubscribe_url", "unknown_actor"), strict=True):
-        assert f"Tidings warns of {code} at $." in line
+        await client.send(fresh_address(), subject="Hi", text=single, category="general")
+        await client.send_many([{"to": fresh_address()}], subject="Hi", text=in_batch, category="general")
+    for line, tag in zip(logged(caplog), (single, in_batch), strict=True):
+        assert f"unfilled_unsubscribe_url at $.content.email.text: `{tag}`" in line
 
 
 async def test_rejected_notifications_are_logged(client: AsyncTidings, caplog) -> None:

@@ -131,7 +131,6 @@ def repeat(
         lambda client: client.notifications.repeat(notification_id, variables=values, **options),
     )
     out(str(repeated.id))
-    tables.show_warnings(repeated.warnings)
 
 
 @click.command()

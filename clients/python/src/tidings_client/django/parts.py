@@ -84,6 +84,9 @@ def send(part: NewNotification, tidings: Tidings) -> UUID | None:
         # `security` has a sender that the key cannot use, or had one at the first attempt.
         if RECOGNISED not in part.get("metadata", {}) or refused.code not in {REUSED, "sender_not_allowed"}:
             raise
+        if refused.code == REUSED:  # an earlier client has not made such a reset confidential
+            with suppress(Refused):
+                return _send_part(part | {"category": DEFAULT_CATEGORY}, tidings)
     return _send_part(as_transactional(part), tidings)
 
 
