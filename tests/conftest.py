@@ -57,7 +57,7 @@ LONGEST_FILES = (
     "tests/gateway/http/test_anything_sent.py",
     "tests/inbox/browser/test_frameworks.py",
     "tests/cli/test_prove.py",
-    "tests/upgrades/test_rolling_upgrade.py",
+    "tests/upgrades/test_upgrade.py",
     "tests/deploy/test_server.py",
     "tests/journeys/test_mail_servers.py",
     "tests/deploy/test_dist.py",

@@ -34,7 +34,7 @@ def scopes_asked_for() -> set[str]:
 
 def test_all_used_scopes_exist() -> None:
     """Every scope that a route needs is in `Scope`. Otherwise no key could have it."""
-    widening = {Scope.EVERYTHING, Scope.BROADCASTS_READ}  # no route needs them
+    widening = {Scope.EVERYTHING, Scope.BROADCASTS_READ, Scope.CONTENT_READ}  # no route needs them
     assert scopes_asked_for() == ({*Scope} - widening) | SERVICE_SCOPES
 
 

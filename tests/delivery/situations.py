@@ -30,6 +30,8 @@ def preferences(**wishes: object) -> Arrange:
     """The user has these preferences."""
 
     async def arrange(world: World, user_id: str) -> None:
+        if "quiet_hours" in wishes:
+            (await world.users.http.patch(f"/users/{user_id}", json={"time_zone": "UTC"})).raise_for_status()
         answer = await world.users.http.put(f"/users/{user_id}/preferences", json=wishes)
         answer.raise_for_status()
 

@@ -47,6 +47,7 @@ async def choose(world, user_id, **preferences):
 async def test_silent_push_passes_quiet_hours(world, user_id, send):
     """It is sent immediately, while a visible one cannot be sent before it expires."""
     hours = {"start": f"{now() - timedelta(hours=1):%H:%M}", "end": f"{now() + timedelta(hours=5):%H:%M}"}
+    (await world.users.http.patch(f"/users/{user_id}", json={"time_zone": "UTC"})).raise_for_status()
     await choose(world, user_id, quiet_hours=[hours])
     assert await send(silent=True) == (Status.SENT, None)
     assert (await send(silent=False))[0] is Status.EXPIRED

@@ -23,7 +23,7 @@ from tidings.kit.concurrency.background import background
 from tidings.lab.prove.application import Application
 from tidings.lab.prove.broadcast import BroadcastSender
 from tidings.lab.prove.callers import AcceptedRequest, Callers, open_client
-from tidings.lab.prove.channels import GIVE_UP_TEMPLATE, USUAL_CHANNELS, fields_of, mailbox_of
+from tidings.lab.prove.channels import GIVE_UP_TEMPLATE, NEWS_TEMPLATE, USUAL_CHANNELS, fields_of, mailbox_of
 from tidings.lab.prove.digests import EventComparison
 from tidings.lab.prove.events import DIGEST_SECONDS, RECIPIENTS, Event, prepare_events
 from tidings.lab.prove.faults import InjectedFaults
@@ -379,6 +379,7 @@ async def _prepare_callers(
     rate = options.rate
     name = f"proof-{options.seed}"
     if options.broadcast:
+        await tidings.authoring.create(NEWS_TEMPLATE)
         return BroadcastSender(tidings, channels[0], rate=rate, run=name, stall=ours.patience)
     if options.outbox:
         application = Application(ours, channels[0], orders=options.notifications, rate=rate)

@@ -5,8 +5,6 @@ from collections.abc import Mapping
 from time import monotonic
 from uuid import UUID
 
-import msgspec
-
 from tidings.cli.errors import CannotContinue
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
@@ -14,7 +12,7 @@ from tidings.contracts.broadcasts import BroadcastNotification, BroadcastStatus,
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import Notification
 from tidings.lab.prove.callers import AcceptedRequest
-from tidings.lab.prove.channels import fields_of
+from tidings.lab.prove.channels import NEWS_TEMPLATE
 from tidings.lab.prove.recipients import AUDIENCE
 from tidings.lab.prove.records import POLL_SECONDS
 
@@ -34,7 +32,7 @@ class BroadcastSender:
         self._request = NewBroadcast(
             request_id=run,
             audience=AUDIENCE,
-            notification=msgspec.convert(fields_of(channel, 0), BroadcastNotification),
+            notification=BroadcastNotification(channel=channel, template_id=NEWS_TEMPLATE.id),
             per_second=int(rate),
         )
         self._id: UUID | None = None

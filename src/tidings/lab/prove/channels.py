@@ -92,6 +92,23 @@ GIVE_UP_TEMPLATE = msgspec.convert(
     NewTemplate,
 )
 """The template of messages that must not arrive twice, in a run with network faults."""
+NEWS_TEMPLATE = msgspec.convert(
+    {
+        "id": "proof-news",
+        "category": "marketing",
+        "content": {
+            "en": {
+                "email": {"subject": "Our news", "text": "We have news."},
+                "sms": {"text": "We have news.", "manner": {"when_ambiguous": "retry"}},
+                "push": {"title": "We have news"},
+                "inbox": {"title": "We have news"},
+                "chat": {"title": "We have news"},
+            }
+        },
+    },
+    NewTemplate,
+)
+"""The template of a run with a broadcast."""
 
 
 def fields_of(channel: Channel, number: int) -> dict[str, Any]:
