@@ -131,12 +131,12 @@ GOOGLE_CHAT = [
 # First-hand: telegram-bot-api/Client.cpp of github.com/tdlib/telegram-bot-api, which is Telegram's server.
 TELEGRAM = [
     Response(200, {"ok": True, "result": {"message_id": 9}}, ref="9"),
-    _telegram(400, "Bad Request: chat not found", RECIPIENT, dead=True),
+    _telegram(400, "Bad Request: chat not found", RECIPIENT),
     _telegram(403, "Forbidden: bot was blocked by the user", RECIPIENT, dead=True),
     _telegram(403, "Forbidden: user is deactivated", RECIPIENT, dead=True),
     _telegram(403, "Forbidden: the group chat was deleted", RECIPIENT, dead=True),
     _telegram(403, "Forbidden: bot was kicked from the supergroup chat", RECIPIENT, dead=True),
-    _telegram(403, "Forbidden: bot is not a member of the channel chat", RECIPIENT, dead=True),
+    _telegram(403, "Forbidden: bot is not a member of the channel chat", RECIPIENT),
     _telegram(400, "Bad Request: reply markup is too long", CONTENT),
     _telegram(401, "Unauthorized", CREDENTIAL, wide=True),
     _telegram(429, "Too Many Requests: retry after 7", THROTTLE, wait=7),

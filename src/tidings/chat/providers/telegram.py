@@ -39,11 +39,9 @@ MAX_MENTIONS = 45
 """Telegram ignores the entities of a message after the first 100. A name in the title needs two."""
 _MENTION = re.compile(rf"{BARE_URL}|(?P<mention>(?<![a-zA-Z0-9_])@[a-zA-Z0-9_]+)")
 _NAME_IN_LINK = re.compile(r"(?<![a-zA-Z0-9])@")
-_GONE = re.compile(
-    r"Bad Request: chat not found"
-    r"|Forbidden: (?:bot was (?:blocked|kicked)|bot is not a member|user is deactivated|.* chat was deleted)"
-)
-_NO_RIGHTS = re.compile(r"rights|CHAT_WRITE_FORBIDDEN|CHAT_RESTRICTED|TOPIC_CLOSED")
+_GONE = re.compile(r"Forbidden: (?:bot was (?:blocked|kicked)|user is deactivated|.* chat was deleted)")
+"""Not "chat not found" or "bot is not a member", which the token of another bot gets for every chat."""
+_NO_ACCESS = re.compile(r"chat not found|rights|CHAT_WRITE_FORBIDDEN|CHAT_RESTRICTED|TOPIC_CLOSED")
 _BAD_BUTTON = re.compile(r"BUTTON_URL_INVALID|button URL|reply markup is too long")
 
 
@@ -157,7 +155,7 @@ class TelegramProvider(JsonChatProvider):
         if _GONE.match(words):
             return gone(words)
         has_moved = response.parameters.migrate_to_chat_id is not None
-        if has_moved or reply.status == HTTPStatus.FORBIDDEN or _NO_RIGHTS.search(words):
+        if has_moved or reply.status == HTTPStatus.FORBIDDEN or _NO_ACCESS.search(words):
             return rejection(ErrorOwner.RECIPIENT, words)
         return rejection(owner_of_status(reply.status), words, response.parameters.retry_after)
 
