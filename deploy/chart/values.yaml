@@ -38,6 +38,7 @@ secrets:
   keys: []
 
 # Any of inbox, sms, chat and outbox. docs/reference/optional-services.md names the secrets that each one needs.
+# To remove an inbox that is running, list no-inbox.
 optionalServices: []
 
 # true: each installation and upgrade stores the ready-made templates that are missing, and Helm waits for that.

@@ -46,16 +46,15 @@ def mounted_keys(pod):
 
 
 @contextmanager
-def cluster_with(secret):
-    """A stand-in for an API server that has only the Secret `tidings`, or with `None`, nothing."""
-    kind = {
-        "name": "secrets",
-        "singularName": "secret",
-        "kind": "Secret",
-        "namespaced": True,
-        "verbs": ["get"],
-    }
-    responses = {"/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": [kind]}}
+def cluster_with(secret, *services):
+    """A stand-in for an API server with only these Services, and the Secret `tidings` unless it is `None`."""
+    kinds = [
+        {"name": f"{kind.lower()}s", "kind": kind, "namespaced": True, "verbs": ["get"]}
+        for kind in ("Secret", "Service")
+    ]
+    responses = {"/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": kinds}}
+    for name in services:
+        responses[f"/api/v1/namespaces/production/services/{name}"] = {"apiVersion": "v1", "kind": "Service"}
     if secret is not None:
         data = {key: base64.b64encode(text.encode()).decode() for key, text in secret.items()}
         path = "/api/v1/namespaces/production/secrets/tidings"
@@ -213,6 +212,15 @@ def test_existing_secret_is_accepted(secret):
     """A Secret may hold the providers file, or be created later by another program."""
     with cluster_with(secret) as cluster:
         assert render(manual_values() | {"settings": {}, "optionalServices": []}, cluster)
+
+
+def test_running_inbox_is_only_removed_on_request():
+    """A list that only names another service is refused."""
+    with cluster_with(None, "tidings-inbox") as cluster:
+        assert "Add inbox to keep it" in faults_of(manual_values() | {"optionalServices": ["chat"]}, cluster)
+        for entry, runs in {"inbox": True, "no-inbox": False, "none": False}.items():
+            resources = render(manual_values() | {"optionalServices": ["chat", entry]}, cluster)
+            assert ("TIDINGS_INBOX_URL" in str(resources)) == runs
 
 
 def test_listed_key_must_exist_if_a_pod_mounts_it():

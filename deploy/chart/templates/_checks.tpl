@@ -54,6 +54,13 @@ secrets.existing and secrets.values are both set. Leave one of them out
 {{- else if not (or .Values.secrets.existing .Values.secrets.values) }}
 secrets.existing is not set: name a Secret, such as the one from `kubectl create secret generic tidings --from-file=secrets/`
 {{- end }}
+{{- /* A new list replaces the old one, which must not stop the bell by accident. */}}
+{{- $named := concat (.Values.optionalServices | default list) (include "tidings.optionalServices" . | fromJsonArray) }}
+{{- if not (or (has "inbox" $named) (has "no-inbox" $named) (has "none" $named)) }}
+{{- if lookup "v1" "Service" .Release.Namespace (print (include "tidings.name" .) "-inbox") }}
+optionalServices lacks inbox, which is running. Add inbox to keep it, or no-inbox to remove it
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/*

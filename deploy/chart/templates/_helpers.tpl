@@ -21,8 +21,9 @@ app.kubernetes.io/component: {{ .service }}
 {{/* The optional services that are turned on, as JSON: those of the list, and those with `<service>.enabled`. */}}
 {{- define "tidings.optionalServices" -}}
 {{- $services := list -}}
+{{- $listed := .Values.optionalServices | default list -}}
 {{- range list "inbox" "sms" "chat" "outbox" -}}
-  {{- if or (has . ($.Values.optionalServices | default list)) (index $.Values .).enabled -}}
+  {{- if and (or (has . $listed) (index $.Values .).enabled) (not (has (print "no-" .) $listed)) -}}
     {{- $services = append $services . -}}
   {{- end -}}
 {{- end -}}
