@@ -237,7 +237,7 @@ async def let_some_die(gateway_url, world, user_id):
 async def let_some_arrive(gateway_url, user_id):
     """Send messages to the inbox of a user, and withdraw all but the last one; returns its id."""
     content = {"inbox": {"title": "Your order has shipped"}}
-    known = {"channel": "inbox", "user_id": user_id, "content": content}
+    known = {"channel": "inbox", "user_id": user_id, "category": "general", "content": content}
     inbox = f"/v1/users/{user_id}/inbox"
     async with client_of(gateway_url) as http:
         for number in range(TIMES + 1):

@@ -11,7 +11,7 @@ from tidings.kit.ids import now
 
 pytestmark = [pytest.mark.usefixtures("apis"), pytest.mark.expensive]
 
-CONTENT = {"channel": "inbox", "content": {"inbox": {"title": "Hello"}}}
+CONTENT = {"channel": "inbox", "category": "marketing", "content": {"inbox": {"title": "Hello"}}}
 NDJSON = {"Content-Type": "application/x-ndjson"}
 
 

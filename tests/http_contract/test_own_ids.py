@@ -32,7 +32,7 @@ FORMS = {
     "long": lambda: f"org/{uuid4()}/Zoë ?#%2F+".ljust(200, "x"),
 }
 NAMES = {"user_id", "external_id", "actor", "to", "from", "recipient", "add", "remove"}
-CONTENT = {"content": {"email": {"subject": "Hello", "text": "Hello"}}}
+CONTENT = {"category": "marketing", "content": {"email": {"subject": "Hello", "text": "Hello"}}}
 MERGING = ["POST /v1/users/{user_id}/merge/dry-run", "POST /v1/users/{user_id}/merge"]
 NOT_USERS = {
     "GET /v1/audit-log actor",  # an API key
@@ -169,6 +169,8 @@ WAYS = {
     "POST /v1/notifications": lambda fields: to_send(**fields),
     "POST /v1/notifications/batch": lambda fields: {"notifications": [to_send(**fields)]},
     "POST /v1/schedules": lambda fields: {
+        "name": uuid4().hex,
+        "time_zone": "UTC",
         "rrule": "FREQ=DAILY",
         "start_at_local": f"{now() + timedelta(days=2):%Y-%m-%d}T09:00:00",
         "notification": CONTENT | fields,

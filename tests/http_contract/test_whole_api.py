@@ -16,7 +16,7 @@ pytestmark = pytest.mark.expensive
 
 COMMAND = "make reference"
 TO, TEMPLATE = {"to": "ada@example.com"}, {"template_id": "welcome"}
-CONTENT = {"content": {"email": {"subject": "Hello", "text": "Hello"}}}
+CONTENT = {"category": "marketing", "content": {"email": {"subject": "Hello", "text": "Hello"}}}
 
 
 @pytest.fixture(scope="module")

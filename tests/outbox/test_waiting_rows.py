@@ -6,6 +6,7 @@ from datetime import timedelta
 import pytest
 from structlog.testing import capture_logs
 
+from docs.markdown import ROOT, blocks
 from outbox.conftest import welcome
 from outbox.test_faults import is_sent_once
 from support.world import fresh_address
@@ -14,23 +15,14 @@ from tidings.kit.ids import now
 pytestmark = pytest.mark.expensive
 
 CONTENT = {"email": {"subject": "Hello", "text": "Hello"}}
-STATEMENTS = """
-update tidings_outbox set request = request || '{"category": "general"}'
-where status in ('waiting', 'sending', 'rejected')
-    and request ->> 'content' is not null and request ->> 'category' is null;
-
-update tidings_outbox set request = request || '{"to": {"followers": true}}'
-where status in ('waiting', 'sending', 'rejected')
-    and request ->> 'topic' is not null and request -> 'to' is null and request -> 'user_id' is null;
-
-update tidings_outbox set status = 'waiting', reason = null, problem = null, finished_at = null
-where status = 'rejected' and reason in ('missing_category', 'missing_recipient');
-"""
 
 
 async def upgrade(outbox) -> None:
     """Run the statements of the page on upgrading."""
-    await outbox.sql.execute(STATEMENTS.replace("tidings_outbox", outbox.table))
+    [statements] = [
+        one.text for one in blocks(ROOT / "docs/upgrading.md") if "update tidings_outbox" in one.text
+    ]
+    await outbox.sql.execute(statements.replace("tidings_outbox", outbox.table))
 
 
 @pytest.fixture

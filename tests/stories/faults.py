@@ -96,7 +96,8 @@ FAULTS = [
     ),
     Story("the test of a broadcast is not held", [Store("ada"), BroadcastTest("b", category="comments")]),
     Story(
-        "a removal with a test key cancels events", [Store("ada"), *comments(), Remove("ada", "acme/", True)]
+        "in development, a removal with a test key cancels events",
+        [Store("ada"), *comments(), Remove("ada", "acme/", True)],
     ),
     Story(
         "a muted prefix stops the retry of a digest",

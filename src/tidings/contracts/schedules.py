@@ -54,7 +54,7 @@ class RecurringNotification(AddressedFields, frozen=True, kw_only=True):
     a `url`, and are fetched again each time.
     """
 
-    needs_one_of: ClassVar = (("to", "user_id"), ("template_id", "content"))
+    needs_one_of: ClassVar = (("to", "user_id"), ("template_id", ("content", "category")))
 
     to: Addressee = None
 

@@ -122,7 +122,7 @@ _REPLACED: Final = f"""
 select id from (
     select id, created_at < max(created_at) over (
         partition by request -> 'replace_key',
-            coalesce(nullif(request -> 'to', 'null'), request -> 'user_id'),
+            coalesce(nullif(request -> 'to', 'null'), request -> 'user_id', request -> 'topic'),
             case when request -> 'to' -> 'followers' is not null then request -> 'topic' end
     ) as is_replaced
     from {{table}} where {UNSENT} and request ->> 'replace_key' = any($2::text[])

@@ -158,8 +158,8 @@ insert into idempotency_keys (owner, key, fingerprint, notification_id, accepted
 select owner, request_id, '', id, accepted_at, request_id, now() + interval '1 day'
 from notifications where request_id like '%5';
 
-insert into dedupe_keys (owner, key, notification_id, expires_at)
-select owner, request_id, id, now() + interval '1 day' from notifications where request_id like '%5';
+insert into dedupe_keys (owner, key, user_id, notification_id, expires_at)
+select owner, request_id, user_id, id, now() + interval '1 day' from notifications where request_id like '%5';
 
 insert into kept_answers (owner, key, fingerprint, claim, leased_until, expires_at)
 select owner, request_id, '', id, now(), now() + interval '1 day'

@@ -98,6 +98,7 @@ async def some_ids(url: str, gateway: httpx.AsyncClient, world: World, new_body:
             {
                 "rrule": "FREQ=DAILY",
                 "start_at_local": tomorrow(),
+                "time_zone": "UTC",
                 "notification": new_body(user_id=user_id, request_id=None),
             },
         ),
@@ -201,6 +202,6 @@ def to_somebody(body: Any, known: Mapping[str, Any]) -> Any:
         case {"notification": dict()} if "rrule" not in body:
             return body  # a broadcast has no recipient
         case {"notification": dict(inner)}:
-            rule = {"rrule": "FREQ=DAILY", "start_at_local": tomorrow()}
+            rule = {"rrule": "FREQ=DAILY", "start_at_local": tomorrow(), "time_zone": "UTC"}
             return {**body, **rule, "notification": to_somebody(inner, known)}
     return body

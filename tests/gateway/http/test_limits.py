@@ -85,6 +85,7 @@ async def test_stored_schedule_beyond_the_limits(gateway, new_body, admin):
     notification = new_body(request_id=None)
     new = {
         "rrule": "FREQ=YEARLY",
+        "time_zone": "UTC",
         "start_at_local": f"{now():%Y-%m-%d}T00:00:00",
         "notification": notification,
     }

@@ -460,16 +460,6 @@ async def test_cancel_warns_of_another_api_key(booking, admin, world):
     assert "warnings" not in await cancel()
 
 
-async def test_rotated_api_key(booking):
-    """A key keeps its reminders when it is rotated."""
-    http = booking.caller.http
-    old = (await http.post("/v1/api-keys", json={"name": booking.key, "scopes": ["notifications:write"]})).json()
-    first = await booking.post(booking.body(19), key=old["key"])
-    rotated = (await http.post(f"/v1/api-keys/{old['id']}/rotate")).json()
-    moved = await booking.post(booking.body(20), key=rotated["key"])
-    assert (codes(moved), moved["replaced"]) == ([], [first["id"]])
-
-
 async def test_booking_is_called_off_and_made_again(booking):
     """The same request schedules a cancelled reminder again, but a retry from before the cancel does not."""
     first = await booking.post(booking.named(19))

@@ -37,14 +37,18 @@ async def test_removal_from_a_prefix(discussion):
     assert "removed from the topic" in (await discussion.read(gone[0], "/explain"))["summary"]
 
 
-async def test_removal_with_a_test_key_cancels_live_notifications(discussion, monkeypatch):
-    """A test key removes the live follower, so it cancels live notifications too."""
+async def test_removal_needs_a_live_key(discussion, monkeypatch):
+    """A test key removes no follower. A live key does, and cancels test notifications too."""
     ada = await discussion.person("1")
     live = await discussion.comment("1")
     with monkeypatch.context() as changes:
         changes.setitem(discussion.gateway.headers, "Authorization", f"Bearer {TEST_API_KEY}")
         test = await discussion.comment("1")
-        changed = await leave(discussion, ada)
+        refused = await discussion.gateway.delete(
+            f"/v1/users/{ada}/topics", params={"topic": discussion.prefix}
+        )
+    assert (refused.status_code, await discussion.states(live)) == (403, ["scheduled"])
+    changed = await leave(discussion, ada)
     assert await discussion.states(live, test) == ["cancelled", "cancelled"]
     assert (changed["removed"], changed["cancelled"]) == (1, 2)
 

@@ -50,7 +50,8 @@ class SentBroadcast:
 async def broadcast(gateway: Gateway, world: World, stored: Stored) -> SentBroadcast:
     """Create the notifications of a new broadcast, without publishing them."""
     name = f"news-{uuid4().hex[:8]}"
-    await world.add_template(name, {"email": {"subject": "{{ person.name }}", "text": "{{ fruit }}"}})
+    content = {"en": {"email": {"subject": "{{ person.name }}", "text": "{{ fruit }}"}}}
+    await world.templates.add("/templates", {"id": name, "category": "marketing", "content": content})
     users = [
         await world.add_user(email=fresh_address(), name=one, attributes={"group": name}) for one in NAMES
     ]

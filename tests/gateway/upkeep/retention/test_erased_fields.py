@@ -80,6 +80,7 @@ async def test_erasure_clears_each_field_that_is_not_kept(opened, stored, world,
     own_text = {
         "template_id": None,
         "variables": None,
+        "category": "general",
         "content": {"email": {"subject": "Hi", "text": SECRET}},
     }
     bodies = [

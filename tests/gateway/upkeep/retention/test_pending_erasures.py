@@ -6,6 +6,7 @@ from uuid import uuid4
 
 import pytest
 
+from gateway.conftest import TEST_API_KEY
 from support.world import fresh_address
 from tidings.kit.ids import now
 
@@ -60,13 +61,15 @@ async def test_erasure_with_a_number_as_external_id_waits(gateway):
     assert "erase_by" in result
 
 
-async def test_erasure_after_an_unknown_notification_changes_nothing(gateway, trying):
-    """A test key does not see live notifications."""
+async def test_erasure_after_an_unknown_notification_changes_nothing(gateway, open_gateway):
+    """In development, where a test key can erase users, it does not see live notifications."""
     email = fresh_address()
     goodbye = await send_goodbye(gateway, email, also=["push"])
-    for caller, after in ((gateway, str(uuid4())), (trying, goodbye)):
-        response = await caller.post("/v1/users/erase", json={"addresses": [email], "after": after})
-        assert (response.status_code, response.json()["code"]) == (422, "unknown_notification")
+    async with open_gateway(environment="development") as trying:
+        trying.headers["Authorization"] = f"Bearer {TEST_API_KEY}"
+        for caller, after in ((gateway, str(uuid4())), (trying, goodbye)):
+            response = await caller.post("/v1/users/erase", json={"addresses": [email], "after": after})
+            assert (response.status_code, response.json()["code"]) == (422, "unknown_notification")
     assert await is_stored(gateway, email)
 
 
