@@ -81,7 +81,7 @@ CHANGED = {
 }
 """The effects that differ now. The changelog must name each."""
 CHANGED_FIELDS = {}
-"""The fields that are removed, or have become required or optional, by schema. The changelog must name each."""
+"""The fields that are gone, required or optional only now, by schema. The changelog must name each."""
 APPLICATIONS = ("shop.py", "newsletters.py", "orders.py")
 
 

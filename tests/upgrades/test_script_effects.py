@@ -1,4 +1,4 @@
-"""Shell scripts and Django sites of the previous release keep their effects with the new command and client."""
+"""Shell scripts and Django sites of the previous release keep their effects with today's code."""
 
 import asyncio
 import json
