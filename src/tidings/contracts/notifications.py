@@ -506,9 +506,8 @@ class NewRepeat(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     to_current_address: ToCurrentAddress | UnsetType = UNSET
 
 
-class Repeated(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
+class Repeated(Outgoing, frozen=True, kw_only=True):
     """The response to sending a notification again: `id` is the new one, `replay_of` the original."""
 
     id: UUID
     replay_of: UUID
-    warnings: list[RequestWarning] = []

@@ -9,7 +9,6 @@ from support.servers import create_database, provision
 
 MIGRATION = "0095_dedupe_by_user.sql"
 STORED = """
-create table any_week partition of notifications default;
 create function pg_temp.id(number int) returns uuid return lpad(number::text, 32, '0')::uuid;
 insert into notifications (
     id, owner, request_id, channel, user_id, template_id, status, message, headers, accepted_at, updated_at

@@ -9,7 +9,7 @@ import pytest
 from gateway.conftest import API_KEY
 from gateway.sending.schedules.conftest import wall
 from support.timeouts import TIMEOUT
-from support.world import WELCOME
+from support.world import WELCOME, fresh_address
 from tidings.console.app import open_app
 from tidings.console.settings import ConsoleSettings
 
@@ -18,6 +18,10 @@ pytestmark = pytest.mark.expensive
 
 @pytest.fixture(scope="module", autouse=True)
 async def _offer(world):
+    """A template, and an audience whose only user has a time zone."""
+    await world.add_user(email=fresh_address(), time_zone="Europe/Lisbon", attributes={"group": "zoned"})
+    audience = {"name": "Zoned", "filter": {"field": "attributes.group", "is": "zoned"}}
+    (await world.users.http.put("/audiences/zoned", json=audience)).raise_for_status()
     await world.templates.add(
         "/templates", {"id": "offer", "category": "marketing", "content": {"en": WELCOME}}
     )
@@ -26,7 +30,7 @@ async def _offer(world):
 @pytest.mark.parametrize("default", [None, "Asia/Tokyo"])
 async def test_form_suggests_the_default_time_zone(gateway_url, default):
     """The form only suggests the browser's time zone without a default. An empty field means the default."""
-    form = {"audience": "everyone", "template": "offer", "channel": "email"}
+    form = {"audience": "zoned", "template": "offer", "channel": "email"}
     form |= {"made_for": "offer", "$.variables.name": "Ada", "$.variables.link": "https://example.com"}
     times = {"start": "local", "time": wall(days=3), "late": "now", "time_zone": ""}
     async with (
@@ -44,4 +48,6 @@ async def test_form_suggests_the_default_time_zone(gateway_url, default):
         check = await browser.post("/broadcasts/new", data=form | times | {"do": "to check"})
     (field,) = re.findall(r'<input[^>]* name="time_zone"[^>]*>', when.raise_for_status().text)
     assert f'value="{default or "Pacific/Honolulu"}"' in unescape(field)
-    assert f"otherwise in {default or 'UTC'}" in unescape(check.raise_for_status().text)
+    assert re.findall(r"otherwise in ([\w/]+)", unescape(check.raise_for_status().text)) == [default] * bool(
+        default
+    )
