@@ -99,8 +99,8 @@ def test_causes_of_dead_letters():
     refused = Reason.CONTENT_REFUSED
     groups = [
         group("a", refused, "too large", "invoice", 5),
-        group("b", Reason.NO_PUSH_TOKEN, "no device", "news", 4),
-        group("c", refused, "spam", "news", 3),
+        group("b", Reason.NO_PUSH_TOKEN, "no device", "marketing", 4),
+        group("c", refused, "spam", "marketing", 3),
         group("d", Reason.NO_PUSH_TOKEN, "no device", "alert", 2),
         group("e", refused, "spam", "alert", 1),
     ]
@@ -117,7 +117,9 @@ def test_causes_of_dead_letters():
 async def test_replaying_all_dead_letters(tidings, die, page, check):
     """One job replays all matching dead letters, even after several clicks. Its page shows each result."""
     first, *_ = await die("outage", 3)
-    await tidings.authoring.publish("outage", TemplateContent(content=words_of(WHOLE), schema=SCHEMA))
+    await tidings.authoring.publish(
+        "outage", TemplateContent(category="general", content=words_of(WHOLE), schema=SCHEMA)
+    )
     await tidings.dead_letters.replay(first.id)
     await page.goto("/dead-letters")
     await page.get_by_label("Template").fill("outage")
@@ -236,7 +238,10 @@ async def test_correcting_a_dead_letter_without_a_template(tidings, page, check)
     nobody = await tidings.users.add(NewUser(name="Grace"))
     email = InlineEmail(subject="Your order", html="<p>It is <b>hree</b></p>")
     one = NewNotification(
-        channel=Channel.EMAIL, user_id=str(nobody.id), content=InlineContent(email=email), category="news"
+        channel=Channel.EMAIL,
+        user_id=str(nobody.id),
+        content=InlineContent(email=email),
+        category="marketing",
     )
     accepted = await tidings.notifications.send(one)
     letters = []

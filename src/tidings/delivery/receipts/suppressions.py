@@ -13,6 +13,7 @@ from msgspec import structs
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.messages import AnyReceipt, ReceiptKind, SubscriptionChange
+from tidings.contracts.secrets import HIDDEN
 from tidings.contracts.users import SuppressionReason
 from tidings.contracts.users.suppressions import UNKNOWN_TO_PROVIDER, describe_unsubscription
 from tidings.delivery.receipts.causes import CauseFinder
@@ -172,8 +173,12 @@ class SuppressionUpdater:
 
 
 def _describe_source(receipt: AnyReceipt) -> str:
-    """The provider and its text, which are stored as the source of a suppression."""
-    return f"{receipt.provider}: {receipt.detail or receipt.kind}"
+    """The provider and its text, which are stored as the source of a suppression.
+
+    Links are left out. They may be quoted from the message, which a worker no longer has.
+    """
+    words = (receipt.detail or receipt.kind).split(" ")
+    return f"{receipt.provider}: {' '.join(HIDDEN if '://' in word else word for word in words)}"
 
 
 async def run_concurrently(limit: int, call: Callable[[T], Awaitable[None]], items: Iterable[T]) -> None:

@@ -60,8 +60,9 @@ async def test_changed_address_needs_a_choice(letters, admin, way):
         return await address_of(admin, made.get("id") or made["notification_id"])
 
     assert await send() == mistyped
-    await correct(letters, fresh_address())
-    assert await send() == (409, "address_changed")
+    for address in (None, fresh_address()):
+        await correct(letters, address)
+        assert await send() == (409, "address_changed")
     assert len(await letters.notifications()) == 1
     assert await send(to_current_address=False) == mistyped
     assert await send(to_current_address=True) is None

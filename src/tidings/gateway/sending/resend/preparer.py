@@ -108,12 +108,12 @@ class ResendPreparer:
         contacts = await self.resolver.recipients.contacts([message.user_id])
         if not contacts:
             text = "Cannot check the user's address, because the user service is not responding"
-            raise Unavailable(text, code="users_unavailable")
-        if not _has_other_address(contacts[message.user_id], message.channel, message.address):
+            raise Unavailable(text, code="users_unavailable", retry_after=2)
+        if not _has_lost_address(contacts[message.user_id], message.channel, message.address):
             return
         current = "send a new notification, because this one has secrets" if message.secrets else _TO_CURRENT
         text = (
-            "The user has another address than the original went to. To reach the current address, "
+            "The user no longer has the address of the original. To reach the current address, "
             f"{current}. To use the original's address, {_TO_ORIGINAL}"
         )
         remedies = (_TO_ORIGINAL,) if message.secrets else (_TO_CURRENT, _TO_ORIGINAL)
@@ -132,16 +132,18 @@ class ResendPreparer:
         if message.address is None or not message.secrets:
             return replace(message, address=None)
         contact = (await self.resolver.recipients.contacts([message.user_id])).get(message.user_id)
-        if contact is None or _has_other_address(contact, message.channel, message.address):
+        if contact is None or _has_lost_address(contact, message.channel, message.address):
             raise _secret_address_error()
         return message
 
 
-def _has_other_address(contact: Contact | None, channel: Channel, address: str) -> bool:
-    """Whether a user is known to have an address on the channel that differs from `address`."""
+def _has_lost_address(contact: Contact | None, channel: Channel, address: str) -> bool:
+    """Whether a known user has another address on the channel, or none any longer."""
     kind = CHANNELS[channel].single_kind
-    current = CHANNELS[channel].address_of(contact) if contact else None
-    return kind is not None and current is not None and kind.key(current) != kind.key(address)
+    if kind is None or contact is None:
+        return False
+    current = CHANNELS[channel].address_of(contact)
+    return current is None or kind.key(current) != kind.key(address)
 
 
 async def _choose_address(
