@@ -25,6 +25,7 @@ async def test_up_sends_the_outbox(postgres_admin_url):
     """With the database alone, `up` runs the relay with the key that it prints, and the doctor watches it."""
     url = await create_database(postgres_admin_url)
     request = {"to": {"external_id": "17", "email": "outbox@example.com"}, "channel": "email"}
+    request["category"] = "transactional"
     request["content"] = {"email": {"subject": "Hello", "text": "Hello"}}
     async with asyncpg.create_pool(url, min_size=1, max_size=1) as shop:
         await shop.execute(table_sql())

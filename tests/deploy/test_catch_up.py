@@ -25,7 +25,11 @@ from upgrades.conftest import FIFTH_FORMAT, extract_release, process_of
 
 pytestmark = pytest.mark.long
 
-EMAIL = {"channel": "email", "content": {"email": {"subject": "Sale", "text": "On Monday"}}}
+EMAIL = {
+    "channel": "email",
+    "category": "general",
+    "content": {"email": {"subject": "Sale", "text": "On Monday"}},
+}
 EXTENDED = {"email": "extended@example.com", "reason": "manual"}
 RUN = "import runpy, sys; sys.argv[1:] = ['run', '{}']; runpy.run_module('tidings.cli', run_name='__main__')"
 
@@ -156,7 +160,7 @@ async def populate(site: Installation) -> SimpleNamespace:
     hook = {"url": "https://hooks.example.com/events", "events": ["notification.bounced"]}
     shop.endpoint = await api("POST", "callback-endpoints", hook)
     shop.cancelled, shop.reminder = [await send(site, shop.cy, send_at=tomorrow()) for _ in range(2)]
-    sale = {"audience": "everyone", "notification": EMAIL, "send_at": tomorrow()}
+    sale = {"audience": "everyone", "notification": EMAIL | {"category": "marketing"}, "send_at": tomorrow()}
     shop.stopped, shop.paused = [
         await api("POST", "broadcasts", sale | {"request_id": name}) for name in "ab"
     ]
@@ -322,7 +326,13 @@ async def test_waiting_work_follows_the_old_database(site: Installation) -> None
     moved = await send(site, ada, send_at=tomorrow(), replace_key="visit")
     sent, waiting, of_guest = [await send(site, one, send_at=tomorrow()) for one in (ada, ada, guest)]
     items = await hold_for_digest(site, account)
-    sms = {"request_id": "sms", "channel": "sms", "to": "+447900900123", "content": {"sms": {"text": "Sale"}}}
+    sms = {
+        "request_id": "sms",
+        "channel": "sms",
+        "to": "+447900900123",
+        "category": "general",
+        "content": {"sms": {"text": "Sale"}},
+    }
     text = (await api("POST", "notifications", sms))["id"]
     await eventually(partial(has_status, site, text, "queued"))
     await site.kill()

@@ -40,6 +40,7 @@ class Callers:
             "request_id": secrets.token_hex(8),
             "channel": "email",
             "to": address,
+            "category": "transactional",
             "content": {"email": {"subject": "Hello", "text": "Hello"}},
         }
         self.accepted.append(await self._until_accepted(request))

@@ -167,6 +167,7 @@ async def test_restore_on_an_empty_server(folder: Path, simulator: Simulator) ->
             "request_id": "reminder",
             "channel": "email",
             "user_id": ada,
+            "category": "transactional",
             "content": {"email": {"subject": "Your visit", "text": "On Monday"}},
             "send_at": (datetime.now(UTC) + timedelta(days=1)).isoformat(),
         }

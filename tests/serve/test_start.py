@@ -26,7 +26,12 @@ async def platform(postgres_admin_url):
 async def test_send_during_a_restart(platform):
     """A send waits for the next process, which delivers it without DNS library, tracing or subprocess."""
     first = await platform.start()
-    sms = {"id": "code", "schema": {"type": "object"}, "content": {"en": {"sms": {"text": "Hello"}}}}
+    sms = {
+        "id": "code",
+        "category": "security",
+        "schema": {"type": "object"},
+        "content": {"en": {"sms": {"text": "Hello"}}},
+    }
     (await first.http.post("/v1/templates", json=sms, headers=platform.authorization)).raise_for_status()
     assert await first.process.end() == 0
 

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.expensive
 LET_TIME_PASS = """
 update gateway.notifications set send_at = now(), dispatch_at = now() where status = 'scheduled';
 update gateway.schedules set next_local = next_local - interval '7 days', next_at = now(), due_at = now();
-update gateway.broadcasts set warm_up = null, due_at = now()
+update gateway.broadcasts set request = request - 'warm_up', due_at = now()
 """
 
 
@@ -112,7 +112,8 @@ async def test_accepted_work_goes_out_once(installation, simulator, process_of_t
     for name in ("ada", "bob"):
         await call(http, "POST", "schedules", rule | {"notification": email("schedule") | {"user_id": name}})
     # Without a category, it has `general`. The warm-up keeps it running.
-    broadcast = {"request_id": "all", "audience": "everyone", "notification": email("broadcast")}
+    news = email("broadcast") | {"channel": "email"}
+    broadcast = {"request_id": "all", "audience": "everyone", "notification": news}
     broadcast["warm_up"] = {"limit": 1, "per": "day"}
     started = await call(http, "POST", "broadcasts", broadcast)
     await eventually(partial(has, http, f"broadcasts/{started['id']}", "status", "running"))

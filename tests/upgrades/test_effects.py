@@ -80,7 +80,13 @@ CHANGED = {
     "guest tom": TEA | {"history": 1},
 }
 """The effects that differ now. The changelog must name each."""
-CHANGED_FIELDS = {}
+CHANGED_FIELDS = {
+    "Broadcast": {"skip_one_off"},
+    "CategoryRequest": {"name"},
+    "DeadLetterDetail": {"text_hidden"},
+    "NotificationContent": {"text_hidden"},
+    "Replayed": {"warnings"},
+}
 """The fields that are gone, required or optional only now, by schema. The changelog must name each."""
 APPLICATIONS = ("shop.py", "newsletters.py", "orders.py")
 

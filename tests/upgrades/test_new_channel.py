@@ -68,7 +68,7 @@ def next_release(tmp_path):
     fax = _as_fax((contracts / "push.py").read_text()).replace("NO_FAX_TOKEN", "NO_PUSH_TOKEN")
     (contracts / "fax.py").write_text(fax)
     fields = re.compile(r"^(?:    push: |    sms_url: |from tidings.contracts.push ).*\n", re.MULTILINE)
-    for file in (contracts / "contents.py", contracts / "channels.py"):
+    for file in (contracts / "contents.py", contracts / "channels.py", contracts / "users/categories.py"):
         file.write_text(fields.sub(lambda line: line[0] + _as_fax(line[0]), file.read_text()))
     return process_of(tmp_path / "next")
 
@@ -151,7 +151,8 @@ async def test_a_new_channel_delays_no_email(settings, next_release, process_of_
         collecting(broker) as reports,
     ):
         added = [
-            await http.post("/users", json={"email": f"{uuid4().hex}@example.com"}) for _ in range(PEOPLE)
+            await http.post("/users", json={"email": f"{uuid4().hex}@example.com", "time_zone": "UTC"})
+            for _ in range(PEOPLE)
         ]
         user_ids = [one.json()["id"] for one in added]
         preferences = f"/users/{user_ids[0]}/preferences"

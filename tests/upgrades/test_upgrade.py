@@ -216,6 +216,8 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     await assert_sent_once(http, simulator, ids, others)
     account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
     assert (account["id"] == user_id) == (release == FIFTH_FORMAT), "PUT keeps the effect that it had"
+    if release == SECOND_FORMAT:  # its workers neither report themselves, nor lack a diagnosis
+        return
 
     await installation.stop("email")
     await installation.start(process_of_then, "email")
