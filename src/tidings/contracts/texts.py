@@ -6,7 +6,7 @@ Subjects and titles are not part of it. Secret values are hidden from all reader
 
 import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final, Protocol, TypeVar
 
 from msgspec import to_builtins
 from msgspec.structs import replace
@@ -27,9 +27,6 @@ from tidings.contracts.secrets import (
     without_secrets,
 )
 
-if TYPE_CHECKING:
-    from tidings.kit.security.auth import Principal
-
 Content = TypeVar("Content", InlineContent, MessageContent, NotificationContent)
 
 _PHRASE: Final = 20
@@ -40,7 +37,13 @@ _SHORTEST_VALUE: Final = 12
 """A shorter value, such as "unavailable", may be a word of the provider too."""
 
 
-def may_read_text(caller: "Principal", sent_by: str | None, *, of_broadcast: bool = False) -> bool:
+class _Caller(Protocol):
+    @property
+    def owner(self) -> str: ...
+    def may(self, scope: str) -> bool: ...
+
+
+def may_read_text(caller: _Caller, sent_by: str | None, *, of_broadcast: bool = False) -> bool:
     """Whether a caller may read a text. `sent_by` is the API key that sent it, if that is known."""
     return of_broadcast or caller.owner == sent_by or caller.may(Scope.CONTENT_READ)
 

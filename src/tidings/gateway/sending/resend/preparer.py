@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.dead_letters import ADDRESS_CHANGED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact
 from tidings.gateway.notifications.storage.attachments import with_own_files
@@ -118,7 +117,7 @@ class ResendPreparer:
         )
         remedies = (_TO_ORIGINAL,) if message.secrets else (_TO_CURRENT, _TO_ORIGINAL)
         fault = FieldFault(field="$.to_current_address", message=text, remedies=remedies)
-        raise Conflict(text, code=ADDRESS_CHANGED, errors=[fault])
+        raise Conflict(text, code="address_changed", errors=[fault])
 
     async def with_current_address(self, message: DeliveryMessage) -> DeliveryMessage:
         """Direct a prepared message of a replay job to its user's current address.
