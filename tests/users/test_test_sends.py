@@ -1,10 +1,13 @@
 """A send with a test key changes no user whom a live key has stored."""
 
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
 
+from tidings.kit.ids import now
 from users.conftest import fresh_phone
+from users.test_import_consent import imported
 from users.test_recipient_destinations import room
 from users.test_recipients import ask, fresh, ids_of, person
 
@@ -101,3 +104,72 @@ async def test_users_of_tests_change_until_a_live_key_names_them(users):
     await ask(users, live)
     await look_up(users, as_test(later))
     assert (await person(users, found["user_id"]))["email"] == live["email"]
+
+
+async def store_live(users, way, named):
+    """Let a live key name a user in one of the ways that store users."""
+    name = named.get("external_id")
+    if way == "send":
+        await ask(users, named)
+    elif way == "import":
+        await imported(users, f"{','.join(named)}\n{','.join(named.values())}\n")
+    else:
+        method, path, body = {
+            "identify": ("POST", "/users/identify", named),
+            "put": ("PUT", f"/users/external/{name}", {"email": named.get("email")}),
+            "patch": ("PATCH", f"/users/{name}", {"email": named.get("email")}),
+        }[way]
+        (await users.request(method, path, json=body)).raise_for_status()
+
+
+def details_left(user):
+    fields = ("phone", "name", "locale", "time_zone", "attributes", "tokens", "destinations")
+    return {name: user[name] for name in fields if user[name]}
+
+
+@pytest.mark.parametrize("address", ["none", "same", "other"])
+@pytest.mark.parametrize("way", ["send", "identify", "put", "patch", "import"])
+async def test_live_account_inherits_no_details_from_tests(users, way, address):
+    """Staging has named the id first. The account only has what the live key gives, and keeps its choices."""
+    name, tested = uuid4().hex, details()
+    (found,) = await look_up(users, as_test({"external_id": name} | tested))
+    await users.patch(f"/users/{name}/preferences?by=recipient", json={"push": False})
+    assert (await users.get(f"/users/{found['user_id']}/contact")).json()["tokens"]
+    email = {"none": None, "same": tested["email"], "other": fresh()}[address]
+    await store_live(users, way, {"external_id": name} | ({"email": email} if email else {}))
+    user = await person(users, name)
+    assert (user["id"], user["email"], details_left(user)) == (found["user_id"], email, {})
+    assert user["preferences"]["push"] is False
+    assert (await users.get(f"/users/{user['id']}/contact")).json()["tokens"] == []
+
+
+@pytest.mark.parametrize("way", ["send", "import", "confirmation"])
+async def test_live_guest_inherits_no_details_from_tests(users, way):
+    """This includes an account into which the guest is merged."""
+    tested = details() | {"destinations": []}
+    (found,) = await look_up(users, as_test(tested))
+    named = {"email": tested["email"]}
+    if way == "confirmation":
+        await store_live(users, "identify", named | {"external_id": uuid4().hex, "confirmed": True})
+    else:
+        await store_live(users, way, named)
+    user = await person(users, found["user_id"])
+    assert (user["email"], details_left(user)) == (tested["email"], {})
+
+
+async def test_waiting_live_request_outranks_a_later_test(users):
+    """Its details are stored, although the test's were written after them."""
+    name = {"external_id": uuid4().hex}
+    await look_up(users, as_test(name | details()))
+    live = name | {"email": fresh(), "name": "Ada", "attributes": {"plan": "gold"}}
+    written_at = (now() - timedelta(hours=1)).isoformat()
+    (found,) = await look_up(users, {"to": live, "actor": "shop", "written_at": written_at})
+    assert (await person(users, found["user_id"])).items() >= live.items()
+
+
+async def test_live_send_to_the_device_of_a_test(users):
+    """It does not make the test's account, with the tester's address, a live one."""
+    tested = {"external_id": uuid4().hex} | details()
+    (account,) = await look_up(users, as_test(tested))
+    assert await ids_of(users, {"device": tested["device"]}) != [account["user_id"]]
+    assert (await person(users, account["user_id"]))["email"] is None

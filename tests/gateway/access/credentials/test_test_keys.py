@@ -27,7 +27,6 @@ async def refusals(gateway, credential):
 @pytest.mark.parametrize(
     "permissions",
     [
-        {"scopes": ["users:write", "templates:write", "notifications:write"]},
         {"scopes": ["*"]},
         {"role": "admin"},
         {"role": "developer"},
@@ -44,6 +43,21 @@ async def test_test_key_never_changes_live_data(gateway, new_key, permissions):
     assert "notifications:write" in made["scopes"]
     assert LIVE_SCOPES.isdisjoint(made["scopes"])
     assert await refusals(gateway, made["key"]) == await refusals(gateway, other["key"]) == REFUSED
+
+
+@pytest.mark.parametrize("scope", ["users:write", "templates:write"])
+async def test_listed_scope_is_refused(gateway, new_key, admin, scope):
+    """A request that lists such a scope fails. A key that is stored with it only lacks that scope."""
+    scopes = {"scopes": ["users:read", scope]}
+    key = await new_key("users:read", mode="test")
+    for refused in (
+        await gateway.post(KEYS, json={"name": "ci", "mode": "test", **scopes}),
+        await gateway.patch(f"{KEYS}/{key['id']}", json=scopes),
+    ):
+        assert (refused.status_code, refused.json()["errors"][0]["field"]) == (422, "$.scopes")
+    await admin.execute("update api_keys set scopes = $2 where id = $1", key["id"], scopes["scopes"])
+    assert await refusals(gateway, key["key"]) == REFUSED
+    assert (await gateway.get("/v1/users", headers=bearer(key["key"]))).status_code == 200
 
 
 async def test_credentials_from_a_stored_test_key(gateway, new_token):

@@ -11,7 +11,7 @@ from tidings.gateway.access.credentials.store import ApiKeyRecord, effective_sco
 from tidings.kit.errors import Conflict, Forbidden, Unauthenticated, invalid_field
 from tidings.kit.formats.datetimes import format_time, storable_time
 from tidings.kit.ids import now
-from tidings.kit.security.auth import Principal
+from tidings.kit.security.auth import LIVE_SCOPES, Principal
 
 
 def check_grantable_scopes(caller: Principal, scopes: Iterable[str]) -> None:
@@ -59,6 +59,12 @@ def resolve_scopes(
     granted = set(scopes or ())
     if role is None and not granted:
         raise invalid_field("$", "Give either `scopes` or a `role`")
+    if mode == "test" and not is_development and (live := sorted(granted & LIVE_SCOPES)):
+        message = (
+            f"Outside development, a test key cannot have {' or '.join(live)}, because all keys share users "
+            "and templates. Leave that out. A test key needs no scope for details in `to`"
+        )
+        raise invalid_field("$.scopes", message)
     if role is not None:
         # A caller could expect other scopes to narrow the role.
         if granted - {Scope.CONTENT_READ}:
