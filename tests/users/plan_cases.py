@@ -36,10 +36,11 @@ ANALYSE = """
 """
 
 AUDIENCES = {
-    "all": {},
+    "all": {"category": "general"},
     "few": {"category": "general"},
     "with-device": {"filter": {"field": "has", "is": "push"}},
     "unlisted": {"filter": {"not": {"field": "audience", "is": "all"}}},
+    "either": {"filter": {"field": "audience", "in": ["all", "few"]}},
     "one-off": {"filter": {"field": "one_off", "is": True}},
 }
 
@@ -81,6 +82,11 @@ def calls_about(numbers: Sequence[int]) -> dict[str, Call]:
         "contacts": Call("POST", "/contacts", {"user_ids": ids}),
         "reachable": Call(
             "POST", "/reachable-users", {"user_ids": ids, "channel": "email", "category": "security"}
+        ),
+        "leavers": Call(
+            "POST",
+            "/reachable-users",
+            {"user_ids": ids, "channel": "push", "category": "marketing", "audience": "either"},
         ),
         "new category": Call("PUT", "/categories/news", {"name": "News"}),
         "suppress": Call("POST", "/suppressions", {"token": "token", "reason": "manual"}),

@@ -1,5 +1,6 @@
 """Who can read and change the broadcasts of other API keys."""
 
+import asyncio
 from datetime import timedelta
 from uuid import UUID
 
@@ -7,7 +8,7 @@ import asyncpg
 import pytest
 
 from gateway.access.credentials.conftest import bearer
-from gateway.sending.broadcasts.conftest import Audience, Caster
+from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster
 from tidings.kit.ids import now
 
 pytestmark = pytest.mark.expensive
@@ -87,3 +88,14 @@ async def test_request_id_of_another_key(caster: Caster, path: str):
     assert (await post("/dry-run", test_key)).is_success
     assert (await post("/dry-run", other, audience="everyone")).is_success
     assert (await post("", other, request_id="another")).status_code == 202
+
+
+async def test_request_id_of_several_keys_at_once(caster: Caster, audience: Audience):
+    """Only one of the requests creates a broadcast."""
+    keys = [bearer((await new_key(caster, role="operator"))["key"]) for _ in range(4)]
+    news = {"channel": "email", "content": NEWS}
+    body = {"request_id": audience.id, "audience": audience.id, "notification": news}
+    responses = await asyncio.gather(
+        *(caster.http.post("/v1/broadcasts", json=body, headers=one) for one in keys)
+    )
+    assert sorted(one.status_code for one in responses) == [202, 409, 409, 409]

@@ -23,6 +23,7 @@ from tidings.gateway.sending.broadcasts.store import (
     PlannedBroadcast,
     StoredBroadcast,
     read_broadcasts,
+    refuse_duplicate,
     stored_request,
 )
 from tidings.kit.audit.store import record as record_audit
@@ -92,6 +93,8 @@ class BroadcastStates:
         request = stored_request(planned.request)
         message = with_key_order(planned.message)
         async with self._database.transaction() as connection:
+            await connection.execute(_LOCK_KEY, planned.key)
+            await refuse_duplicate(connection, caller, planned.key, planned.request.audience)
             created = await read_broadcasts(
                 connection,
                 _CREATE,
@@ -228,6 +231,7 @@ _COLUMNS = {
     FINISH: _END,
     REOPEN: "finished_at = null, due_at = clock_timestamp(), active_since = clock_timestamp()",
 }
+_LOCK_KEY = "select pg_advisory_xact_lock(hashtext(current_schema || '.broadcasts'), hashtext($1))"
 _CREATE = f"""
 insert into broadcasts
     (id, owner, sandbox, key, fingerprint, request, message, status, starts_at, listing_at,

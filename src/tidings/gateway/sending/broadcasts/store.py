@@ -22,7 +22,8 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.broadcasts.counts import read_counts
 from tidings.gateway.sending.broadcasts.rules import Counts, progress_of
 from tidings.gateway.sending.broadcasts.warm_up import with_warm_up
-from tidings.kit.postgres.database import Connection
+from tidings.kit.errors import Conflict
+from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.postgres.stores import SqlStore
 from tidings.kit.security.auth import Principal
 
@@ -87,15 +88,9 @@ class BroadcastStore(SqlStore):
             found = await read_broadcasts(connection, _BY_KEY, owner, key)
         return found[0] if found else None
 
-    async def find_of_other_key(self, caller: Principal, key: str, audience: str) -> UUID | None:
-        """The id of the last broadcast to the audience that another API key created with this `request_id`.
-
-        None if the caller has used it too, because the request then only returns the caller's broadcast.
-        """
-        found: UUID | None = await self._database.fetchval(
-            _USED_BY_OTHER, caller.owner, key, caller.sandbox, audience
-        )
-        return found
+    async def check_no_duplicate(self, caller: Principal, key: str, audience: str) -> None:
+        """Raise the error of `refuse_duplicate`, before the other checks of a request."""
+        await refuse_duplicate(self._database, caller, key, audience)
 
     async def page(
         self,
@@ -120,6 +115,22 @@ class BroadcastStore(SqlStore):
     async def message(self, broadcast_id: UUID) -> DeliveryMessage | None:
         """The common parts of the notifications of a broadcast; None if it was stopped or redacted."""
         return msgspec.convert(await self._database.fetchval(_MESSAGE, broadcast_id), DeliveryMessage | None)
+
+
+async def refuse_duplicate(source: Database | Connection, caller: Principal, key: str, audience: str) -> None:
+    """Check that no other API key has used a `request_id` for the audience, unless the caller has too.
+
+    Raises:
+        Conflict: `duplicate_broadcast`.
+    """
+    if earlier_id := await source.fetchval(_USED_BY_OTHER, caller.owner, key, caller.sandbox, audience):
+        message = (
+            f"Another API key has used this `request_id` for the broadcast {earlier_id} to the same "
+            "audience. If this is a retry, do not send it again. For a second broadcast, use another "
+            "`request_id`"
+        )
+        location = {"Location": f"/v1/broadcasts/{earlier_id}"}
+        raise Conflict(message, code="duplicate_broadcast", headers=location)
 
 
 def stored_request(request: NewBroadcast) -> dict[str, Any]:
