@@ -18,6 +18,7 @@ KNOWN = {
     *("?phone_country", "?prefix", "?reason", "?sheet", "?subject", "?topic"),
     *("NotificationFields.variables", "NewRepeat.variables", "DeadLetterPatch.variables"),
     *("RenderRequest.variables", "TestRequest.variables", "TemplateContent.sample", "TemplateContent.schema"),
+    *("NewVersion.sample", "NewVersion.schema"),
     *("NewUser.attributes", "UserPatch.attributes", "Recipient.attributes"),
     *("InboxContent.data", "InlineInbox.data", "PushContent.data", "InlinePush.data"),
     *("EmailOptions.headers", "NewAttachment.content", "NewBatch.notifications"),

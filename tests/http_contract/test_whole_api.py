@@ -109,13 +109,15 @@ async def test_credentials_of_the_inbox(gateway_url, copy):
     [
         (TO | TEMPLATE, True),
         ({"user_id": "17", "to": None} | CONTENT, True),
-        ({"topic": "issue:17"} | TEMPLATE, True),
+        ({"topic": "issue:17", "to": {"followers": True}} | TEMPLATE, True),
+        ({"topic": "issue:17"} | TEMPLATE, False),
+        (TO | {"content": CONTENT["content"]}, False),
         (TEMPLATE, False),
         (TO, False),
         ({"to": None} | TEMPLATE, False),
     ],
 )
 def test_required_alternatives(copy, fields, is_valid):
-    """A notification needs a recipient, and a template or content."""
+    """A notification needs a recipient, and a template or content with its category."""
     schema = {"$ref": "#/components/schemas/NotificationRequest", "components": copy["components"]}
     assert jsonschema_rs.is_valid(schema, fields) == is_valid
