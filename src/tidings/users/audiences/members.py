@@ -23,9 +23,10 @@ from tidings.users.audiences.walk import FIRST, LAST, Span, count_users, steps
 from tidings.users.audiences.warnings import warnings_about
 from tidings.users.contacts.store import DETAILS
 from tidings.users.merged_ids import remaining_ids
+from tidings.users.people.details_of_tests import clear_test_details
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.identities import find_users, ids_of
-from tidings.users.people.store import USER, PageQuery, UserStore
+from tidings.users.people.store import USER, Forget, PageQuery, UserStore
 
 COUNT_SECONDS = 2.0
 PAGE_SECONDS = 1.0
@@ -59,10 +60,13 @@ _IDS = "(select coalesce(json_agg(id), '[]') from fit)"
 class AudienceMembers:
     """The users in audiences."""
 
-    def __init__(self, database: Database, audiences: AudienceStore, users: UserStore) -> None:
+    def __init__(
+        self, database: Database, audiences: AudienceStore, users: UserStore, forget: Forget
+    ) -> None:
         self._database = database
         self._audiences = audiences
         self._users = users
+        self._forget = forget
 
     async def change(self, audience_id: str, changes: MemberChanges, *, actor: str) -> ChangedMembers:
         """Add users to a list, and then remove others.
@@ -72,8 +76,10 @@ class AudienceMembers:
             Conflict: `audience_has_filter`.
         """
         async with self._database.transaction() as connection:
-            number = await lock_list(connection, audience_id)
             async with planned(connection, BY_INDEX | PLAN_EACH_TIME):
+                joining = ids_of(await find_users(connection, changes.add), changes.add)
+                await clear_test_details(connection, [], joining, self._forget)
+                number = await lock_list(connection, audience_id)
                 found = await find_users(connection, [*changes.add, *changes.remove])
                 # A user whom a caller removes must not come back by ending an opt-out.
                 await connection.execute(_FORGET_LEFT, number, list(ids_of(found, changes.remove)))

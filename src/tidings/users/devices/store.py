@@ -17,6 +17,7 @@ from tidings.users.addresses import PUSH_PROVIDERS
 from tidings.users.devices.ownership import SignIn, is_outdated
 from tidings.users.devices.rules import Device, IdOrToken
 from tidings.users.locks import lock_users
+from tidings.users.people.details_of_tests import clear_test_details
 from tidings.users.people.store import DEVICE_AS_JSON, Forget, lock_user
 
 REASON_CHARACTERS = 200
@@ -140,6 +141,7 @@ class DeviceStore:
             Conflict: the sign-in is outdated, and the user does not have the device.
         """
         async with self._database.transaction() as connection:
+            await clear_test_details(connection, [], [user_id], self._forget)
             user_id, had_by = await _lock_user_and_device(connection, user_id, device)
             sign_in = SignIn(user_id, device, written_at, by_external_id=True, actor=actor)
             if registered := await self._store_sign_in(connection, sign_in, had_by):

@@ -325,8 +325,7 @@ routes.add_dry_run(
     import_users,
     name="dryRunUserImport",
     summary="Try an import of users",
-    text="Responds as the import would, shows how the `columns` are read, and stores nothing. It accepts "
-    "opt-outs from a test key, which the import rejects.",
+    text="Responds as the import would, shows how the `columns` are read, and stores nothing.",
 )
 routes.add_dry_run(
     import_suppressions,

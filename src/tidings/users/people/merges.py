@@ -94,7 +94,7 @@ routes.add_dry_run(
     merge_user,
     name="dryRunMerge",
     summary="Preview a merge",
-    text="Responds as the merge would, and changes nothing. It also works with a test key.",
+    text="Responds as the merge would, and changes nothing.",
 )
 
 internal_routes = Routes(
