@@ -239,7 +239,7 @@ def _explain_condition(checked: CheckedCondition, broadcasts: Mapping[str, str])
 
 
 async def _give_own_category(context: RequestContext, audience: Audience) -> Response[Any]:
-    """Change the category of a new list. If that is rejected, as for a test key, its page says why."""
+    """Change the category of a new list. If that is rejected, its page says why."""
     own = NewAudience(name=audience.name, category=audience.id)
     changed = await submit(context.tidings.audiences.put(audience.id, own), only=_CATEGORY_REJECTIONS)
     if not isinstance(changed, Rejection):

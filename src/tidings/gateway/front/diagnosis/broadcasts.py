@@ -23,7 +23,6 @@ def broadcasts_check(database: Database) -> DiagnosticCheck:
 
 
 def _paused_finding(broadcast_id: UUID, name: str | None, because: str) -> Finding:
-    # Commands of earlier releases could not read a new area.
     return Subject(Area.SERVICES, f"{PAUSED_SUBJECT}{broadcast_id}").warning(
         f"{f'“{name}”' if name else 'It'} was paused automatically. {because}",
         f"Resume it with `tidings broadcasts resume {broadcast_id}`, or stop it",

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from tidings.gateway.notifications.callbacks.wrong_key_store import WrongKeyFinder
+from tidings.gateway.notifications.callbacks.wrong_key_store import USE_SENDING_KEY, WRONG_KEY, WrongKeyFinder
 from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.postgres.database import Database
@@ -35,7 +35,8 @@ def endpoint_keys_check(database: Database) -> DiagnosticCheck:
     subject = Subject(Area.SERVICES, "API keys of new endpoints")
 
     async def examine() -> Iterable[Finding]:
-        return [subject.warning(one.detail, one.remedy) for one in await WrongKeyFinder(database).find()]
+        found = await WrongKeyFinder(database).find()
+        return [subject.warning(WRONG_KEY.format(one), USE_SENDING_KEY) for one in found]
 
     return DiagnosticCheck(Subject(Area.DATABASE, "endpoints"), examine)
 

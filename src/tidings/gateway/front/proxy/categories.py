@@ -11,11 +11,7 @@ from tidings.gateway.front.proxy.calls import Call
 
 
 class TemplateCategories:
-    """Removes the warnings about a missing link to unsubscribe if a template's category is required.
-
-    Give it its own user service client (`users`), because clients cache that a category is unknown. With a
-    shared cache, new notifications would miss a category that is created right after its template.
-    """
+    """Removes the warnings about a missing link to unsubscribe if a template's category is required."""
 
     def __init__(self, users: UsersClient) -> None:
         self._users = users

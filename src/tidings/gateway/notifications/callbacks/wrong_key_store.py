@@ -1,42 +1,26 @@
 """Finds new callback endpoints that wait for events of notifications, although their API key cannot send."""
 
-from dataclasses import dataclass
 from uuid import UUID
 
 from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.store import scopes_of
 from tidings.kit.postgres.stores import SqlStore
 
-
-@dataclass(frozen=True, slots=True)
-class WrongKey:
-    """An endpoint that waits for events of notifications, although its API key cannot send any."""
-
-    endpoint_id: UUID
-
-    @property
-    def detail(self) -> str:
-        return (
-            f"The endpoint {self.endpoint_id} only gets events about notifications of its own API key, which "
-            "cannot send any"
-        )
-
-    @property
-    def remedy(self) -> str:
-        return (
-            "Add the endpoint with the key that sends, or with that key's id as `owner`. If you only need "
-            "other events, list them in `events`"
-        )
+WRONG_KEY = "The endpoint {} only gets events about notifications of its own API key, which cannot send any"
+USE_SENDING_KEY = (
+    "Add the endpoint with the key that sends, or with that key's id as `owner`. If you only need other "
+    "events, list them in `events`"
+)
 
 
 class WrongKeyFinder(SqlStore):
     """Checks the endpoints of the last day."""
 
-    async def find(self, endpoint_id: UUID | None = None) -> list[WrongKey]:
-        """The endpoints whose key cannot send."""
+    async def find(self, endpoint_id: UUID | None = None) -> list[UUID]:
+        """The ids of the endpoints whose key cannot send."""
         rows = await self._database.fetch(_NEW_WITHOUT_EVENTS, endpoint_id)
         sending = {Scope.EVERYTHING, Scope.NOTIFICATIONS_WRITE}
-        return [WrongKey(row["id"]) for row in rows if sending.isdisjoint(scopes_of(row))]
+        return [row["id"] for row in rows if sending.isdisjoint(scopes_of(row))]
 
 
 _NEW_WITHOUT_EVENTS = """

@@ -1,8 +1,7 @@
 """The ids of the notifications of one request.
 
 They follow from the first id, so the response to a repeated request needs only the stored key. The last digit
-numbers the channels of a recipient. It must stay so while gateways of the previous release can run beside
-this one: when they close a digest, they find a user's other notifications by that digit.
+numbers the channels of a recipient.
 """
 
 from uuid import UUID
