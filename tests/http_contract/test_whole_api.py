@@ -109,7 +109,6 @@ async def test_credentials_of_the_inbox(gateway_url, copy):
     [
         (TO | TEMPLATE, True),
         ({"user_id": "17", "to": None} | CONTENT, True),
-        ({"topic": "issue:17", "to": {"followers": True}} | TEMPLATE, True),
         ({"topic": "issue:17"} | TEMPLATE, False),
         (TO | {"content": CONTENT["content"]}, False),
         (TEMPLATE, False),

@@ -53,7 +53,8 @@ class Person:
 
     def request(self, channel: str = "email", **fields: object) -> dict:
         """A request to this user, without a `request_id`."""
-        return {"user_id": self.id, "channel": channel, "content": {channel: CONTENT[channel]}, **fields}
+        text = {"category": "general", "content": {channel: CONTENT[channel]}}
+        return {"user_id": self.id, "channel": channel, **text, **fields}
 
     async def send(self, request: dict) -> dict:
         """Send a request, and settle."""

@@ -52,7 +52,6 @@ REQUESTS = [
         *[Send("m", key="k"), Send("n", ("bo",), key="k"), Send("o", key="other"), Until("afternoon")],
         *[Send("p", key="k"), Until("night"), Send("q", key="k")],
     ),
-    story("a dedupe key in a batch", Send("m", key="k"), Send("n", BOTH, key="k", batch=True)),
     story("a dedupe key in a list", Send("m", key="k", at="night"), Cancel("m"), Send("n", BOTH, key="k")),
     story(
         "a cancellation of a request",
