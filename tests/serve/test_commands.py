@@ -32,9 +32,9 @@ ARGUMENTS = {
     "restore": "tidings.backup --without-secrets --test",
     "send": f"--to ada@example.com {MESSAGE}",
     "cancel": UNKNOWN_ID,
-    "templates convert": "page.html",
+    "templates convert": "page.html --category general",
     "templates render": "welcome",
-    "schedules add": f"--user demo {MESSAGE} --rule FREQ=DAILY --start {TOMORROW}T09:00",
+    "schedules add": f"--user demo {MESSAGE} --rule FREQ=DAILY --start {TOMORROW}T09:00 --time-zone UTC",
     "users import": "users.csv",
     "users confirm": "--all --dry-run",
     "dead-letters edit": f"{UNKNOWN_ID} --var name=Ada",
@@ -43,7 +43,7 @@ ARGUMENTS = {
     "broadcasts edit": f"{UNKNOWN_ID} --per-second 1",
     "digests put": "news --template welcome --every daily",
     "digests frequency": "news demo",
-    "broadcasts start": f"--audience nobody {MESSAGE} --yes",
+    "broadcasts start": "--audience nobody --subject News --text News --yes",
 }
 """Other commands get an unknown id for each required argument."""
 BEFORE = {"restore": "backup"} | dict.fromkeys(

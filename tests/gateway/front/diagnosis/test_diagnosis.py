@@ -102,20 +102,14 @@ async def test_postgresql_without_fsync(open_gateway):
     assert (server.severity, "fsync" in server.detail, "fsync = on" in server.remedy) == ("error", True, True)
 
 
-async def test_names_of_templates_cause_no_finding(open_gateway, world):
-    """A name that suggests a secret gets a hint at publishing, but no lasting finding."""
-    content = {"en": {"email": {"subject": "Your account", "text": "Review your devices: {{ link }}"}}}
-    published = await world.templates.http.post("/templates", json={"id": "0-new-login", "content": content})
-    assert "unmarked_secret" in [one["code"] for one in published.json()["warnings"]]
-    async with open_gateway() as gateway:
-        found = (await diagnosis_of(gateway)).findings
-    assert [one for one in found if "0-new-login" in one.detail] == []
-
-
 async def test_secrets_without_an_expiry(open_gateway, world):
     """The diagnosis names a template that has secret variables but no expiry."""
     content = {"en": {"email": {"subject": "Hi", "text": "{{ code }}"}}}
-    code = {"content": content, "schema": {"properties": {"code": {"writeOnly": True}}}}
+    code = {
+        "category": "security",
+        "content": content,
+        "schema": {"properties": {"code": {"writeOnly": True}}},
+    }
     # The diagnosis names only the first ids.
     await world.templates.add("/templates", code | {"id": "0-lasting"})
     await world.templates.add("/templates", code | {"id": "0-expiring", "expires_after": {"minutes": 5}})
