@@ -229,7 +229,7 @@ async def _run_missing_migrations(
     connection: asyncpg.Connection, schema: str, package: str, wait: float
 ) -> list[Index]:
     ledger = await _open_ledger(connection, schema)
-    done = await _read_numbers(connection, ledger)
+    done = await _read_numbers(connection, schema, ledger)
     scripts = {number: script for number, script in _migration_scripts(package).items() if number not in done}
     if scripts:
         await connection.execute(_STOP_AUTOVACUUM)
@@ -255,7 +255,11 @@ async def _find_missing_migrations(
     async with connected_in_turn(url, timeout=timeout, statement_cache_size=0) as connection:
         await connection.execute(f'begin; set local search_path to "{schema}"')
         ledger = await find_ledger(connection, schema)
-        done = await _read_numbers(connection, ledger) if ledger else await _read_first_release(connection)
+        done = (
+            await _read_numbers(connection, schema, ledger)
+            if ledger
+            else await _read_first_release(connection)
+        )
         lacking = [
             script.stem for number, script in _migration_scripts(package).items() if number not in done
         ]
@@ -294,8 +298,10 @@ async def _open_ledger(connection: asyncpg.Connection, schema: str) -> str:
     return LEDGER_OF_1_X
 
 
-async def _read_numbers(connection: asyncpg.Connection, ledger: str) -> list[str]:
-    return [row["number"] for row in await connection.fetch(f"select number from {ledger}")]  # noqa: S608 - our name
+async def _read_numbers(connection: asyncpg.Connection, schema: str, ledger: str) -> list[str]:
+    # The search path would hide a missing permission for the schema.
+    rows = await connection.fetch(f'select number from "{schema}".{ledger}')  # noqa: S608 - our names
+    return [row["number"] for row in rows]
 
 
 async def _read_first_release(connection: asyncpg.Connection) -> list[str]:
