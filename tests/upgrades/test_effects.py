@@ -85,6 +85,7 @@ CHANGED_FIELDS = {
     "CategoryRequest": {"name"},
     "DeadLetterDetail": {"text_hidden"},
     "NotificationContent": {"text_hidden"},
+    "Repeated": {"warnings"},
     "Replayed": {"warnings"},
 }
 """The fields that are gone, required or optional only now, by schema. The changelog must name each."""
