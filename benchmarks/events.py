@@ -59,11 +59,11 @@ class Installation:
 
     async def prepare(self) -> None:
         """Store a category with a digest, the followers of two topics, and an event that waits."""
+        category = {"name": "Comments", "digest": {"template_id": "comments", "every": "1d"}}
+        await self._call("/v1/categories/comments", category, "PUT")
         for name, text in TEXTS.items():
             content = {"en": {"email": {"subject": "Comments", "text": text}}}
             await self._call("/v1/templates", {"id": name, "category": "comments", "content": content})
-        category = {"name": "Comments", "digest": {"template_id": "comments", "every": "1d"}}
-        await self._call("/v1/categories/comments", category, "PUT")
         await self._call("/v1/topics/some/followers", {"add": self.system.people[: FOLLOWERS + 1]})
         await self._call("/v1/topics/all/followers", {"add": self.system.people})
         await self.comment(to="waiting@example.com")

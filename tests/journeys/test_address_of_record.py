@@ -104,6 +104,22 @@ async def test_secrets_never_go_to_another_address(mover):
     assert await mover.arrivals() == [2, 0]
 
 
+async def test_template_in_security_never_goes_to_another_address(mover):
+    """Its variable may be a reset link, although the schema does not say so."""
+    template_id = f"reset-{uuid4().hex}"
+    content = {"en": {"email": {"subject": "Reset", "text": "{{ link }}"}, "sms": {"text": "{{ link }}"}}}
+    template = {"id": template_id, "category": "security", "content": content}
+    (await mover.post("templates", template)).raise_for_status()
+    await mover.move(mover.old)
+    request = mover.request(template_id=template_id, variables={"link": "https://example.com/reset"})
+    del request["content"], request["category"]
+    first = await mover.settled("notifications", request)
+    await mover.move(mover.new)
+    for choice, code in (({}, "address_changed"), ({"to_current_address": True}, "secret_address")):
+        assert (await mover.post(f"notifications/{first['id']}/repeat", choice)).json()["code"] == code
+    assert await mover.arrivals() == [1, 0]
+
+
 async def test_recipient_of_secrets_needs_permission_to_read_users(mover):
     """A key that only reads notifications does not learn whose account a code opens."""
     sent = await mover.settled("notifications", mover.request(mover.old, confidential=True))

@@ -26,7 +26,7 @@ def listed(environ: Mapping[str, str]) -> frozenset[str] | None:
         names = ", ".join(sorted(unknown)).encode("unicode_escape").decode()  # shows invisible characters
         raise SettingsError(
             f"{LIST_VARIABLE} is malformed: there is no service {names}. "
-            f"List any of {', '.join([*ENABLED_BY, *_REMOVALS])}, for example sms,chat"
+            f"List any of {', '.join([*ENABLED_BY, *_REMOVALS])}, separated by commas"
         )
     return entries if "none" in entries or _has_address("inbox", environ) else entries | {"inbox"}
 

@@ -44,10 +44,10 @@ async def prepare_events(tidings: Tidings, users: Sequence[User], *, many: int, 
     Each topic shares a follower with the next. Some topics are busy, and others so quiet that their events
     are sent alone.
     """
-    for name, content in EVENT_CONTENTS.items():
-        await tidings.authoring.create(NewTemplate(id=name, category=_CATEGORY, content={"en": content}))
     digest = Digest(template_id=DIGEST_TEMPLATE, every=f"{DIGEST_SECONDS}s")
     await tidings.categories.put(_CATEGORY, NewCategory(name="Proof", digest=digest))
+    for name, content in EVENT_CONTENTS.items():
+        await tidings.authoring.create(NewTemplate(id=name, category=_CATEGORY, content={"en": content}))
     followers = {
         f"proof/{first}": [str(user.id) for user in users[first : first + RECIPIENTS + 1]]
         for first in range(0, len(users) - RECIPIENTS, RECIPIENTS)

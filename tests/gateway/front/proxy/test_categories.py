@@ -1,4 +1,4 @@
-"""The warnings about a template that depend on its stored category."""
+"""The checks of a template that depend on its stored category."""
 
 from uuid import uuid4
 
@@ -20,3 +20,18 @@ async def test_required_category_needs_no_link_to_unsubscribe(gateway):
         found.append(codes(stored))
     assert stored.headers["ETag"] == (await gateway.get(f"/v1/templates/{name}")).headers["ETag"]
     assert found == [[("missing_unsubscribe_link", "$.content.en.email.text")], []]
+
+
+async def test_unknown_category_is_refused(gateway):
+    """A misspelt category is stored in no template, version or draft, so sends keep working."""
+    name = f"t-{uuid4()}"
+    body = {"content": {"en": {"email": {"subject": "Reset", "text": "Your link"}}}}
+    (await gateway.put(f"/v1/templates/{name}", json=body | {"category": "security"})).raise_for_status()
+    misspelt = body | {"category": "securty"}
+    for refused in (
+        await gateway.post("/v1/templates", json=misspelt | {"id": f"{name}-2"}),
+        await gateway.put(f"/v1/templates/{name}", json=misspelt),
+        await gateway.put(f"/v1/templates/{name}/draft", json=misspelt),
+    ):
+        assert (refused.status_code, refused.json()["code"]) == (422, "unknown_category")
+    assert (await gateway.get(f"/v1/templates/{name}")).json()["category"] == "security"

@@ -14,7 +14,7 @@ async def send(gateway, to, headers=None):
 
 @pytest.mark.parametrize(
     ("mode", "scopes", "status", "is_merged"),
-    [("live", ["users:write"], 202, True), ("test", ["users:write"], 202, False), ("live", [], 403, False)],
+    [("live", ["users:write"], 202, True), ("test", [], 202, False), ("live", [], 403, False)],
 )
 async def test_merge_needs_a_live_key_that_may_write_users(gateway, mode, scopes, status, is_merged):
     """After a merge, the account's history contains the guest's notification."""

@@ -1,22 +1,37 @@
-"""Corrects the warnings about a stored template by its category, which the template service cannot see."""
+"""Checks templates against their category, which the template service cannot see."""
 
 from http import HTTPStatus
+from typing import Any
 
 import msgspec
 from litestar.response.base import ASGIResponse
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
+from tidings.contracts.base import Slug
 from tidings.gateway.front.proxy.calls import Call
+from tidings.gateway.sending.accept.senders import SenderChecks
+
+
+class WithCategory(msgspec.Struct, frozen=True):
+    """The only field of a new template, version or draft that the gateway reads."""
+
+    category: Slug | None = None
 
 
 class TemplateCategories:
-    """Removes the warnings about a missing link to unsubscribe if a template's category is required."""
+    """The gateway's steps around a request that stores a template."""
 
     def __init__(self, users: UsersClient) -> None:
         self._users = users
 
-    async def correct_warnings(self, _call: Call[None], response: ASGIResponse) -> ASGIResponse:
+    async def refuse_unknown(self, call: Call[WithCategory]) -> None:
+        """Reject a category that does not exist, because every send with the template would fail."""
+        if call.body and call.body.category:
+            await SenderChecks(self._users).check_category(call.body.category, None, cached=False)
+
+    async def correct_warnings(self, _call: Call[Any], response: ASGIResponse) -> ASGIResponse:
+        """Remove the warnings about a missing link to unsubscribe if the category is required."""
         if response.status_code not in {HTTPStatus.OK, HTTPStatus.CREATED}:
             return response
         try:

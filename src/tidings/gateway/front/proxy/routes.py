@@ -10,7 +10,7 @@ from tidings.contracts.senders import NewSender
 from tidings.contracts.users import NewCategory
 from tidings.contracts.users.erasures import NewErasure
 from tidings.gateway.front.proxy.calls import Route
-from tidings.gateway.front.proxy.categories import TemplateCategories
+from tidings.gateway.front.proxy.categories import TemplateCategories, WithCategory
 from tidings.gateway.front.proxy.changes import ForwardedChangeValidator
 from tidings.gateway.front.proxy.erasures import LastNotifications
 from tidings.gateway.front.proxy.exports import UserExports
@@ -83,9 +83,21 @@ def build_route_table(
         ),
         Route("DELETE", "/audiences/{id}", scope=write, before=changes.refuse_used_audience),
         # Writes that store a template
-        Route("POST", "/templates", after=categories.correct_warnings),
-        Route("PUT", "/templates/{id}", after=categories.correct_warnings),
-        Route("PUT", "/templates/{id}/draft", after=categories.correct_warnings),
+        *(
+            Route(
+                method,
+                path,
+                scope=Scope.TEMPLATES_WRITE,
+                body=WithCategory,
+                before=categories.refuse_unknown,
+                after=categories.correct_warnings,
+            )
+            for method, path in (
+                ("POST", "/templates"),
+                ("PUT", "/templates/{id}"),
+                ("PUT", "/templates/{id}/draft"),
+            )
+        ),
         Route("POST", "/templates/{id}/publish", after=categories.correct_warnings),
         Route("POST", "/templates/{id}/rollback", after=categories.correct_warnings),
         Route("POST", "/templates/{id}/duplicate", after=categories.correct_warnings),

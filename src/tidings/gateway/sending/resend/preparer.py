@@ -14,6 +14,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact
+from tidings.contracts.users.consent import SECURITY
 from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
@@ -93,14 +94,22 @@ class ResendPreparer:
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
         )
         finder = self.resolver.recipients
+        is_secret = await self._may_be_secret(message)
         message = await _choose_address(
-            finder, message, original.address, to_current_address=bool(to_current)
+            finder, message, original.address, to_current_address=bool(to_current), is_secret=is_secret
         )
         if to_current is None:
-            await self._reject_changed_address(message)
+            await self._reject_changed_address(message, is_secret=is_secret)
         return message, claim
 
-    async def _reject_changed_address(self, message: DeliveryMessage) -> None:
+    async def _may_be_secret(self, message: DeliveryMessage) -> bool:
+        """Whether a message has secret values, or is in `security`, where any value may open an account."""
+        if message.secrets:
+            return True
+        source = message.content or await self.resolver.templates.newest(message.template_id)
+        return source is not None and source.category == SECURITY.id
+
+    async def _reject_changed_address(self, message: DeliveryMessage, *, is_secret: bool) -> None:
         """Only the caller knows whether the original's address was a mistake, or was meant."""
         if message.address is None:
             return
@@ -110,12 +119,12 @@ class ResendPreparer:
             raise Unavailable(text, code="users_unavailable", retry_after=2)
         if not _has_lost_address(contacts[message.user_id], message.channel, message.address):
             return
-        current = "send a new notification, because this one has secrets" if message.secrets else _TO_CURRENT
+        current = "send a new notification, because this one is secret" if is_secret else _TO_CURRENT
         text = (
             "The user no longer has the address of the original. To reach the current address, "
             f"{current}. To use the original's address, {_TO_ORIGINAL}"
         )
-        remedies = (_TO_ORIGINAL,) if message.secrets else (_TO_CURRENT, _TO_ORIGINAL)
+        remedies = (_TO_ORIGINAL,) if is_secret else (_TO_CURRENT, _TO_ORIGINAL)
         fault = FieldFault(field="$.to_current_address", message=text, remedies=remedies)
         raise Conflict(text, code="address_changed", errors=[fault])
 
@@ -128,7 +137,7 @@ class ResendPreparer:
         Raises:
             Unprocessable: it would redirect secret values (`secret_address`).
         """
-        if message.address is None or not message.secrets:
+        if message.address is None or not await self._may_be_secret(message):
             return replace(message, address=None)
         contact = (await self.resolver.recipients.contacts([message.user_id])).get(message.user_id)
         if contact is None or _has_lost_address(contact, message.channel, message.address):
@@ -146,11 +155,16 @@ def _has_lost_address(contact: Contact | None, channel: Channel, address: str) -
 
 
 async def _choose_address(
-    finder: RecipientFinder, message: DeliveryMessage, used: str | None, *, to_current_address: bool
+    finder: RecipientFinder,
+    message: DeliveryMessage,
+    used: str | None,
+    *,
+    to_current_address: bool,
+    is_secret: bool,
 ) -> DeliveryMessage:
     """Set the address to which a message is resent. `used` is the address of its last attempt, if recorded.
 
-    A message with secret values, such as a sign-in code, keeps its address. Otherwise a person who may edit
+    A secret message, such as a sign-in code, keeps its address. Otherwise a person who may edit
     users could redirect the code.
 
     Raises:
@@ -165,7 +179,7 @@ async def _choose_address(
                 "the notification anyway, set `to_current_address`"
             )
             raise invalid_field("$.to_current_address", text, code="user_taken_over")
-    if not message.secrets:
+    if not is_secret:
         return replace(message, address=None) if to_current_address else message
     address = message.address or used
     if address and to_current_address:
@@ -175,8 +189,8 @@ async def _choose_address(
 
 def _secret_address_error() -> ProblemError:
     text = (
-        "This notification contains secret values, so it can only go to the same address again. To "
-        "reach another address, send a new notification"
+        "This notification contains secret values or is in `security`, so it can only go to the same address "
+        "again. To reach another address, send a new notification"
     )
     return invalid_field("$.to_current_address", text, code="secret_address")
 
