@@ -165,7 +165,7 @@ async def gateway(
 async def test_lone_email_causes_only_the_listed_round_trips(gateway, engine, calls):
     """An email from a template to a stored user, whose contact is not cached, causes the listed calls."""
     listed = Counter(call for call, _ in ON_EACH_BROKER + BY_BROKER[urlsplit(engine.url).scheme])
-    template = {"id": "welcome", "content": {"en": {"email": WELCOME["email"]}}}
+    template = {"id": "welcome", "category": "general", "content": {"en": {"email": WELCOME["email"]}}}
     (await gateway.post("/v1/templates", json=template)).raise_for_status()
     users = [
         {"external_id": f"ada-{n}", "email": f"ada{n}@example.com", "name": "Ada"} for n in range(EMAILS)

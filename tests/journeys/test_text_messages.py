@@ -221,7 +221,7 @@ async def test_test_key_has_no_access_to_replies(stack):
     """A test key finds no reply in an export, and cannot delete one."""
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         user = await tidings.users.add(NewUser(phone=british()))
-    new = {"name": "replies", "scopes": ["users:read", "users:write"], "mode": "test"}
+    new = {"name": "replies", "role": "operator", "mode": "test"}
     key = (await stack.http.post(f"{stack.gateway}/v1/api-keys", json=new)).raise_for_status().json()
     test_key = {"Authorization": f"Bearer {key['key']}"}
     await stack.http.post(f"{stack.gateway}{WEBHOOK}", json={"from": user.phone, "text": "Hello"})

@@ -212,8 +212,9 @@ class FakeTidings {
       if (request?.[name] === null) delete request[name];
     }
     const isLost = kindOf(request) === "Object" && (request.to ?? request.user_id) == null;
-    // The description requires a recipient too, but the gateway's error for it has a code of its own.
-    checkBody(SEND, isLost ? { ...request, to: [] } : request);
+    // The description requires a recipient and a category too, but the gateway has codes of its own for them.
+    const withRecipient = isLost ? { ...request, to: [] } : request;
+    checkBody(SEND, request?.content ? { ...withRecipient, category: request.category ?? "general" } : withRecipient);
     checkContent(request);
     if (request.content && request.category == null) throw missingCategory();
     checkRecipient(request);

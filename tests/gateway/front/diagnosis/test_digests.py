@@ -57,7 +57,7 @@ async def test_variables_that_the_ready_made_digest_does_not_show(caller, open_g
             findings = (await fresh.get("/v1/diagnosis")).json()["findings"]
         return [one["detail"] for one in findings if one["subject"] == f"digests of {name}"]
 
-    await publish("activity-digest", source)
+    await publish("activity-digest", source, category="general")
     category = {"name": "Comments", "digest": {"template_id": "activity-digest", "every": "week"}}
     (await caller.put(f"/v1/categories/{name}", json=category)).raise_for_status()
     await publish(f"{name}-other", "{{ comment }}", category=name)

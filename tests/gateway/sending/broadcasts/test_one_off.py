@@ -91,13 +91,13 @@ async def test_recipient_of_a_test_key_gets_no_live_broadcast_until_a_live_call(
 async def test_account_from_a_test_send_gets_no_live_broadcast_until_a_live_call(caster, domain, call):
     """An account that a test send stored is in no live audience until a live call names it."""
     account = {"external_id": domain.id, "email": f"invented@{domain.id}"}
-    key = await new_key(caster, scopes=["notifications:write", "users:write"], mode="test")
+    key = await new_key(caster, scopes=["notifications:write"], mode="test")
     for to in (account, domain.id, [domain.id]):
         await send(caster, to, bearer(key["key"]))
     assert (await caster.post(domain, dry_run=True)).json()["recipients"] == 0
     match call:
         case "send":
-            await send(caster, domain.id)
+            await send(caster, account)
         case "identify":
             await domain.world.users.http.post("/users/identify", json=account)
         case "put":
