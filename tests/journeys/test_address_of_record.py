@@ -104,7 +104,7 @@ async def test_secrets_never_go_to_another_address(mover):
     assert await mover.arrivals() == [2, 0]
 
 
-async def test_template_in_security_never_goes_to_another_address(mover):
+async def test_only_its_sender_redirects_a_template_in_security(mover):
     """Its variable may be a reset link, although the schema does not say so."""
     template_id = f"reset-{uuid4().hex}"
     content = {"en": {"email": {"subject": "Reset", "text": "{{ link }}"}, "sms": {"text": "{{ link }}"}}}
@@ -115,9 +115,15 @@ async def test_template_in_security_never_goes_to_another_address(mover):
     del request["content"], request["category"]
     first = await mover.settled("notifications", request)
     await mover.move(mover.new)
+    key = (await mover.post("api-keys", {"name": "support", "role": "operator"})).json()["key"]
+    path = f"notifications/{first['id']}/repeat"
     for choice, code in (({}, "address_changed"), ({"to_current_address": True}, "secret_address")):
-        assert (await mover.post(f"notifications/{first['id']}/repeat", choice)).json()["code"] == code
-    assert await mover.arrivals() == [1, 0]
+        refused = await mover.stack.http.post(
+            f"{mover.stack.gateway}/v1/{path}", json=choice, headers={"Authorization": f"Bearer {key}"}
+        )
+        assert refused.json()["code"] == code
+    await mover.settled(path, {"to_current_address": True})
+    assert await mover.arrivals() == [1, 1]
 
 
 async def test_recipient_of_secrets_needs_permission_to_read_users(mover):

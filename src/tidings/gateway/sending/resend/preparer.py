@@ -51,12 +51,13 @@ _TO_ORIGINAL = suggest("to_current_address", "false", "set `to_current_address` 
 class OriginalMessage:
     """A message to send again. Without a template version, it gets the newest one.
 
-    `address` is that of its last attempt.
+    `address` is that of its last attempt. `is_own`: the caller's API key has sent it.
     """
 
     message: DeliveryMessage
     address: str | None
     broadcast_id: UUID | None
+    is_own: bool
     edited: Edited | None = None
 
 
@@ -94,7 +95,7 @@ class ResendPreparer:
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
         )
         finder = self.resolver.recipients
-        is_secret = await self._may_be_secret(message)
+        is_secret = await self._is_secret(message, is_own=original.is_own)
         message = await _choose_address(
             finder, message, original.address, to_current_address=bool(to_current), is_secret=is_secret
         )
@@ -102,10 +103,10 @@ class ResendPreparer:
             await self._reject_changed_address(message, is_secret=is_secret)
         return message, claim
 
-    async def _may_be_secret(self, message: DeliveryMessage) -> bool:
-        """Whether a message has secret values, or is in `security`, where any value may open an account."""
-        if message.secrets:
-            return True
+    async def _is_secret(self, message: DeliveryMessage, *, is_own: bool) -> bool:
+        """Whether it has secret values, or is another key's in `security`, where any value can be a link."""
+        if message.secrets or is_own:
+            return bool(message.secrets)
         source = message.content or await self.resolver.templates.newest(message.template_id)
         return source is not None and source.category == SECURITY.id
 
@@ -128,7 +129,7 @@ class ResendPreparer:
         fault = FieldFault(field="$.to_current_address", message=text, remedies=remedies)
         raise Conflict(text, code="address_changed", errors=[fault])
 
-    async def with_current_address(self, message: DeliveryMessage) -> DeliveryMessage:
+    async def with_current_address(self, message: DeliveryMessage, *, is_own: bool) -> DeliveryMessage:
         """Direct a prepared message of a replay job to its user's current address.
 
         Unlike `to_current` in `prepare_message`, this accepts secret values if the address has not changed,
@@ -137,7 +138,7 @@ class ResendPreparer:
         Raises:
             Unprocessable: it would redirect secret values (`secret_address`).
         """
-        if message.address is None or not await self._may_be_secret(message):
+        if message.address is None or not await self._is_secret(message, is_own=is_own):
             return replace(message, address=None)
         contact = (await self.resolver.recipients.contacts([message.user_id])).get(message.user_id)
         if contact is None or _has_lost_address(contact, message.channel, message.address):
@@ -189,8 +190,8 @@ async def _choose_address(
 
 def _secret_address_error() -> ProblemError:
     text = (
-        "This notification contains secret values or is in `security`, so it can only go to the same address "
-        "again. To reach another address, send a new notification"
+        "This notification contains secret values, or another API key has sent it in `security`. So it can "
+        "only go to the same address again. To reach another address, send a new notification"
     )
     return invalid_field("$.to_current_address", text, code="secret_address")
 
