@@ -12,6 +12,8 @@ from tidings.client.sdk import Tidings
 from tidings.console.app import PAGES
 from tidings.contracts.broadcasts import BroadcastNotification, NewBroadcast
 from tidings.contracts.codes import Channel
+from tidings.contracts.contents import InlineContent
+from tidings.contracts.email import InlineEmail
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.scopes import Role
 from tidings.kit.ids import now
@@ -46,8 +48,8 @@ async def test_pages_with_forms_say_at_once_who_can_use_them(viewer):
 
 async def test_broadcasts_of_colleagues(stack, browser):
     """An operator reads a colleague's broadcast, finds its name in Results, and can only copy it."""
-    name, values = f"News {uuid4().hex}", {"name": "all", "link": "https://example.com/start"}
-    news = BroadcastNotification(channel=Channel.EMAIL, template_id="welcome", variables=values)
+    name, content = f"News {uuid4().hex}", InlineContent(email=InlineEmail(subject="News", text="News"))
+    news = BroadcastNotification(channel=Channel.EMAIL, content=content)
     later = now() + timedelta(days=1)
     async with (
         Tidings(stack.gateway, stack.ready["api_key"]) as tidings,

@@ -13,6 +13,8 @@ from tidings.console.layout.words import MARKS, label_of, plural, state_words
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.broadcasts import BroadcastNotification, NewBroadcast
 from tidings.contracts.codes import Channel, Status
+from tidings.contracts.contents import InlineContent
+from tidings.contracts.email import InlineEmail
 from tidings.contracts.users import NewUser
 
 CONSOLE = Path(str(files("tidings.console")))
@@ -51,9 +53,8 @@ async def test_rejected_recipient_has_bounced_on_every_page(stack, plain_page):
         user = await tidings.users.add(NewUser(email=f"{name}@example.com"))
         await tidings.audiences.put(name, NewAudience(name=name))
         await tidings.audiences.change_members(name, add=[user.id])
-        news = BroadcastNotification(
-            channel=Channel.EMAIL, template_id="welcome", variables=stack.request()["variables"]
-        )
+        content = InlineContent(email=InlineEmail(subject="News", text="News"))
+        news = BroadcastNotification(channel=Channel.EMAIL, content=content)
         broadcast = await tidings.broadcasts.send(
             NewBroadcast(request_id=name, audience=name, notification=news)
         )

@@ -35,6 +35,8 @@ async def name(tidings):
         "push": {"title": "{{ title }}"},
         "inbox": {"title": "New comment"},
     }
+    every = Digest(template_id=f"{name}-digest", every="10s", per_topic=True)
+    await tidings.categories.put(name, NewCategory(name=name, digest=every))
     for template in (
         {"id": f"{name}-digest", "content": {"en": digest}, "sample": {"count": 2}},
         {
@@ -46,8 +48,6 @@ async def name(tidings):
         },
     ):
         await tidings.authoring.create(msgspec.convert({**template, "category": name}, NewTemplate))
-    every = Digest(template_id=f"{name}-digest", every="10s", per_topic=True)
-    await tidings.categories.put(name, NewCategory(name=name, digest=every))
     return name
 
 

@@ -21,7 +21,7 @@ def test_results_and_the_overview_have_the_same_words():
 async def test_own_content_is_without_a_template(stack, plain_page):
     """Pages do not show the id `inline-content`."""
     content = {"email": {"subject": "News", "text": "News"}}
-    sent = await stack.accept(template_id=None, variables={}, content=content)
+    sent = await stack.accept(template_id=None, variables={}, category="general", content=content)
     await stack.wait_settled(sent)
     for path in ("/", "/results", f"/notifications/{sent}"):
         await plain_page.goto(path)

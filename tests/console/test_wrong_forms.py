@@ -36,7 +36,7 @@ async def own(stack):
     name, key = f"bad-{uuid4().hex}", {"Authorization": f"Bearer {stack.ready['api_key']}"}
     async with httpx.AsyncClient(base_url=stack.gateway, headers=key, timeout=TIMEOUT) as api:
         content = {"en": {"email": {"subject": "Hi", "text": "Hi"}}}
-        await api.post("/v1/templates", json={"id": name, "content": content})
+        await api.post("/v1/templates", json={"id": name, "category": "general", "content": content})
         await api.put(f"/v1/audiences/{name}", json={"name": name})
         await api.put(f"/v1/categories/{name}", json={"name": name})
         request = {"request_id": name, "channel": "email", "to": f"{name}@example.com", "template_id": name}

@@ -184,7 +184,7 @@ async def test_quiet_hours(world: Stack) -> None:
 
 
 async def test_template_test_emails(world: Stack) -> None:
-    """A test email reaches no suppressed address, and a test key cannot send one."""
+    """A test email reaches no suppressed address, and with a test key no address at all."""
     path = f"{world.gateway}/v1/templates/{world.ready['template_id']}/test"
     variables = {"name": "Ada", "link": "https://example.com/start"}
 
@@ -200,7 +200,8 @@ async def test_template_test_emails(world: Stack) -> None:
     assert (await tried("Yara@example.com", live))["sent"] is False
     headers = {"Authorization": f"Bearer {test}"}
     body = {"to": "zoe@example.com", "variables": variables}
-    assert (await world.http.post(path, json=body, headers=headers)).status_code == httpx.codes.FORBIDDEN
+    answer = (await world.http.post(path, json=body, headers=headers)).json()
+    assert answer.get("provider") == "sandbox" or answer["code"] == "missing_scope"  # outside development
     assert (await tried("zoe+live@example.com", live))["sent"] is True
     assert len(await world.inbox(to="zoe+live@example.com")) == 1
     assert await world.inbox(to="yara@example.com") == await world.inbox(to="zoe@example.com") == []

@@ -20,7 +20,7 @@ async def offer(stack) -> str:
     content = {"en": LocalContent(email=EmailContent(subject="Tea", html="<p>Tea</p>"))}
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         for template in (name, f"{name}-news"):
-            await tidings.authoring.create(NewTemplate(id=template, content=content))
+            await tidings.authoring.create(NewTemplate(id=template, category="general", content=content))
     await stack.faults(
         {"provider": "smtp", "smtp_code": 550, "text": "5.1.1 No such user", "match": "yandex.com"}
     )

@@ -142,7 +142,7 @@ async def test_explaining_one_notification(page, visit, send):
 async def test_cancelling_waiting_notifications(tidings, page, visit, ada):
     """Three clicks: before a wrong email goes out, support cancels all that are waiting."""
     template = f"wrong-{uuid4().hex[:8]}"
-    await tidings.authoring.create(NewTemplate(id=template, content=WRONG))
+    await tidings.authoring.create(NewTemplate(id=template, category="general", content=WRONG))
     later = now() + timedelta(hours=1)
     email = NewNotification(channel=Channel.EMAIL, user_id=str(ada.id), template_id=template, send_at=later)
     for _ in range(2):
