@@ -19,7 +19,6 @@ KNOWN = {
     *("NotificationFields.variables", "NewRepeat.variables", "DeadLetterPatch.variables"),
     *("RenderRequest.variables", "TestRequest.variables", "TemplateContent.sample", "TemplateContent.schema"),
     *("NewVersion.sample", "NewVersion.schema"),
-    *("NewVersion.sample", "NewVersion.schema"),
     *("NewUser.attributes", "UserPatch.attributes", "Recipient.attributes"),
     *("InboxContent.data", "InlineInbox.data", "PushContent.data", "InlinePush.data"),
     *("EmailOptions.headers", "NewAttachment.content", "NewBatch.notifications"),

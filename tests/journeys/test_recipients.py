@@ -201,7 +201,9 @@ async def test_template_test_emails(world: Stack) -> None:
     headers = {"Authorization": f"Bearer {test}"}
     body = {"to": "zoe@example.com", "variables": variables}
     answer = (await world.http.post(path, json=body, headers=headers)).json()
-    assert answer.get("provider") == "sandbox" or answer["code"] == "missing_scope"  # outside development
+    key = (await world.http.get(f"{world.gateway}/v1/api-keys/current", headers=headers)).json()
+    is_development = "*" in key["scopes"]
+    assert answer.get("provider", answer.get("code")) == ("sandbox" if is_development else "missing_scope")
     assert (await tried("zoe+live@example.com", live))["sent"] is True
     assert len(await world.inbox(to="zoe+live@example.com")) == 1
     assert await world.inbox(to="yara@example.com") == await world.inbox(to="zoe@example.com") == []

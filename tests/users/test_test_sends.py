@@ -143,13 +143,15 @@ async def test_live_account_inherits_no_details_from_tests(users, way, address):
     assert (await users.get(f"/users/{user['id']}/contact")).json()["tokens"] == []
 
 
-@pytest.mark.parametrize("way", ["device", "destination", "follower", "member"])
+@pytest.mark.parametrize("way", ["device", "destination", "follower", "member", "merge"])
 async def test_other_live_writes_end_the_details_from_tests(users, way):
     """What the live key has added stays, and later tests add nothing."""
     name = uuid4().hex
     await look_up(users, as_test({"external_id": name} | details()))
     await users.put(f"/audiences/{name}", json={"name": "Readers"})
+    (other,) = await ids_of(users, {"external_id": uuid4().hex, "device": device()})
     path, body = {
+        "merge": (f"/users/{name}/merge", {"from": other}),
         "device": (f"/users/{name}/tokens", device()),
         "destination": (f"/users/{name}/destinations", room()),
         "follower": (f"/topics/{name}/followers", {"add": [name]}),
@@ -160,7 +162,9 @@ async def test_other_live_writes_end_the_details_from_tests(users, way):
     assert (await person(users, name))["email"] is None
     await store_live(users, "identify", {"external_id": name})
     left = {field: len(value) for field, value in details_left(await person(users, name)).items()}
-    assert left == {"device": {"tokens": 1}, "destination": {"destinations": 1}}.get(way, {})
+    assert left == {"device": {"tokens": 1}, "merge": {"tokens": 1}, "destination": {"destinations": 1}}.get(
+        way, {}
+    )
 
 
 @pytest.mark.parametrize("way", ["send", "import", "confirmation"])

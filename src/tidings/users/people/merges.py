@@ -19,9 +19,11 @@ from tidings.kit.ids import uuid_of
 from tidings.kit.postgres.database import Connection, Database
 from tidings.kit.security.auth import AuthenticatedRequest, only_services, requires
 from tidings.users import examples
+from tidings.users.locks import lock_users
 from tidings.users.merged_ids import NAMED_ROW, remaining_id
 from tidings.users.merges.store import Merger
 from tidings.users.people.api import ERASED_USER, UNKNOWN_USER, UserInPath, Writer
+from tidings.users.people.details_of_tests import clear_test_details
 from tidings.users.people.erasures import PAGE, After
 from tidings.users.people.rules import shown_to
 from tidings.users.people.stopped_lists import warn_of_stopped_list
@@ -74,6 +76,8 @@ async def merge_user(
     begin = database.dry_run if is_dry_run(request) else database.transaction
     async with begin(timeout=MERGE_SECONDS, by_key=True) as connection:
         into_id, from_id = await _find_pair(connection, user_id, data.from_user)
+        await lock_users(connection, [into_id, from_id])
+        await clear_test_details(connection, [], [into_id, from_id], merger.forget)
         received = await writer.list_checker.find_received(connection, [into_id, from_id])
         discarded = await merger.merge(connection, into_id, from_id, actor=caller.owner)
         user = await store.read_user(

@@ -107,8 +107,10 @@ class ResendPreparer:
         """Whether it has secret values, or is another key's in `security`, where any value can be a link."""
         if message.secrets or is_own:
             return bool(message.secrets)
-        source = message.content or await self.resolver.templates.newest(message.template_id)
-        return source is not None and source.category == SECURITY.id
+        if message.content is not None:
+            return message.content.category == SECURITY.id
+        template = await self.resolver.templates.fetch_version(message.template_id, message.template_version)
+        return template is not None and template.category == SECURITY.id
 
     async def _reject_changed_address(self, message: DeliveryMessage, *, is_secret: bool) -> None:
         """Only the caller knows whether the original's address was a mistake, or was meant."""
