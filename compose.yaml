@@ -3,7 +3,7 @@
 #   http://127.0.0.1:8005  the console     http://127.0.0.1:8000         the API
 #   http://127.0.0.1:8025  the simulator   http://127.0.0.1:3000         the dashboard (Grafana)
 #   127.0.0.1:2587         SMTP            http://127.0.0.1:9090         metrics and alerts (Prometheus)
-# A first email: docker compose run --rm cli send --to ada@example.com --subject Hello --text "It works." --wait
+# A first email: docker compose run --rm cli send --to ada@example.com --category general --subject Hello --text "It works." --wait
 # The first API key: docker compose exec gateway cat /run/secrets/gateway_bootstrap_api_key
 # compose.small.yaml is the simplest way to production.
 

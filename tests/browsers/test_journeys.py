@@ -51,7 +51,7 @@ async def use_bell(visitor: Visitor, stack: Stack, shop: Shop) -> None:
     await visitor.sees("[part~=notice]", "No notifications yet")
     for number in (1, 2):
         content = {"inbox": {"title": f"Order {number}", "link": f"/orders/{number}"}}
-        await send(stack, shop, channel="inbox", category="general", content=content)
+        await send(stack, shop, channel="inbox", content=content)
         await visitor.sees("[part~=badge]", str(number))
     await expect_counts(stack, shop, unread=2, unseen=0)
 
@@ -83,9 +83,7 @@ async def miss_message_in_hidden_tab(visitor: Visitor, stack: Stack, shop: Shop)
 
     content = {"inbox": {"title": "Order 3"}, "email": {"subject": "Order 3", "text": "It is on its way."}}
     fallback = {"channel": "email", "after_seconds": 10, "unless": "reached"}
-    accepted = await send(
-        stack, shop, channel="inbox", category="general", content=content, fallback=fallback
-    )
+    accepted = await send(stack, shop, channel="inbox", content=content, fallback=fallback)
     await eventually(lambda: visitor.run("() => localStorage.getItem('newest') === 'Order 3'"))
     email = await stack.wait_settled(accepted["others"][0]["id"])
     assert email["status"] == "sent"

@@ -30,14 +30,15 @@ pytestmark = pytest.mark.long
 ENTER_APPLICATION = "python3 -m venv application && . application/bin/activate"
 PYTHON = """
 from tidings_client import tidings
-print(tidings.wait(tidings.send("python@example.com", subject="Hello", text="Hello").id).status)
+sent = tidings.send("python@example.com", category="general", subject="Hello", text="Hello")
+print(tidings.wait(sent.id).status)
 """
 JAVASCRIPT = """
 import { tidings } from "tidings-client";
 import { Inbox } from "tidings-inbox";
 
 const content = { inbox: { title: "Hello" } };
-const { id } = await tidings.send({ external_id: "ada" }, { channel: "inbox", content });
+const { id } = await tidings.send({ external_id: "ada" }, { channel: "inbox", category: "general", content });
 await tidings.wait(id);
 const inbox = new Inbox({ url: process.env.TIDINGS_URL, getToken: () => tidings.inboxToken("ada") });
 inbox.subscribe(({ items, error }) => {

@@ -352,7 +352,7 @@ async def test_worker_is_killed(wiki, settings, gateway_settings, admin_url):
         database_url=await provision(admin_url, "inbox"),
     )
     request = {"channel": "inbox", "to": {"followers": True}, "topic": f"{wiki.name}/page"}
-    request["content"] = {"inbox": {"title": "News"}}
+    request |= {"category": "general", "content": {"inbox": {"title": "News"}}}
     async with service_process("inbox", doomed_settings) as doomed:
         await asyncio.gather(
             *(wiki.post("/v1/notifications", {**request, "request_id": uuid4().hex}) for _ in range(4))

@@ -32,7 +32,8 @@ ROUTE = """import { tidings } from "tidings-client";
 export const runtime = "%s";
 
 export async function POST(request: Request) {
-  return Response.json(await tidings.send(await request.text(), { subject: "Hello", text: "It works." }));
+  const message = { category: "general", subject: "Hello", text: "It works." };
+  return Response.json(await tidings.send(await request.text(), message));
 }
 """
 RUNTIMES = ("nodejs", "edge")

@@ -60,7 +60,7 @@ class Mailing:
 
     def notification(self):
         content = {"subject": self.subject, "text": TEXT, "html": f"<p>{TEXT}</p>"}
-        return {"channel": "email", "content": {"email": content}}
+        return {"channel": "email", "category": "marketing", "content": {"email": content}}
 
     async def send(self, to, **fields):
         request = {"request_id": secrets.token_hex(8), "to": to, **self.notification(), **fields}
