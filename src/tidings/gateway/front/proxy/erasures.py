@@ -18,6 +18,7 @@ from tidings.contracts.warnings import WARNING_HEADER, RequestWarning, warning_h
 from tidings.gateway.front.proxy.calls import Call
 from tidings.kit.errors import Unavailable, invalid_field
 from tidings.kit.postgres.stores import SqlStore
+from tidings.kit.security.auth import Principal
 
 MAX_LAST_NOTIFICATIONS: Final = 100
 """Their ids must fit into a header."""
@@ -25,18 +26,19 @@ MAX_LAST_NOTIFICATIONS: Final = 100
 # A group contains the notifications of one request: its other channels, fallbacks and recipients.
 _OF_SAME_REQUEST = """
 with named as (
-    select id, status, group_id, user_id from notifications where id = $1
+    select id, status, group_id, user_id from notifications
+    where id = $1 and (not $2 or (message ->> 'sandbox')::boolean)
 )
 select id, status from named union (
     select other.id, other.status from named join notifications other using (group_id)
-    order by other.user_id <> named.user_id, other.id limit $2
+    order by other.user_id <> named.user_id, other.id limit $3
 )
 """
 _IS_ANY_DUE = """
 select exists (
     select from notifications
     where user_id = any($1) and status in ('accepted', 'queued', 'retrying') and broadcast_id is null
-        and id <> all($2)
+        and (not $2 or (message ->> 'sandbox')::boolean) and id <> all($3)
 )
 """
 _STOPPED = RequestWarning(
@@ -57,7 +59,7 @@ class LastNotifications(SqlStore):
             Unprocessable: `unknown_notification`.
         """
         if call.body and call.body.after:
-            awaited = await self._find_awaited(call.body.after)
+            awaited = await self._find_awaited(call.body.after, call.caller)
             call.headers[LAST_NOTIFICATIONS_HEADER] = msgspec.json.encode(awaited).decode()
 
     async def warn_of_stopped(self, call: Call[NewErasure], response: ASGIResponse) -> ASGIResponse:
@@ -67,15 +69,15 @@ class LastNotifications(SqlStore):
         awaited = msgspec.json.decode(call.headers.get(LAST_NOTIFICATIONS_HEADER, "[]"), type=list[UUID])
         user_ids = [str(one) for one in msgspec.json.decode(response.body, type=ErasureResult).erased]
         with suppress(Unavailable):  # the erasure is done, and a retry would not list its users
-            if await self._database.fetchval(_IS_ANY_DUE, user_ids, awaited):
+            if await self._database.fetchval(_IS_ANY_DUE, user_ids, call.caller.sandbox, awaited):
                 listed = response.headers.get(WARNING_HEADER, "[]")
                 others = msgspec.json.decode(listed, type=list[RequestWarning])
                 response.headers.update(warning_headers([_STOPPED, *others]))
         return response
 
-    async def _find_awaited(self, after: UUID) -> list[UUID]:
+    async def _find_awaited(self, after: UUID, caller: Principal) -> list[UUID]:
         """All notifications of the same request as `after`; none if they are all finished."""
-        rows = await self._database.fetch(_OF_SAME_REQUEST, after, MAX_LAST_NOTIFICATIONS)
+        rows = await self._database.fetch(_OF_SAME_REQUEST, after, caller.sandbox, MAX_LAST_NOTIFICATIONS)
         if not rows:
             message = (
                 f"No notification has the id {after}, so nothing was erased. Use the `id` that you got when "
