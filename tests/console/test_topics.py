@@ -5,12 +5,13 @@ from uuid import uuid4
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 from playwright.async_api import expect
 
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.digests import Digest
-from tidings.contracts.notifications import NewNotification
+from tidings.contracts.notifications import FOLLOWERS, NewNotification
 from tidings.contracts.templates import NewTemplate
 from tidings.contracts.topics import Mute
 from tidings.contracts.users import NewCategory, NewUser
@@ -94,7 +95,7 @@ async def test_digest_and_its_events(tidings, name, ada, page, check):
 async def test_event_without_recipients(tidings, name, page, check):
     """An event that no one gets has a page and a row, without a link to a person."""
     event = {"request_id": name, "template_id": name, "topic": name, "variables": {"text": "", "title": ""}}
-    sent = await tidings.notifications.send(msgspec.convert(event, NewNotification))
+    sent = await tidings.notifications.send(replace(msgspec.convert(event, NewNotification), to=FOLLOWERS))
     for path in (f"/notifications/{sent.id}", f"/notifications?topic={name}"):
         await page.goto(path)
         await expect(page.get_by_text("no one was left to get it").last).to_be_visible()
