@@ -58,6 +58,7 @@ async def table(database):
 async def digested(gateway):
     """A template whose notifications go into digests."""
     name = f"news-{uuid4()}"
+    (await gateway.put(f"/v1/categories/{name}", json={"name": "News"})).raise_for_status()
     for one in (name, f"{name}-digest"):
         await post(
             gateway, "/v1/templates", {"id": one, "category": name, "content": {"en": OTHER_TEXT["content"]}}
