@@ -13,9 +13,11 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.kit.postgres.database import Connection
 from tidings.users.merged_ids import remaining_ids
 
+# With outdated statistics, PostgreSQL 15 would read all members of a list without the `offset 0`.
 _MEMBERSHIPS = f"""
-    select user_id, audiences.id, category from audience_members join audiences on number = audience
-    where user_id = any({remaining_ids("$1")}) and category is not null
+    select user_id, audiences.id, category
+    from (select * from audience_members where user_id = any({remaining_ids("$1")}) offset 0) as members
+    join audiences on number = audience where category is not null
 """  # noqa: S608 - a constant of ours
 
 
