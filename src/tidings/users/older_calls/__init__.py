@@ -1,1 +1,0 @@
-"""Pairs, takeovers and placeholders, for calls that do not say whether an address is confirmed."""
