@@ -170,12 +170,6 @@ CREATE TABLE followers (
 CREATE INDEX followers_by_user ON followers (user_id, topic);
 
 
-CREATE TABLE guest_takeovers (
-    by_default boolean NOT NULL
-);
-ALTER TABLE guest_takeovers REPLICA IDENTITY FULL;
-
-
 CREATE TABLE installation (
     id uuid DEFAULT gen_random_uuid() NOT NULL,
     CONSTRAINT installation_pkey PRIMARY KEY (id)
@@ -189,16 +183,6 @@ CREATE TABLE left_addresses (
     CONSTRAINT left_addresses_pkey PRIMARY KEY (address)
 );
 CREATE INDEX left_addresses_by_user ON left_addresses (user_id);
-
-
-CREATE TABLE left_guests (
-    account_id uuid NOT NULL,
-    guest_id uuid NOT NULL,
-    was_member boolean NOT NULL,
-    was_early boolean DEFAULT true NOT NULL,
-    CONSTRAINT left_guests_pkey PRIMARY KEY (account_id, guest_id)
-);
-CREATE INDEX left_guests_by_guest ON left_guests (guest_id);
 
 
 CREATE TABLE left_lists (
@@ -273,12 +257,6 @@ CREATE TABLE pending_erasures (
 );
 ALTER TABLE pending_erasures REPLICA IDENTITY FULL;
 CREATE INDEX pending_erasures_by_id ON pending_erasures (erasure_id);
-
-
-CREATE TABLE placeholders (
-    user_id uuid NOT NULL,
-    CONSTRAINT placeholders_pkey PRIMARY KEY (user_id)
-);
 
 
 CREATE TABLE push_tokens (
@@ -453,14 +431,10 @@ CREATE TABLE users (
     taken_over_at timestamptz,
     set_at jsonb,
     former_addresses text[],
-    inherited_details text[],
-    matched_address_sha256 bytea,
     merged_into uuid,
     confirmations jsonb,
     used_at timestamptz DEFAULT now() NOT NULL,
-    kept_by_put boolean DEFAULT false NOT NULL,
     origin text,
-    created_by_import boolean DEFAULT false NOT NULL,
     CONSTRAINT users_external_id_key UNIQUE (external_id),
     CONSTRAINT users_pkey PRIMARY KEY (id)
 );
@@ -487,6 +461,10 @@ CREATE INDEX users_by_second_name ON users ("substring"(search_form(name), '^\S+
 CREATE INDEX users_by_third_name ON users ("substring"(search_form(name), '^\S+\s+\S+\s+(\S.*)$')
         text_pattern_ops)
     WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+\S+\s+(\S.*)$') IS NOT NULL));
+CREATE TRIGGER begin_confirmations BEFORE INSERT OR UPDATE OF external_id ON users
+    FOR EACH ROW
+    WHEN (((new.external_id IS NOT NULL) AND (new.confirmations IS NULL) AND (new.erased_at IS NULL)))
+    EXECUTE FUNCTION begin_confirmations();
 CREATE TRIGGER drop_outdated_readings BEFORE UPDATE OF name, attributes, readings ON users
     FOR EACH ROW
     WHEN ((new.readings <> '{}'::jsonb))
@@ -509,10 +487,6 @@ CREATE TRIGGER erase_left_addresses AFTER UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN ((new.erased_at IS NOT NULL))
     EXECUTE FUNCTION erase_left_addresses();
-CREATE TRIGGER erase_left_guests AFTER UPDATE OF erased_at ON users
-    FOR EACH ROW
-    WHEN ((new.erased_at IS NOT NULL))
-    EXECUTE FUNCTION erase_left_guests();
 CREATE TRIGGER erase_phone BEFORE UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN (((new.erased_at IS NOT NULL) AND (new.phone IS NOT NULL)))
@@ -532,11 +506,6 @@ CREATE CONSTRAINT TRIGGER note_frequency AFTER UPDATE OF preferences ON users DE
     FOR EACH ROW
     WHEN ((frequencies_in(old.preferences) IS DISTINCT FROM frequencies_in(new.preferences)))
     EXECUTE FUNCTION note_move();
-CREATE TRIGGER note_left_guests AFTER UPDATE OF email, phone ON users
-    FOR EACH ROW
-    WHEN (((old.confirmations IS NOT NULL) AND ((new.erased_at IS NULL) OR (new.merged_into IS NOT NULL)) AND
-        ((old.email IS DISTINCT FROM new.email) OR (old.phone IS DISTINCT FROM new.phone))))
-    EXECUTE FUNCTION note_left_guests();
 CREATE CONSTRAINT TRIGGER note_merge AFTER UPDATE OF merged_into ON users DEFERRABLE INITIALLY DEFERRED
     FOR EACH ROW
     WHEN ((old.merged_into IS DISTINCT FROM new.merged_into))
@@ -569,6 +538,16 @@ CREATE FUNCTION addresses_of(email text, phone text, confirmations jsonb) RETURN
     select 'email', email, lower(email), is_unconfirmed(confirmations, lower(email))
     union all
     select 'phone', phone, phone, is_unconfirmed(confirmations, phone)
+$$;
+
+
+CREATE FUNCTION begin_confirmations() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    new.confirmations := '{}';
+    return new;
+end
 $$;
 
 
@@ -702,19 +681,6 @@ end
 $$;
 
 
-CREATE FUNCTION erase_left_guests() RETURNS trigger
-    LANGUAGE plpgsql
-    SET search_path TO 'users'
-    SET enable_seqscan TO 'off'
-    AS $$
-begin
-    delete from left_guests where guest_id = old.id;
-    delete from left_guests where account_id = old.id and new.merged_into is null;
-    return null;
-end
-$$;
-
-
 CREATE FUNCTION erase_phone() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
@@ -833,13 +799,6 @@ CREATE FUNCTION is_unconfirmed(confirmations jsonb, key text) RETURNS boolean
 $$;
 
 
-CREATE FUNCTION is_unstated(confirmations jsonb, key text) RETURNS boolean
-    LANGUAGE sql IMMUTABLE PARALLEL SAFE
-    AS $$
-    select confirmations is null or confirmations -> key is not distinct from 'null'
-$$;
-
-
 CREATE FUNCTION keep_frequencies() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'users'
@@ -897,31 +856,6 @@ begin
     new.token := normal_token(new.token);
     new.token_sha256 := token_digest(new.token);
     return new;
-end
-$$;
-
-
-CREATE FUNCTION note_left_guests() RETURNS trigger
-    LANGUAGE plpgsql
-    SET search_path TO 'users'
-    SET enable_seqscan TO 'off'
-    AS $$
-begin
-    insert into left_guests (account_id, guest_id, was_member, was_early)
-    select new.id, id, exists (select from audience_members where user_id = guests.id),
-        old.created_at > now() - interval '30 days' and not old.created_by_import
-    from (
-        select id from users
-        where lower(email) = nullif(lower(old.email), lower(new.email)) and not old.confirmations ? lower(old.email)
-            and erased_at is null and external_id is null
-        union
-        select id from users
-        where phone = nullif(old.phone, new.phone) and not old.confirmations ? old.phone
-            and erased_at is null and external_id is null
-    ) as guests
-    order by guests.id
-    on conflict (account_id, guest_id) do update set was_member = excluded.was_member, was_early = excluded.was_early;
-    return null;
 end
 $$;
 
@@ -1087,6 +1021,9 @@ CREATE FUNCTION subjects_of(id uuid, email text, phone text, confirmations jsonb
     union all
     select address_digest(address, pads), is_unconfirmed
     from addresses_of(email, phone, confirmations), unnest(padded_keys) as pads where address is not null
+    union all
+    select address_digest('guest ' || address, pads), false
+    from addresses_of(email, phone, null), unnest(padded_keys) as pads where address is not null and confirmations is null
     union all
     select token_sha256, false from push_tokens where user_id = subjects_of.id
 $$;
