@@ -172,7 +172,6 @@ nav:
           - SMTP intake: reference/smtp.md
       - Users:
           - Identity and addresses: reference/users.md
-          - Older calls and forms: reference/older-user-calls.md
           - Rules of preferences: reference/preferences.md
           - Importing: reference/importing.md
           - Audiences: reference/audiences.md

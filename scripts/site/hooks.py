@@ -38,7 +38,6 @@ BOOSTS = {
     "upgrading/1.2.md": 0.65,
     "upgrading/1.3.md": 0.65,
     "upgrading/1.4.md": 0.65,
-    "reference/older-user-calls.md": 0.45,
     "reference/send-again.md": 0.6,
     "reference/plugins.md": 0.15,
     "reference/api": 0.6,
