@@ -104,8 +104,8 @@ class _Author:
             "bells": "topic",
         }
         self.favourites += [by_theme[theme] for theme in self.themes if theme in by_theme]
-        self.only_older_calls = self.chance(0.25)
-        self.has_guests = not self.only_older_calls and self.chance(0.8 if self.channel == "email" else 0.3)
+        self.confirms = self.chance(0.6)
+        self.has_guests = self.chance(0.7 if self.channel == "email" else 0.25)
         self.act = "morning"
         self.numbers = count(1)
         self.bare_addresses: list[str] = []
@@ -144,17 +144,14 @@ class _Author:
         for _ in range(self.one_of([1, 1, 2])):
             yield from self.scene()
             yield from self.wait()
-        if not self.only_older_calls:
-            yield Export(self.person())
+        yield Export(self.person())
 
     def introduce(self, person: str) -> Iterator[Step]:
-        yield Store(person, zone=self.mostly(0, [9, -5]))
-        if not self.only_older_calls and self.chance(0.6):
-            yield Identify(person, person, confirmed=True)
+        yield Store(person, zone=self.mostly(0, [9, -5]), confirmed=self.is_confirmed())
         if self.has_guests and self.chance(0.4):
             yield Subscribe(self.one_of([person, f"{self.mailbox()}@"]), self.optional_category())
         if self.chance(0.12):
-            yield Move(person, ("family",))
+            yield Move(person, ("family",), confirmed=self.is_confirmed())
         if self.channel in ("push", "chat") and self.chance(0.3):
             yield Move(person, (person, f"{person}2"), self.channel)
         if self.category == OFF_BY_DEFAULT and self.chance(0.8):
@@ -348,6 +345,10 @@ class _Author:
         """The `to_current_address` of a repeat or a replay."""
         return self.one_of([None, False, True])
 
+    def is_confirmed(self) -> bool:
+        """Whether a call confirms its addresses. Most calls of a story agree."""
+        return self.mostly(self.confirms, [True, False])
+
     def person(self) -> str:
         return self.mostly("ada", self.people)
 
@@ -368,7 +369,7 @@ class _Author:
         facts = [self.move, self.turn, self.turn, self.suppress, self.mute, self.mute, self.report]
         actions = [self.cancel, self.withdraw, self.remove, self.erase, self.again, self.other]
         people = [self.sign_up, self.mistype, self.change_address, self.subscribe, self.forget, self.merge]
-        if self.only_older_calls or self.chance(0.45):
+        if self.chance(0.55):
             yield from self.one_of([*facts, *actions, *actions])(who, channel)
         else:
             yield from self.one_of([*people, self.merge, *[self.sign_up] * 2 * self.has_guests])(who)
@@ -388,7 +389,9 @@ class _Author:
         switch = Turn(stranger, self.chance(0.5), self.channel, self.one_of([None, category]))
         yield self.one_of([switch, switch, Subscribe(stranger, category), Leave(stranger, category)])
         if self.chance(0.7):
-            yield self.mostly(Identify(stranger, stranger, self.chance(0.7)), [Forget(stranger)])
+            yield self.mostly(
+                Identify(stranger, stranger, self.chance(0.7)), [Forget(stranger), Forget(stranger, ())]
+            )
         if self.chance(0.5):
             yield Send(f"m{next(self.numbers)}", (stranger,), category=category)
 
@@ -405,7 +408,7 @@ class _Author:
         yield from self.there_and_back(*self.random.sample(steps, 2))
 
     def forget(self, who: str) -> Iterator[Step]:
-        addresses = self.mostly((self.mailbox(),), [(), (who,)])
+        addresses = self.mostly((self.mailbox(),), [None, (), (who,)])
         goodbye = Send(f"m{next(self.numbers)}", (who,), category="receipts")
         by_address = Forget(None, (self.mailbox(),))
         yield self.one_of([Forget(who, addresses), Forget(who, addresses, goodbye), by_address])
@@ -429,7 +432,8 @@ class _Author:
     def move(self, who: str, channel: str) -> Iterator[Step]:
         channel = channel.replace("inbox", "email")
         to = self.mostly((f"{who}2",), [("family",)] if channel == "email" else [()])
-        yield from self.there_and_back(Move(who, to, channel), Move(who, (who,), channel))
+        move = Move(who, to, channel, self.is_confirmed())
+        yield from self.there_and_back(move, replace(move, to=(who,)))
 
     def turn(self, who: str, channel: str) -> Iterator[Step]:
         category = self.one_of([None, self.mostly(self.category, CATEGORIES)])
@@ -489,11 +493,11 @@ class _Author:
         yield Remove(who, self.topic_or_prefix())
 
     def erase(self, who: str, _channel: str) -> Iterator[Step]:
-        yield Erase(who)
+        yield Erase(who, self.one_of([None, False, True]))
         if self.chance(0.2):
             yield Unsubscribe(who)
         if self.chance(0.7):
-            yield Store(who)
+            yield Store(who, confirmed=self.is_confirmed())
 
     def again(self, who: str, channel: str) -> Iterator[Step]:
         repeat = Repeat(who, self.mostly(self.recent_name(), ["digest"]), channel, self.address_choice())

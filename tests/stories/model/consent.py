@@ -10,15 +10,27 @@ from stories.model.suppressions import SuppressionList
 
 @dataclass
 class Refusal:
-    """An opt-out. It holds for its users, and for everyone at its addresses."""
+    """An opt-out. It holds for its users, for everyone at its addresses, and for guests at `guests_at`."""
 
     switch: Switch
     author: int | None
     users: set[int]
     addresses: set[Place]
+    guests_at: set[Place] = field(default_factory=set)
+    """The unconfirmed addresses that its users have, or have had."""
+    is_switch: bool = False
+    """Whether it only passes on a switch that the application has turned off."""
 
     def binds(self, user: User) -> bool:
-        return user.number in self.users or bool(self.addresses & user.own_places)
+        stops_guest = user.is_guest and bool(self.guests_at & user.places)
+        return stops_guest or user.number in self.users or bool(self.addresses & user.own_places)
+
+    def spread(self, user: User) -> None:
+        """Let the opt-out hold for a user, and at the user's present addresses."""
+        self.users.add(user.number)
+        if not user.erased:
+            self.addresses |= user.addresses_for(self.switch)
+            self.guests_at |= user.places_on(self.switch.channel) & user.unconfirmed
 
 
 @dataclass
@@ -27,8 +39,6 @@ class Consent:
 
     refusals: list[Refusal] = field(default_factory=list)
     suppressions: SuppressionList = field(default_factory=SuppressionList)
-    left_guests: dict[tuple[int, int, Place], bool] = field(default_factory=dict)
-    """Accounts, the guests they left at an unconfirmed address, and whether those were subscribers then."""
 
     def has_refused(self, places: set[Place], channel: str, category: str, user: User | None = None) -> bool:
         return any(
@@ -38,34 +48,34 @@ class Consent:
         )
 
     def opt_out(self, user: User, switch: Switch, *addresses: Place) -> None:
-        present = set() if user.erased else user.addresses_for(switch)
-        self.refusals.append(Refusal(switch, user.number, {user.number}, {*present, *addresses}))
-        self.spread_from_guest(user)
+        self.refusals.append(Refusal(switch, user.number, set(), set(addresses)))
+        self.refusals[-1].spread(user)
 
-    def stop_guest(self, guest: User, switch: Switch, account: User) -> None:
-        """An account's opt-out holds for the guest at its unconfirmed address, but not for the address."""
-        self.refusals.append(Refusal(switch, account.number, {guest.number}, set()))
+    def pass_switch(self, account: User, switch: Switch) -> None:
+        """A switch that is off stops the guest at an unconfirmed address, now or later."""
+        if addresses := account.places_on(switch.channel) & account.unconfirmed:
+            self.refusals.append(Refusal(switch, account.number, set(), set(), addresses, is_switch=True))
 
-    def has_stopped(self, account: User, guest: User, switch: Switch) -> bool:
-        own = [one for one in self.refusals if (one.switch, one.author) == (switch, account.number)]
-        return guest.is_guest and guest is not account and any(guest.number in one.users for one in own)
-
-    def spread_from_guest(self, user: User) -> None:
-        """Such an opt-out reaches the address when the guest opts out of anything, or is erased."""
-        for refusal in self.refusals:
-            if user.is_guest and not user.erased and user.number in refusal.users:
-                refusal.addresses |= user.addresses_for(refusal.switch)
+    def end_switches(self, account: User, *switches: Switch) -> None:
+        """Release the guests from these switches of an account, or from all."""
+        self.refusals = [
+            one
+            for one in self.refusals
+            if not (
+                one.is_switch and one.author == account.number and one.switch in (switches or [one.switch])
+            )
+        ]
 
     def opt_out_address(self, address: Place, switch: Switch) -> None:
         self.refusals.append(Refusal(switch, None, set(), {address}))
 
     def opt_in(self, user: User, switch: Switch, sharing: list[User]) -> None:
         """A yes ends the user's own opt-outs everywhere, and those of others at the user's addresses."""
-        self.left_guests = {key: was for key, was in self.left_guests.items() if key[1] != user.number}
         self.refusals = [one for one in self.refusals if (one.switch, one.author) != (switch, user.number)]
         for refusal in self.refusals:
             if refusal.switch == switch:
                 refusal.addresses -= user.own_places
+                refusal.guests_at -= user.places if user.is_guest else set()
                 refusal.users -= {one.number for one in (user, *sharing)}
 
     @contextmanager
@@ -74,7 +84,7 @@ class Consent:
         binding = [one for one in self.refusals if any(map(one.binds, (user, *merged)))]
         yield
         for refusal in binding:
-            refusal.users.add(user.number)
-            refusal.addresses |= user.addresses_for(refusal.switch)
+            refusal.spread(user)
+        for refusal in self.refusals:
             if any(refusal.author == other.number for other in merged):
                 refusal.author = user.number

@@ -1,4 +1,4 @@
-"""Who an address means, and how users are merged and erased (docs/reference/users.md, "The rules")."""
+"""Who an address means, and how users are merged and erased (docs/users.md)."""
 
 from collections.abc import Iterator
 
@@ -13,10 +13,9 @@ def find_guest(world: World, address: Place) -> User | None:
 
 
 def find_owner(world: World, address: Place) -> User | None:
-    """The account that confirmed the address first, or else the first user who was stored with it."""
-    owners = [user for user in world.stored_users if address in user.own_places]
-    confirmed = [user for user in owners if address in user.confirmed]
-    return min(confirmed, key=lambda user: user.confirmed[address], default=next(iter(owners), None))
+    """The account that confirmed the address first, or else its guest."""
+    accounts = [user for user in world.stored_users if address in user.confirmed]
+    return min(accounts, key=lambda user: user.confirmed[address], default=find_guest(world, address))
 
 
 def find_by_address(world: World, address: Place) -> User | None:
@@ -41,10 +40,9 @@ def find_recipient(world: World, name: str) -> User | None:
     return user
 
 
-def change_places(world: World, user: User, channel: str, places: set[Place], *, unconfirmed: bool) -> None:
-    """Replace the user's places on a channel. An address that does not change keeps its state."""
+def change_places(world: World, user: User, channel: str, places: set[Place]) -> None:
+    """Replace the user's places on a channel. A new address is unconfirmed."""
     old = user.places_on(channel)
-    _leave_guests(world, user, (old - places) & user.unconfirmed)
     confirmed = set(user.confirmed)
     with world.consent.following(user):
         for place in old - places:
@@ -52,11 +50,15 @@ def change_places(world: World, user: User, channel: str, places: set[Place], *,
                 user.former.add(place)
         user.former -= places
         user.places = user.places - old | places
-        user.unconfirmed &= user.places
-        if unconfirmed and places - old:
-            user.states_addresses = True
-            user.unconfirmed |= places - old
     _convert_suppressions(world, user, confirmed - user.places)
+    if places - old:
+        _pass_switches(world, user)
+
+
+def _pass_switches(world: World, user: User) -> None:
+    for switch, is_on in user.switches.items():
+        if not is_on:
+            world.consent.pass_switch(user, switch)
 
 
 def _convert_suppressions(world: World, user: User, left: set[Place]) -> None:
@@ -67,20 +69,13 @@ def _convert_suppressions(world: World, user: User, left: set[Place]) -> None:
             world.consent.opt_out(user, Switch(address.channel, None))
 
 
-def _leave_guests(world: World, user: User, addresses: set[Place]) -> None:
-    for address in addresses:
-        if guest := find_guest(world, address):
-            world.consent.left_guests[user.number, guest.number, address] = guest.is_subscriber
-
-
-def confirm(world: World, user: User, address: Place, *, merges: bool) -> None:
-    with world.consent.following(user):
-        user.unconfirmed.discard(address)
-    user.states_addresses = True
+def confirm(world: World, user: User, address: Place, *, merges: bool = True) -> None:
     if address not in user.confirmed:
+        world.consent.end_switches(user)
         world.consent.suppressions.confirm(address)
     world.confirmations += 1
-    user.confirmed.setdefault(address, world.confirmations)
+    with world.consent.following(user):
+        user.confirmed.setdefault(address, world.confirmations)
     release_former(world, address)
     guest = find_guest(world, address)
     if guest and merges and "hard_bounce" not in world.consent.suppressions.of(address, world.now):
@@ -95,16 +90,13 @@ def release_former(world: World, address: Place) -> None:
 def merge(world: World, user: User, other: User) -> None:
     """Merge `other` into `user` (docs/reference/merging.md)."""
     held = [(event, digests.timing_of(event)) for event in world.having(State.HELD)]
-    unconfirmed = user.unconfirmed | other.unconfirmed
+    world.consent.end_switches(user)
+    world.consent.end_switches(other)
     with world.consent.following(user, other):
-        _merge_places(user, other)
+        _merge_places(world, user, other)
     _convert_suppressions(world, user, other.confirmed.keys() - user.places)
-    world.consent.left_guests = {
-        (user.number if account == other.number else account, guest, address): was_subscriber
-        for (account, guest, address), was_subscriber in world.consent.left_guests.items()
-    }
-    _leave_guests(world, user, unconfirmed - user.places)
     _merge_choices(user, other)
+    _pass_switches(world, user)
     for message in world.of(other):
         for one in (message, *message.events):
             one.user = user
@@ -114,22 +106,18 @@ def merge(world: World, user: User, other: User) -> None:
     digests.reschedule(world, [event for event, timing in held if digests.timing_of(event) != timing])
 
 
-def _merge_places(user: User, other: User) -> None:
-    for place in list(user.unconfirmed):
+def _merge_places(world: World, user: User, other: User) -> None:
+    """A merge confirms the address of a guest."""
+    for place in user.unconfirmed:
         if (other.places_on(place.channel) - {place}) & other.confirmed.keys():
             user.places.discard(place)
-            user.unconfirmed.discard(place)
     gaps = [channel for channel in ("email", "sms") if not user.places_on(channel)]
-    taken = other.places_on("push", "chat", *gaps)
-    user.places |= taken
-    user.unconfirmed |= other.unconfirmed & taken
-    for address, order in other.confirmed.items():
-        if address in user.places:
-            user.confirmed.setdefault(address, order)
-            user.unconfirmed.discard(address)
-    user.former |= (other.former | other.places_on("email", "sms") - other.unconfirmed) - user.places
-    user.states_addresses |= other.states_addresses
-    user.unconfirmed -= other.own_places
+    user.places |= other.places_on("push", "chat", *gaps)
+    proven = other.places_on("email", "sms") - other.unconfirmed
+    for address in set() if user.is_guest else proven & user.places:
+        world.confirmations += 1
+        user.confirmed.setdefault(address, other.confirmed.get(address, world.confirmations))
+    user.former |= (other.former | proven) - user.places
     other.places -= other.places_on("push", "chat")
 
 
@@ -147,21 +135,6 @@ def _merge_choices(user: User, other: User) -> None:
     user.is_one_off &= other.is_one_off
 
 
-def opt_out(world: World, user: User, switch: Switch, *addresses: Place) -> None:
-    """The recipient's opt-out, which also stops guests at present and former unconfirmed addresses."""
-    world.consent.opt_out(user, switch, *addresses)
-    for address in set() if user.erased else user.places_on(switch.channel) & user.unconfirmed:
-        if guest := find_guest(world, address):
-            world.consent.stop_guest(guest, switch, user)
-    for (account, number, address), was_subscriber in world.consent.left_guests.items():
-        guest = find_guest(world, address)
-        applies = account == user.number and not user.erased and address.channel == switch.channel
-        # No story lasts the 30 days after which a change to a confirmed address is not a corrected typo.
-        applies = applies and bool(user.places_on(switch.channel) & user.unconfirmed)
-        if applies and guest and guest.number == number and (was_subscriber or not guest.is_subscriber):
-            world.consent.stop_guest(guest, switch, user)
-
-
 def subscribe(world: World, user: User, switch: Switch, other_categories: set[str]) -> None:
     """Turn one category on. If its whole channel was off, the other categories stay off."""
     user.is_subscriber = True
@@ -175,22 +148,30 @@ def subscribe(world: World, user: User, switch: Switch, other_categories: set[st
             world.consent.opt_out(user, whole_channel)
     if user.switches.pop(whole_channel, True) is False:
         user.switches |= dict.fromkeys(others, False)
+        world.consent.end_switches(user, whole_channel)
+        for other in others:
+            world.consent.pass_switch(user, other)
     if any(one.switch == whole_channel and one.binds(user) for one in world.consent.refusals):
-        stopped = [one for one in world.stored_users if world.consent.has_stopped(user, one, whole_channel)]
         for other in others:
             world.consent.opt_out(user, other)
-            for guest in stopped:
-                world.consent.stop_guest(guest, other, user)
         world.consent.opt_in(user, whole_channel, world.sharing_with(user))
     user.switches[switch] = True
     world.consent.opt_in(user, switch, world.sharing_with(user))
 
 
 def erase(world: World, user: User) -> None:
-    world.consent.spread_from_guest(user)
+    world.consent.end_switches(user)
+    with world.consent.following(user):
+        pass  # The opt-outs stay with the user's addresses.
     for one in world.users:
         one.erased |= one.remaining is user
     world.cancel(world.of(user))
+
+
+def find_guests_of(world: World, account: User) -> list[User]:
+    """The guests at an account's addresses, about whom an erasure must decide."""
+    addresses = set() if account.is_guest else account.places_on("email")
+    return [guest for address in addresses if (guest := find_guest(world, address))]
 
 
 def is_awaited(world: World, goodbye: int) -> bool:

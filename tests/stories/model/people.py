@@ -80,10 +80,6 @@ class User:
     """How often the user wants the digest of each category."""
     confirmed: dict[Place, int] = field(default_factory=dict)
     """The confirmed addresses, each with its position among the story's confirmations."""
-    unconfirmed: set[Place] = field(default_factory=set)
-    """The unconfirmed addresses. Those from older calls are neither confirmed nor unconfirmed."""
-    states_addresses: bool = False
-    """Whether the user has ever had a confirmed or unconfirmed address."""
     former: set[Place] = field(default_factory=set)
     merged_into: "User | None" = None
     is_subscriber: bool = False
@@ -101,6 +97,10 @@ class User:
     def remaining(self) -> "User":
         """The user to whom this user's ids lead."""
         return self.merged_into or self
+
+    @property
+    def unconfirmed(self) -> set[Place]:
+        return set() if self.is_guest else self.places_on("email", "sms") - self.confirmed.keys()
 
     @property
     def own_places(self) -> set[Place]:

@@ -1,4 +1,4 @@
-"""Stories about the seven rules in docs/reference/users.md."""
+"""Stories about the rule for addresses in docs/users.md."""
 
 from stories.rules.parts import ACCEPT, BOTH, DEFER, NAMED, NO, QUIET, REJECT, YES, events, story
 from stories.steps.actions import Erase, Remove, Replay, See, Steer
@@ -17,6 +17,8 @@ MOVE = Identify("bo", "bo")
 CONFIRM = Identify("ada", "home", confirmed=True)
 CHANGE = Identify("ada", "new", confirmed=True)
 MISTYPE = Identify("bo", "home")
+UNCONFIRMED_HOME = Store("home", confirmed=False)
+CONFIRM_HOME = Identify("bo", "home", confirmed=True)
 CORRECT = Identify("bo", "bo", confirmed=True)
 MERGE = Merge("ada", "bo")
 GOODBYE = Forget("ada", ("home",), Send("goodbye", category="receipts"))
@@ -42,7 +44,7 @@ _UNCONFIRMED = [
         "a stranger ends no opt-out", CONFIRM, NO, MISTYPE, Turn("bo", True), Subscribe("bo"), Send("m", BOTH)
     ),
     Story(
-        "an account cannot end the opt-out from a link at its unconfirmed address",
+        "an account ends the opt-out from its link at an unconfirmed address",
         [Identify("ada", "home"), Send("m"), Unsubscribe("ada"), Subscribe("ada"), Send("n")],
     ),
     Story(
@@ -50,8 +52,8 @@ _UNCONFIRMED = [
         [SUBSCRIBE, MISTYPE, Leave("bo"), NEWSLETTER, Turn("bo", True, category="news"), Send("m", GUEST)],
     ),
     Story(
-        "an account stops the guest at its former address until that guest subscribes again",
-        [SUBSCRIBE, MISTYPE, MOVE, Leave("bo"), NEWSLETTER, SUBSCRIBE, Leave("bo"), NEXT_LETTER],
+        "a later opt-out does not follow to an unconfirmed address that the account has left",
+        [SUBSCRIBE, MISTYPE, MOVE, Leave("bo"), NEWSLETTER],
     ),
     Story(
         "a merge moves the subscriber from a former address",
@@ -59,8 +61,30 @@ _UNCONFIRMED = [
     ),
     story("a stranger adds no opt-out", CONFIRM, MISTYPE, Turn("bo", False), Send("m", BOTH)),
     story("a stranger keeps no opt-out of the owner", CONFIRM, NO, MISTYPE, CORRECT, Send("m", BOTH)),
-    Story("a stranger's erasure leaves the guest", [REMINDER, MISTYPE, Forget("bo")]),
-    story("an older call confirms no new address", CHANGE, Move("ada", ("home",)), ORDER),
+    Story("a PUT confirms no address", [ORDER, SUBSCRIBE, UNCONFIRMED_HOME, Export("home"), NEWSLETTER]),
+    story("a PATCH confirms no address", ORDER, Move("ada", ("home",), confirmed=False), Export("ada")),
+]
+_GUESTS_OF_ACCOUNTS = [
+    *(
+        Story(f"{title} {effect}", steps)
+        for title, no, yes in [
+            ("an account's opt-out", Turn("bo", False), Turn("bo", True)),
+            ("an account's switch", *(Turn("bo", on, by_recipient=False) for on in (False, True))),
+        ]
+        for effect, steps in {
+            "stops a later guest": [MISTYPE, no, Send("m", GUEST), yes, Send("n", GUEST)],
+            "follows it to a guest": [SUBSCRIBE, MOVE, no, MISTYPE, NEWSLETTER, yes, NEXT_LETTER],
+            "ends for a guest who subscribes": [MISTYPE, no, SUBSCRIBE, Send("m", ("bo", "home@"))],
+            "ends after a confirmation": [SUBSCRIBE, MISTYPE, no, CONFIRM_HOME, yes, NEWSLETTER],
+        }.items()
+    ),
+    *(
+        Story(f"an erasure with a guest: {erasure}", [REMINDER, MISTYPE, erasure, Send("m", ("bo",))])
+        for erasure in [
+            *(Forget("bo", addresses) for addresses in (None, (), ("home",))),
+            *(Erase("bo", choice) for choice in (None, False, True)),
+        ]
+    ),
 ]
 _CONFIRMED = [
     Story(
@@ -213,4 +237,13 @@ _ERASURES = [
     ),
 ]
 
-PEOPLE = [*_NAMED_FIELDS, *_UNCONFIRMED, *_CONFIRMED, *_MERGES, *_OPT_OUTS, *_ONE_OFF, *_ERASURES]
+PEOPLE = [
+    *_NAMED_FIELDS,
+    *_UNCONFIRMED,
+    *_GUESTS_OF_ACCOUNTS,
+    *_CONFIRMED,
+    *_MERGES,
+    *_OPT_OUTS,
+    *_ONE_OFF,
+    *_ERASURES,
+]

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from stories.application import given
 from stories.model import digests, identity
-from stories.model.people import topic_covers
+from stories.model.people import User, topic_covers
 from stories.model.promise import Message, State
 from stories.model.world import World
 from stories.steps.sending import Broadcast, Outbox, Recurrence, Row, Schedule
@@ -104,18 +104,27 @@ class Remove(Action):
 
 
 class Erase(Action):
-    """`DELETE` a user. For a merged id, that is rejected."""
+    """`DELETE` a user. That is rejected for a merged id, and if it does not decide about a guest."""
 
     who: str
+    include_paired: bool | None = None
+
+    def _users(self, world: World) -> list[User]:
+        user = world.last_user(self.who)
+        guests = identity.find_guests_of(world, user)
+        if user.merged_into or (guests and self.include_paired is None):
+            return []
+        return [user, *guests] if self.include_paired else [user]
 
     async def perform(self, app, world):
-        user = world.last_user(self.who)
-        await app.call("DELETE", app.user_path(self.who), allow=(409,) if user.merged_into else ())
-        app.forget_ids(world.names_of(user))
+        users = self._users(world)
+        query = "" if self.include_paired is None else f"?include_paired={self.include_paired}".lower()
+        await app.call("DELETE", app.user_path(self.who) + query, allow=() if users else (409,))
+        for user in users:
+            app.forget_ids(world.names_of(user))
 
     def apply(self, world):
-        user = world.last_user(self.who)
-        if not user.merged_into:
+        for user in self._users(world):
             identity.erase(world, user)
 
 

@@ -12,9 +12,16 @@ from stories.steps.step import Step
 from stories.timetable import PERIODS, just_before
 
 
-def _has_guest(world, places: set[Place]) -> bool:
-    """Whether an older call would take over a guest or form a pair. The model knows neither."""
-    return any(identity.find_guest(world, place) for place in places)
+def _confirm(world, user, places: set[Place]) -> None:
+    for place in sorted(places):
+        if place.channel in ("email", "sms"):
+            identity.confirm(world, user, place)
+
+
+def _has_leaving_guest(world, places: set[Place]) -> bool:
+    """Whether the erasure of a guest at one of these places waits."""
+    guests = [identity.find_guest(world, place) for place in places]
+    return any(guest.goodbye is not None for guest in guests if guest)
 
 
 class Store(Step):
@@ -22,9 +29,10 @@ class Store(Step):
 
     person: str
     zone: int = 0
+    confirmed: bool = True
 
     def is_possible(self, world):
-        return world.user(self.person) is None and not _has_guest(world, self._places(world))
+        return world.user(self.person) is None and not _has_leaving_guest(world, self._places(world))
 
     def _places(self, world):
         erased = world.last_user(self.person)
@@ -32,6 +40,7 @@ class Store(Step):
 
     async def perform(self, app, world):
         user = app.details(self._places(world)) | {"time_zone": f"Etc/GMT{-self.zone:+}"}
+        user |= given(confirmed=(self.confirmed and ("email" in user or "phone" in user)) or None)
         stored = await app.call("PUT", f"/v1/users/external/{app.own(self.person)}", user)
         app.user_ids[self.person] = stored["id"]
         for place in self._places(world):
@@ -39,7 +48,10 @@ class Store(Step):
                 await app.register(self.person, place)
 
     def apply(self, world):
-        world.store(self.person, self._places(world)).zone = self.zone
+        user = world.store(self.person, self._places(world))
+        user.zone = self.zone
+        if self.confirmed:
+            _confirm(world, user, user.places)
 
 
 class Move(Step):
@@ -48,25 +60,23 @@ class Move(Step):
     who: str
     to: tuple[str, ...]
     channel: str = "email"
+    confirmed: bool = True
 
     def _places(self):
         return {Place(self.channel, name) for name in self.to}
-
-    def _is_unconfirmed(self, world):
-        user = world.user(self.who)
-        return self.channel in ("email", "sms") and user.states_addresses
 
     def is_possible(self, world):
         others = [user for user in world.stored_users if user is not world.user(self.who)]
         if not super().is_possible(world) or any(one.places_on("push") & self._places() for one in others):
             return False
-        return self._is_unconfirmed(world) or not _has_guest(world, self._places())
+        return not _has_leaving_guest(world, self._places())
 
     async def perform(self, app, world):
         user = world.user(self.who)
         if self.channel in ("email", "sms"):
             cleared = {"email" if self.channel == "email" else "phone": None}
-            await app.call("PATCH", app.user_path(self.who), cleared | app.details(self._places()))
+            details = app.details(self._places()) | given(confirmed=(self.confirmed and bool(self.to)) or None)
+            await app.call("PATCH", app.user_path(self.who), cleared | details)
         elif self.channel in app.channels:
             for place in user.places_on(self.channel) - self._places():
                 await app.call("DELETE", app.created[user.person, place])
@@ -75,9 +85,9 @@ class Move(Step):
 
     def apply(self, world):
         user = world.user(self.who)
-        identity.change_places(
-            world, user, self.channel, self._places(), unconfirmed=self._is_unconfirmed(world)
-        )
+        identity.change_places(world, user, self.channel, self._places())
+        if self.confirmed:
+            _confirm(world, user, self._places())
 
 
 class Turn(Step):
@@ -99,8 +109,12 @@ class Turn(Step):
     def apply(self, world):
         user, switch = world.user(self.who), Switch(self.channel, self.category)
         if self.by_recipient and not self.on:
-            identity.opt_out(world, user, switch)
+            world.consent.opt_out(user, switch)
             return
+        if self.on:
+            world.consent.end_switches(user, switch)
+        elif user.switches.get(switch, True):
+            world.consent.pass_switch(user, switch)
         user.switches[switch] = self.on
         if self.by_recipient:
             is_refused = any(one.switch == switch and one.binds(user) for one in world.consent.refusals)
@@ -132,11 +146,8 @@ class Unsubscribe(Step):
     def apply(self, world):
         email = self._email(world)
         switch = Switch("email", email.category)
-        if email.link_is_for_user and email.arrival.place in email.user.unconfirmed:
-            identity.opt_out(world, email.user, switch)
-            world.consent.opt_out_address(email.arrival.place, switch)  # The account cannot end this one.
-        elif email.link_is_for_user:
-            identity.opt_out(world, email.user, switch, email.arrival.place)
+        if email.link_is_for_user:
+            world.consent.opt_out(email.user, switch, email.arrival.place)
         else:
             world.consent.opt_out_address(email.arrival.place, switch)
 

@@ -47,7 +47,7 @@ class Identify(Step):
             is_merged_id = world.last_user(self.person).merged_into and user.person != self.person
             if is_merged_id and user.places_on(self.channel) - {address}:
                 continue
-            identity.change_places(world, user, self.channel, {address}, unconfirmed=not self.confirmed)
+            identity.change_places(world, user, self.channel, {address})
             if self.confirmed:
                 identity.confirm(world, user, address, merges=self.merge)
 
@@ -143,7 +143,7 @@ class Leave(_Subscription):
                 user.switches.get(Switch(channel, self.category)) and self._arrives(world, user, channel)
                 for channel in {place.channel for place in user.places} - {self.channel, "inbox"}
             )
-        identity.opt_out(world, user, switch, *addresses)
+        world.consent.opt_out(user, switch, *addresses)
 
 
 class Export(Step):
@@ -174,17 +174,25 @@ class Forget(Step):
     """The operation `erase`, for an account and the guests at `addresses`. It waits for the email `send`."""
 
     person: str | None
-    addresses: tuple[str, ...] = ()
+    addresses: tuple[str, ...] | None = None
     send: Send | None = None
     starts_work = True
 
+    @property
+    def _mailboxes(self) -> list[Place]:
+        return [Place("email", name) for name in self.addresses or ()]
+
     def _is_rejected(self, world: World) -> bool:
-        return bool(world.user(self.person) and world.last_user(self.person).merged_into)
+        user = world.user(self.person)
+        if user is None:
+            return False
+        is_undecided = self.addresses is None and identity.find_guests_of(world, user)
+        return bool(is_undecided or world.last_user(self.person).merged_into)
 
     def _users(self, world: World) -> list[User]:
         if self._is_rejected(world):
             return []
-        guests = [identity.find_guest(world, Place("email", name)) for name in self.addresses]
+        guests = [identity.find_guest(world, mailbox) for mailbox in self._mailboxes]
         return [user for user in (world.user(self.person), *guests) if user]
 
     def is_possible(self, world):
@@ -192,8 +200,8 @@ class Forget(Step):
         return can_send and all(user.goodbye is None for user in self._users(world))
 
     async def perform(self, app, world):
-        addresses = [app.address(Place("email", name)) for name in self.addresses]
-        body = given(external_id=app.own(self.person), addresses=addresses or None)
+        addresses = None if self.addresses is None else list(map(app.address, self._mailboxes))
+        body = given(external_id=app.own(self.person), addresses=addresses)
         if self.send:
             await self.send.perform(app, world)
             body["after"] = app.created[self.send.name]
@@ -204,7 +212,7 @@ class Forget(Step):
     def apply(self, world):
         if self.send:
             self.send.apply(world)
-            world.goodbyes |= {Place("email", name): world.messages[-1].number for name in self.addresses}
+            world.goodbyes |= dict.fromkeys(self._mailboxes, world.messages[-1].number)
         for user in self._users(world):
             if self.send:
                 user.goodbye = world.messages[-1].number

@@ -304,7 +304,7 @@ class Row:
             return
         for person, places in self.addresses.items():
             if (places or self.send.channel == "inbox") and not (mailbox_of(person) or world.user(person)):
-                _store_again(world, person, places)
+                world.store(person, places)
             elif not mailbox_of(person) and world.user(person) and world.last_user(person).merged_into:
                 _fill_gaps(world, world.user(person), places)
         self.send.accept(world, self.addresses, self.written)
@@ -322,15 +322,7 @@ class Row:
 def _fill_gaps(world: World, user: User, places: set[Place]) -> None:
     for place in places:
         if not user.places_on(place.channel):
-            identity.change_places(world, user, place.channel, {place}, unconfirmed=user.states_addresses)
-
-
-def _store_again(world: World, person: str, places: set[Place]) -> None:
-    """A new id in `to` takes over the guest at its address, which has the effects of a merge."""
-    user = world.store(person, places)
-    for place in places:
-        if guest := identity.find_guest(world, place):
-            identity.merge(world, user, guest)
+            identity.change_places(world, user, place.channel, {place})
 
 
 class Schedule(Step):
