@@ -35,7 +35,7 @@ from tidings.users.imports.reading.surveys import Table
 from tidings.users.imports.reading.uploads import RowOf, read_objects, read_table
 from tidings.users.imports.reading.user_fields import bare_address, shorten
 from tidings.users.readings.dates import date_of, date_since_1970
-from tidings.users.suppressions.rules import PRESUMED_DEAD_LIFETIME, checked_suppression
+from tidings.users.suppressions.rules import checked_suppression
 
 _OWN_ADDRESSES = {kind.name for kind in ADDRESS_KINDS}
 _ABOUT_PEOPLE = {SuppressionReason.UNSUBSCRIBE, SuppressionReason.MANUAL}
@@ -142,12 +142,6 @@ def _of_cells(
             return _at_fault(line, [FieldFault(field="$.expires_at", message=message)])
         given["expires_at"] = found[0] if "T" in found[0] else f"{found[0]}T00:00:00Z"
     row = _of_fields(line, given, phones, known)
-    if "expires_at" not in given and any(one.expires_at for one in row.entries):
-        message = (
-            f"Bounces and invalid addresses leave the list after {PRESUMED_DEAD_LIFETIME.days} days. To keep "
-            "them longer, add a column expires_at with a later date"
-        )
-        notes.append(note(Adjustment.EXPIRING_SUPPRESSIONS, line, message))
     return replace(row, notes=[*row.notes, *notes]) if row.entries else row
 
 
@@ -185,4 +179,6 @@ def _build_row(
         entry = checked_suppression(written, phones)
     except Unprocessable as error:
         return _at_fault(line, error.errors)
+    # With the default expiry, one broadcast would later go to the dead addresses of many years.
+    entry = msgspec.structs.replace(entry, expires_at=written.expires_at)
     return SuppressionRow(line, [entry], guesses=phones.guesses(written.phone, entry.phone))
