@@ -1,7 +1,7 @@
 """Imports rows in batches. Each is stored as a whole or not at all, and every line is reported."""
 
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Protocol, TypeVar
@@ -17,6 +17,7 @@ from tidings.kit.http.callers import check_caller
 from tidings.kit.ids import new_id
 from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.lines import Unreadable, UnreadableImport
+from tidings.users.imports.rejected_rows import RejectedRows
 
 BATCH_ROWS = 500
 BATCH_BYTES = 1024 * 1024
@@ -29,9 +30,9 @@ MAX_WARNINGS = 100
 """The number of warnings for each kind of adjustment. The summary counts the others too."""
 _MAX_WARNINGS_OF: dict[str, int] = {
     Adjustment.DROPPED_PHONES: MAX_TABLE_ROWS,
-    Adjustment.EXPIRING_SUPPRESSIONS: 1,
     Adjustment.OTHER_REASONS: 1,
 }
+_TO_CORRECT = {Adjustment.DROPPED_PHONES, Adjustment.DROPPED_CELLS}
 
 
 class ReadRow(Protocol):
@@ -63,23 +64,26 @@ Row = TypeVar("Row", bound=ReadRow)
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """The numbers of items that a batch created and updated, and the adjustments that it made."""
+    """The numbers of items that a batch created and updated, and the adjustments that it made.
+
+    `rejected` contains the rows that were read without errors, but now have some, by their lines.
+    """
 
     created: int
     updated: int
     notes: Sequence[ImportFault] = ()
+    rejected: Mapping[int, ReadRow] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class Report:
     """Facts about the whole file, which its reader adds: `warnings`, the `columns` and the `effects`.
 
-    If the caller wants the rows that are `rejected`, they wait there by line until their batch is reported.
+    `rejected` is None unless the caller wants these rows back.
     """
 
     most_rows: int = MAX_TABLE_ROWS
-    rejected: dict[int, list[list[str]]] | None = None
-    rejected_separator: str | msgspec.UnsetType = msgspec.UNSET
+    rejected: RejectedRows | None = None
     warnings: list[ImportFault] = field(default_factory=list)
     columns: Callable[[], list[ImportColumn]] = list
     effects: Callable[[], list[str]] = list
@@ -129,7 +133,6 @@ async def import_rows(
             continue
         if isinstance(end, UnreadableImport) and not counts.lines:
             raise end
-        good = [row for row in batch if not row.faults]
         kept = [row for row in batch if not row.faults or row.notes]
         try:
             stored = await store(kept, import_id) if kept else Stored(created=0, updated=0)
@@ -138,16 +141,18 @@ async def import_rows(
                 raise
             yield _build_abort_event(batch[0].line, advise(error.detail))
             break
+        outcomes = [stored.rejected.get(row.line, row) for row in batch]
+        good = [row for row in outcomes if not row.faults]
         counts = ImportCounts(
             lines=counts.lines + len(batch),
             created=counts.created + stored.created,
             updated=counts.updated + stored.updated,
             failed=counts.failed + len(batch) - len(good),
         )
-        counted.update(name for row in kept for name in row.counted)
+        counted.update(name for row in outcomes for name in row.counted)
         guessed = (at_line(row.line, guess) for row in good for guess in row.guesses)
         guesses += islice(guessed, MAX_GUESSES - len(guesses))
-        for event in _report_batch(batch, stored, report):
+        for event in _report_batch(outcomes, stored, report):
             yield event
         if batch:
             yield ImportEvent(progress=counts)
@@ -162,7 +167,7 @@ async def import_rows(
             guesses=guesses or msgspec.UNSET,
             dropped_phones=report.adjustments[Adjustment.DROPPED_PHONES] or msgspec.UNSET,
             adjustments=dict(report.adjustments) or msgspec.UNSET,
-            rejected_separator=report.rejected_separator,
+            rejected_separator=report.rejected.separator if report.rejected else msgspec.UNSET,
         )
     )
 
@@ -183,7 +188,9 @@ def _report_batch(batch: Sequence[ReadRow], stored: Stored, report: Report) -> I
         yield from (ImportEvent(error=at_line(row.line, fault)) for fault in row.faults)
         yield from (ImportEvent(warning=at_line(row.line, one)) for one in row.guesses)
         if report.rejected:
-            yield from (ImportEvent(rejected=cells) for cells in report.rejected.pop(row.line, ()))
+            lost = [one for one in row.notes if one.kind in _TO_CORRECT]
+            reasons = [one.message for one in row.faults or lost]
+            yield from (ImportEvent(rejected=cells) for cells in report.rejected.release(row.line, reasons))
 
 
 async def _split_into_batches(

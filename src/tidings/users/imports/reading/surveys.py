@@ -1,15 +1,15 @@
 """Looks at whole columns before the first row is stored, and reports how each column is read."""
 
 from collections import Counter
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, field
 from tempfile import SpooledTemporaryFile
 
 import msgspec
 
 from tidings.contracts.readings import DateOrder, DecimalMark
-from tidings.contracts.users import ImportColumn, ImportFault
-from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY, Adjustment
+from tidings.contracts.users import ImportColumn
+from tidings.contracts.users.imports import AS_CATEGORY, Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise, at_line, rename_to
 from tidings.users.imports.batches import BATCH_ROWS, Report, note
@@ -29,7 +29,6 @@ from tidings.users.imports.reading.names import (
     EVERYTHING,
     TEXTS,
     ColumnPart,
-    is_added,
     is_consent,
     plain,
 )
@@ -73,7 +72,6 @@ class Table:
     surveys: bool = True
     readers: dict[str, ColumnReader] = field(default_factory=dict)
     _warned: set[str] = field(default_factory=set)
-    _has_rejected: bool = False
 
     async def rows(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
         """The same rows. If columns need a survey, rows wait in a file, and None is a sign of life."""
@@ -186,21 +184,13 @@ class Table:
             (place, one) for place, some in enumerate(self.header.fields) for one in (some or "").splitlines()
         ]
 
-    def reject(self, row: Cells, faults: Sequence[FieldFault | ImportFault]) -> None:
-        """Report a row with its line and its errors, if the caller has asked for that."""
-        if self.report.rejected is None:
-            return
-        names = self.header.cells
-
-        def extended(cells: Sequence[str], added: Sequence[str]) -> list[str]:
-            padded = [*cells, *[""] * (len(names) - len(cells))]
-            kept = [cell for name, cell in zip(names, padded, strict=False) if not is_added(name)]
-            return [*kept, *added, *padded[len(names) :]]
-
-        rows = [] if self._has_rejected else [extended(names, ADDED_COLUMNS)]
-        reasons = ". ".join(fault.message for fault in faults)
-        self.report.rejected[row.line] = [*rows, extended(row.refused or row.cells, (str(row.line), reasons))]
-        self._has_rejected, self.report.rejected_separator = True, self.header.separator
+    def keep(self, row: Cells) -> None:
+        """Keep the cells of a row, if the caller wants rejected rows back."""
+        if self.report.rejected:
+            cells = row.refused or row.cells
+            self.report.rejected.keep(
+                row.line, cells, names=self.header.cells, separator=self.header.separator
+            )
 
     def warn(self, warning: FieldFault) -> None:
         """Warn about a column, once."""

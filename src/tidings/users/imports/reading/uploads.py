@@ -34,7 +34,6 @@ _NULL = "\\N"
 _ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!)")
 _MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
 """A number with the apostrophe that marks it as text, as in Shopify's postcodes. `'68` is a year."""
-_TO_CORRECT = {Adjustment.DROPPED_PHONES, Adjustment.DROPPED_CELLS}
 
 
 async def read_objects(
@@ -85,11 +84,9 @@ async def read_table(
             continue
         for row in _keep_or_split_row(whole, table, kept_of) if whole.apart else [whole]:
             result = _parse_row(row, table.header, row_of, refuse)
+            table.keep(row)
             if result.faults:
-                table.reject(row, result.faults)
                 result = rescue(result, _list_filled_cells(row, table.header))
-            elif lost := [one for one in result.notes if one.kind in _TO_CORRECT]:
-                table.reject(row, lost)
             count_reasons(table.report, result, [row.cells[one] for one in reasons if one < len(row.cells)])
             yield result
 
