@@ -37,6 +37,7 @@ from tidings.users.imports.reading.suppressed import SuppressionRow
 from tidings.users.imports.reading.user_objects import read_ndjson
 from tidings.users.imports.reading.user_tables import read_csv
 from tidings.users.imports.reading.workbooks import SheetNeeded, Workbooks
+from tidings.users.imports.rejected_rows import RejectedRows
 from tidings.users.imports.responses import (
     CSV,
     ERRORS,
@@ -166,7 +167,6 @@ async def import_users(
     import_store: NamedDependency[ImportStore],
     phone_numbers: NamedDependency[PhoneNumbers],
     category_store: NamedDependency[CategoryStore],
-    suppression_store: NamedDependency[SuppressionStore],
     cause_store: NamedDependency[CauseStore],
     audience_store: NamedDependency[AudienceStore],
     means: Means = None,
@@ -206,7 +206,7 @@ async def import_users(
     """
     dry_run = dry_run or is_dry_run(request)
     upload = receive_upload(request)
-    report = Report(_max_rows(request, max_rows), {} if with_rejected else None)
+    report = Report(_max_rows(request, max_rows), RejectedRows() if with_rejected else None)
 
     known = await category_store.all()
     own_list = audience if audience and audience == category and is_slug(audience) else None
@@ -222,9 +222,6 @@ async def import_users(
     options = Options(phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject)
     rows = _read_rows(request, lines, options, report)
 
-    effects = None
-    if means or category:
-        effects = Effects(subject, stop_security=suppression_store.rows.stop_security)
     assignment = None
     if audience and category:
         assignment = ListCategory(
@@ -236,11 +233,11 @@ async def import_users(
         caller=request.user,
         dry_run=dry_run,
         users=import_store,
-        leavers=LeaverStore(import_store, suppression_store, cause_store, subject),
+        leavers=LeaverStore(import_store, cause_store, subject),
         overlaps=Overlaps(empty_cells, is_mailing_list=bool(category or list_category)),
         implied_category=_find_implied_category(audience, list_category, options),
         assignment=assignment,
-        effects=effects,
+        effects=Effects(subject) if means or category else None,
     )
     report.effects = writer.describe_effects
     return await stream_events(upload, import_rows(rows, writer.write, report, dry_run=dry_run))
@@ -296,6 +293,7 @@ async def import_suppressions(
     An entry that is already on the list is not an error. The formats and the response are those of `POST
     /users/import`. A table can have the columns `email`, `phone`, `token`, `reason`, `source` and
     `expires_at`, so you can send lists exported from providers unchanged, also as `application/json`.
+    An entry without `expires_at` does not expire, whatever its reason.
     """
     dry_run = dry_run or is_dry_run(request)
     upload = receive_upload(request)

@@ -29,7 +29,6 @@ from tidings.users.imports.reading.provider_lists import (
     REASON,
     describe_other_reason,
     find_list_header,
-    is_own_unsubscribe,
     list_field_of,
     list_fields,
     reason_in,
@@ -156,7 +155,6 @@ class LeaverReader:
             notes=notes,
             consent=consent,
             guesses=guesses,
-            corrects_manual=is_own_unsubscribe(cells),
         )
 
     def _rescue_row(self, row: Row, cells: list[tuple[str, str]]) -> Row:

@@ -66,13 +66,13 @@ async def find_list_header(
 
 def reason_in(cells: Sequence[tuple[str, str]]) -> SuppressionReason | None:
     """A line's own reason. Providers also write a mail server's response, or a kind of email, there."""
-    if is_own_unsubscribe(cells):
+    if _is_own_unsubscribe(cells):
         return SuppressionReason.UNSUBSCRIBE
     words = [plain(cell) for field, cell in cells if field == REASON]
     return next((_REASON_OF[word] for word in words if word in _REASON_OF), None)
 
 
-def is_own_unsubscribe(cells: Sequence[tuple[str, str]]) -> bool:
+def _is_own_unsubscribe(cells: Sequence[tuple[str, str]]) -> bool:
     """Whether a line is an unsubscribe at Postmark: a manual suppression that the recipient has added.
 
     https://postmarkapp.com/developer/api/suppressions-api

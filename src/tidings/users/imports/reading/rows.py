@@ -29,8 +29,6 @@ class Row:
     readings: Mapping[str, Reading | None] = field(default_factory=dict)
     emptied: frozenset[str] = frozenset()
     clearing: Clearing | None = None
-    corrects_manual: bool = False
-    """Whether the line is an unsubscribe that earlier imports have stored as a `manual` suppression."""
     left_out: Mapping[str, str] = field(default_factory=dict)
     """The line's addresses that the account does not get, because it keeps its own, by field."""
     joins_list: bool = True

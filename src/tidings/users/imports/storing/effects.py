@@ -24,14 +24,10 @@ _CAUSES = {
 
 
 class Effects:
-    """Counts the people of one import. It keeps hashes, because a file can have 250,000 lines.
+    """Counts the people of one import. It keeps hashes, because a file can have 250,000 lines."""
 
-    With `stop_security`, suppressions make no exceptions, whatever their cause.
-    """
-
-    def __init__(self, subject: Subject, *, stop_security: bool) -> None:
+    def __init__(self, subject: Subject) -> None:
         self._subject = subject
-        self._stop_security = stop_security
         self._people: dict[int, _Effect] = {}
         self._shared: dict[_Effect, _Effect] = {}
 
@@ -97,7 +93,7 @@ class Effects:
     def _describe_suppression(self, reason: SuppressionReason, count: int) -> str:
         stopped = f"{_format_people(count)} {_CAUSES[reason]} {_conjugate_get(count)} no emails"
         nothing = f"{stopped}, not even password resets."
-        if self._subject.adds_users or self._stop_security:
+        if self._subject.adds_users:
             return nothing
         only_required = f"{stopped}, except for receipts, password resets and other required emails."
         if reason is SuppressionReason.HARD_BOUNCE:

@@ -1,6 +1,6 @@
 """SQL for imported unsubscribes, bounces and complaints."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
@@ -20,16 +20,10 @@ from tidings.users.imports.storing.user_store import ImportedUser
 from tidings.users.people.identities import find_ids
 from tidings.users.suppressions.causes_store import CauseStore
 from tidings.users.suppressions.rules import allowed_after
-from tidings.users.suppressions.store import SuppressionStore
 
 BLOCKED_SOURCE = f"{IMPORT_SOURCE}: blocked at the earlier provider"
-"""The source of `manual` entries, which keeps them apart from the misread unsubscribes of earlier imports."""
+"""The source of `manual` entries."""
 
-_MISREAD = """
-    select id, given.line from unnest($1::int[], $2::text[]) as given (line, email)
-    join suppressions on lower(suppressions.email) = lower(given.email)
-    where reason = 'manual' and source = $3
-"""
 _STRICTER = """
     select given.line, allows from unnest($1::int[], $2::text[], $3::text[]) as given (line, email, reason)
     join suppressions on lower(suppressions.email) = lower(given.email) and suppressions.reason = given.reason
@@ -46,8 +40,6 @@ _STAYS_STRICTER = {
         "email a day. Its entry does not expire"
     ),
 }
-_WHY_REMOVED = "An earlier import read the recipient's unsubscribe as a manual entry"
-_CORRECTED = f"{_WHY_REMOVED}, which also stopped password resets. The opt-out replaces that entry"
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -55,7 +47,6 @@ class LeaverStore:
     """Stores the lines of one file at their addresses, and for the users whom they find."""
 
     imports: ImportStore
-    suppressions: SuppressionStore
     causes: CauseStore
     subject: Subject
 
@@ -66,15 +57,13 @@ class LeaverStore:
     async def store(self, rows: Sequence[Row], import_id: UUID, *, actor: str) -> Stored:
         """Store a batch as a whole, with one entry in the audit log."""
         async with self.imports.transaction() as connection:
-            misread = await _find_misread(connection, rows)
-            stored = await self._forecast_batch(connection, rows, misread, set())
+            stored = await self._forecast_batch(connection, rows, set())
             refusing = [
                 ImportedUser(row.line, row.person, row.consent, {})
                 for row in rows
                 if row.person and row.consent.refused
             ]
             await self.imports.store_opt_outs(connection, refusing)
-            await self.suppressions.remove_all(connection, list(misread), why=_WHY_REMOVED, actor=actor)
             entries = _build_suppressions(rows)
             await self.causes.add_all(connection, entries, self._suppression_cause)
             detail: dict[str, object] = {"means": self.subject.means, "created": stored.created}
@@ -86,12 +75,9 @@ class LeaverStore:
     async def dry_run(self, rows: Sequence[Row], _import_id: UUID, *, new_ids: set[str]) -> Stored:
         """The result that `store` would have. `new_ids` collects the users of earlier batches."""
         async with self.imports.transaction() as connection:
-            misread = await _find_misread(connection, rows)
-            return await self._forecast_batch(connection, rows, misread, new_ids)
+            return await self._forecast_batch(connection, rows, new_ids)
 
-    async def _forecast_batch(
-        self, connection: Connection, rows: Sequence[Row], misread: Mapping[UUID, int], new_ids: set[str]
-    ) -> Stored:
+    async def _forecast_batch(self, connection: Connection, rows: Sequence[Row], new_ids: set[str]) -> Stored:
         """Count users and collect warnings. Only an unknown id without an email address becomes a user."""
         named = [(row, row.person) for row in rows if row.person]
         found = await find_ids(connection, [person for _, person in named])
@@ -107,20 +93,9 @@ class LeaverStore:
         notes: list[ImportFault] = await at_former_addresses(
             connection, [row for row in rows if row.has_left], ids
         )
-        notes += [
-            note(Adjustment.CORRECTED_SUPPRESSIONS, line, _CORRECTED, "$.email") for line in misread.values()
-        ]
         notes += await warn_of_ended_subscriptions(connection, rows, ids, self.imports.opt_out_keys)
-        if not self.suppressions.rows.stop_security:
-            notes += await _warn_of_stricter_entries(connection, rows, self._suppression_cause)
+        notes += await _warn_of_stricter_entries(connection, rows, self._suppression_cause)
         return Stored(created, updated, notes)
-
-
-async def _find_misread(connection: Connection, rows: Sequence[Row]) -> dict[UUID, int]:
-    """The manual entries that these lines correct, each with its line."""
-    given = [(row.line, row.person.email) for row in rows if row.corrects_manual and row.person]
-    found = await connection.fetch(_MISREAD, *zip(*given, strict=True), IMPORT_SOURCE) if given else []
-    return {row["id"]: row["line"] for row in found}
 
 
 async def _warn_of_stricter_entries(
