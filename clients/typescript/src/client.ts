@@ -251,8 +251,8 @@ export class Tidings {
 
   /**
    * Create or change the account with your own id. Details that you leave out do not change.
-   * Once the owner has confirmed an address, give it with `confirmed: true`. The account then gets the history, the
-   * lists and the opt-outs of the guest at that address.
+   * Once the owner has confirmed an address, give it with `confirmed: true`. The address then names this account,
+   * which gets the history, the lists and the opt-outs of the guest there.
    *
    * The account's messages go to a new address immediately. So to change an address, `send` your link to
    * `{ external_id, email, confirmed: false }`, and call this once the new address is confirmed.
@@ -312,24 +312,19 @@ export class Tidings {
   /**
    * Erase the account with your own id, and the guests at the person's `addresses`. Either is enough.
    * If the person deletes the account, set `unsubscribe`. To say goodbye first, give the result of `send` as `after`.
+   * Without `addresses` or `unsubscribe`, a guest at the account's address causes the error `guest_at_address`.
    */
   async erase(person: Erasure): Promise<Result<"POST /v1/users/erase">> {
     return await this.#ask("POST /v1/users/erase", { body: asErasure(person) }, ONCE);
   }
 
-  /**
-   * Store or replace a user under your own id.
-   * @deprecated Use `identify`, which keeps the details that you leave out.
-   */
+  /** Like `identify`, but clears the name, addresses, locale and time zone that you leave out. */
   async putUser(externalId: UserName, details: Body<"PUT /v1/users/external/{external_id}">): Promise<User> {
     const path = { external_id: asUser(externalId, "externalId") };
     return await this.#ask("PUT /v1/users/external/{external_id}", { path, body: details });
   }
 
-  /**
-   * Change only the details that you name. `null` clears a field, and `attributes` are merged.
-   * @deprecated For an account, use `identify`. It does the same, and also creates an unknown account.
-   */
+  /** Like `identify`, but for a stored user, by either id. */
   async updateUser(user: UserName, changes: Body<"PATCH /v1/users/{user_id}">): Promise<User> {
     return await this.#ask("PATCH /v1/users/{user_id}", { path: await this.#pathOf(user), body: changes });
   }
@@ -341,17 +336,15 @@ export class Tidings {
   }
 
   /**
-   * Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone.
-   * Returns the ids of users who remain and may be the same person, even with that option
-   * (docs/reference/older-user-calls.md#pairs).
-   * @deprecated Use `erase`, which erases a whole person.
+   * Like `erase`, but for one user, by either id. A guest at the account's address causes the error
+   * `guest_at_address`, until you decide: `include_paired: true` erases the guest too, and `false` leaves the guest.
    */
-  async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<string[]> {
+  async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<void> {
     guardErasure(options);
     // The look-up also works with a gateway that takes only its own ids in this path.
     const path = { user_id: typeof user === "object" || isReserved(user) ? await this.#lookUp(user) : user };
-    const parts = { path, query: { include_paired: options.include_paired || null }, signal: options.signal };
-    return await this.#ask("DELETE /v1/users/{user_id}", parts, { once: true, related: true }) ?? [];
+    const parts = { path, query: { include_paired: options.include_paired }, signal: options.signal };
+    await this.#ask("DELETE /v1/users/{user_id}", parts, ONCE);
   }
 
   /** A user's choices and opt-outs. */
@@ -507,14 +500,14 @@ export class Tidings {
   async #ask<O extends Operation>(
     operation: O,
     parts: Parts,
-    { once = false, anyResponse = false, related = false } = {},
+    { once = false, anyResponse = false } = {},
   ): Promise<Result<O>> {
     // A test may remove its double before a blob has been read.
     const gateway = replaced.__tidingsFake ?? this.#gateway;
     const { refused, ...draft } = draftCall(operation, parts);
     const body = draft.body instanceof Promise ? await draft.body : draft.body;
     if (once && takesKey(operation, body)) draft.headers["idempotency-key"] ??= crypto.randomUUID();
-    const result = await gateway.ask({ ...draft, body, anyResponse, related });
+    const result = await gateway.ask({ ...draft, body, anyResponse });
     for (const [index, { problem }] of refused) {
       Object.assign((result as Batch).items?.[index]?.problem ?? {}, { ...problem, errors: [] });
     }

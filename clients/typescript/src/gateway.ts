@@ -15,8 +15,6 @@ export interface Call {
   body: string | Blob | undefined;
   /** Whether a response that is not JSON is a result, such as an event stream. */
   anyResponse: boolean;
-  /** Whether the result is the ids of the users in the `Link` header. */
-  related: boolean;
   signal: AbortSignal | undefined;
 }
 
@@ -30,7 +28,6 @@ export const replaced = globalThis as { __tidingsFake?: Gateway | undefined };
 
 /** The field without which a response does not prove that notifications were accepted. */
 const PROOF: Record<string, string> = { "POST /v1/notifications": "id", "POST /v1/notifications/batch": "items" };
-const RELATED = /(?<=<\/v1\/users\/)[\da-f-]{36}(?=>)/g;
 
 export class HttpGateway implements Gateway {
   // Private, so that logging a client does not show its key.
@@ -118,7 +115,6 @@ function isOtherContent(response: Response): boolean {
 
 function read(target: Target, call: Call, response: Response, text: string): unknown {
   const body = parse(text);
-  if (call.related && response.status === 204) return response.headers.get("link")?.match(RELATED);
   if (response.ok) {
     const proof = /[?&]dry_run=true/.test(call.query) ? undefined : PROOF[`${call.method} ${call.path}`];
     if (proof ? body && proof in body : body || response.status === 204) return body;

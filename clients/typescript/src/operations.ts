@@ -57,7 +57,7 @@ export interface Parts extends Abortable {
 }
 
 /** A call whose JSON may still wait for its blobs. */
-export interface Draft extends Omit<Call, "body" | "anyResponse" | "related"> {
+export interface Draft extends Omit<Call, "body" | "anyResponse"> {
   body: Call["body"] | Promise<string>;
   /** The notifications of a batch that the client refuses, by index. */
   refused: Map<number, Refused>;

@@ -11,7 +11,7 @@ export type SubscriptionOptions = Omit<Body<"POST /v1/audiences/{audience_id}/su
 /** The person to erase: an account, the guests at some addresses, or both. */
 export interface Erasure extends Abortable {
   external_id?: Id;
-  /** Only addresses that the person has confirmed. Entries without a value are left out. */
+  /** Only addresses that the person has confirmed, or `[]` if there are none. Entries without a value are left out. */
   addresses?: string | Iterable<string | null | undefined> | null | undefined;
   /** Also stop optional messages to the guests who remain at the account's unconfirmed addresses. Needs a live key. */
   unsubscribe?: boolean | undefined;
@@ -46,7 +46,8 @@ export function asErasure(erasure: Erasure): Json {
   return {
     ...erasure,
     external_id: erasure.external_id,
-    addresses,
+    // An empty list is a decision to leave the guests, which only the caller can make.
+    addresses: erasure.addresses == null ? undefined : addresses,
     unsubscribe: erasure.unsubscribe || undefined,
     after: Object(erasure.after).id ?? erasure.after,
   };

@@ -217,10 +217,7 @@ class Broadcast(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class User(msgspec.Struct, frozen=True, kw_only=True):
-    """A user. `send` takes the `id` as well.
-
-    `paired_with` lists other users with the same address, if either they or this user have no `external_id`.
-    """
+    """A user. `send` takes the `id` as well."""
 
     id: UUID
     external_id: str | None = None
@@ -230,7 +227,6 @@ class User(msgspec.Struct, frozen=True, kw_only=True):
     locale: str | None = None
     time_zone: str | None = None
     attributes: dict[str, Any] = {}
-    paired_with: list[UUID] = []
     confirmed: dict[str, bool] = {}
     merged_ids: list[UUID] = []
 

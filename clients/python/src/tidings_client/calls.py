@@ -17,8 +17,6 @@ T = TypeVar("T")
 PASSING = {408, 429}
 STILL_RUNNING = "idempotency_in_progress"
 """The one 409 that goes away by itself: an earlier attempt is still being worked on."""
-RELATED = list[UUID]
-"""The kind of a result that is in the `Link` header: the ids of users."""
 
 _SENDING = {"/v1/notifications", "/v1/notifications/batch"}
 
@@ -114,9 +112,6 @@ def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
         Refused: the gateway said so.
         Unavailable: it cannot now, or something else answered in its place.
     """
-    if answer.status == 204 and kind is RELATED:  # noqa: PLR2004 - no content
-        ids = re.findall(r"</v1/users/([\da-f-]{36})>", answer.headers.get("link", ""))
-        return msgspec.convert(ids, kind)
     if answer.status < 300:  # noqa: PLR2004 - done
         try:
             if kind is object and "ndjson" in answer.headers.get("content-type", ""):

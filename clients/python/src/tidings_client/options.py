@@ -48,7 +48,7 @@ Frequency = Literal["now", "hour", "day", "week"]
 
 
 class UserDetails(TypedDict, total=False):
-    """The details of a user, for the older call `put_user`."""
+    """The details of a user, for `put_user`."""
 
     name: str
     email: str

@@ -15,7 +15,7 @@ import msgspec
 
 from tidings_client.aio import AsyncTidings
 from tidings_client.batches import of_whole_batch
-from tidings_client.calls import RELATED, Upload, make_call
+from tidings_client.calls import Upload, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Problem, Refused, Unavailable, invalid_field, missing_category
 from tidings_client.fake_replacements import FakeReplacements
@@ -112,7 +112,6 @@ class FakeTidings:
                 response = self._responses[method, call.path]
             else:
                 response = self._build_default_response(kind, call, path, dict(parse_qsl(query)))
-            response = (response or []) if kind is RELATED else response
             return msgspec.json.decode(msgspec.json.encode(response), type=kind)
 
     def _build_default_response(

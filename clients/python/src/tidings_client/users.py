@@ -57,7 +57,7 @@ def as_subscription(to: object, category: str | None, channel: str | None) -> di
 def as_erasure(
     external_id: object, addresses: str | Iterable[str | None] | None, after: object, *, unsubscribe: bool
 ) -> dict[str, Any]:
-    """The request of `erase`. Addresses without a value are left out.
+    """The request of `erase`. Addresses without a value are left out. An empty list is sent, as a decision.
 
     Raises:
         Refused: `invalid_request`: the erasure would leave data behind, or cancel the last notification.
@@ -70,10 +70,10 @@ def as_erasure(
     fields: dict[str, Any] = {}
     if external_id is not UNSET:
         fields["external_id"] = as_user_id(external_id)
-    listed = [addresses] if isinstance(addresses, str) else addresses or ()
-    if given := [one for one in listed if one]:
-        fields["addresses"] = given
-    if not fields:
+    if addresses is not None:
+        listed = [addresses] if isinstance(addresses, str) else addresses
+        fields["addresses"] = [one for one in listed if one]
+    if not any(fields.values()):
         raise invalid("Name the person by `external_id`, by `addresses`, or by both")
     if unsubscribe:
         fields["unsubscribe"] = True

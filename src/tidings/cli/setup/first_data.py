@@ -64,7 +64,8 @@ async def _create_user(users: ServiceHttp) -> User:
     # Another home folder may have used the same database before.
     taken = (await users.read(Users, "/users", params={"external_id": "demo"})).users
     external_id = f"demo-{secrets.token_hex(4)}" if taken else "demo"
-    user = NewUser(name="Ada Lovelace", email="ada@example.com", phone="+447900900123")
+    # The address alone has to name one account, or a push notification to it is refused.
+    user = NewUser(name="Ada Lovelace", email="ada@example.com", phone="+447900900123", confirmed=not taken)
     return (await users.call("PUT", f"/users/external/{external_id}", body=user)).read(User)
 
 

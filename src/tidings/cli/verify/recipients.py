@@ -19,13 +19,16 @@ NAME = "Tidings Test"
 async def temporary_recipient(
     client: Tidings, channel: Channel, address: str, expected: SuppressionReason, sent: Collection[UUID]
 ) -> AsyncIterator[None]:
-    """Make sure that a user has this address while the block runs. A stored user is not changed.
+    """Make sure that this address names a user while the block runs. A stored user is not changed.
 
     By the end of the block, `sent` contains the ids of the test messages. Their suppressions with the
     `expected` reason are then removed. Others, such as a reply with STOP, are the recipient's own choice.
     """
-    field: dict[str, Any] = {"email" if channel is Channel.EMAIL else "phone": address}
-    is_stored = bool((await client.users.find(**field).page(limit=1)).users)
+    name = "email" if channel is Channel.EMAIL else "phone"
+    field: dict[str, Any] = {name: address}
+    holders = (await client.users.find(**field).page()).users
+    # An address does not name an account that has not confirmed it.
+    is_stored = any((one.confirmed or {}).get(name) is not False for one in holders)
     created = None if is_stored else await client.users.add(NewUser(name=NAME, **field))
     try:
         yield

@@ -1,6 +1,5 @@
 """Users, their preferences, devices and destinations, and categories, through the public API."""
 
-import re
 from collections.abc import AsyncGenerator, Collection, Iterable
 from datetime import datetime
 from typing import Unpack, cast
@@ -9,7 +8,7 @@ from uuid import UUID
 
 from msgspec import json, structs
 
-from tidings.client.http import REPEATS, Answer, HttpClient, Unsendable
+from tidings.client.http import REPEATS, HttpClient, Unsendable
 from tidings.client.imports import Imported, TableOptions, follow_table, import_each, outline_table
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.users import (
@@ -76,24 +75,17 @@ class PeopleClient(HttpClient):
         return (await self._http.call("POST", PATH, body=user)).read(User)
 
     async def put(self, external_id: UserName, user: NewUser) -> User:
-        """Store or replace a user under the id from your own system.
-
-        Fields that `user` leaves out are cleared, unlike with `identify`. Preferences and devices stay.
-        """
+        """The same as `identify`, but clears the name, addresses, locale and time zone that `user` lacks."""
         return await self._http.repeatable(User, "PUT", _build_external_id_path(external_id), body=user)
 
     async def read_external(self, external_id: UserName) -> User:
         """The same as `read`, but never by the `id`."""
         return await self._http.read(User, _build_external_id_path(external_id))
 
-    async def erase_external(self, external_id: UserName, *, include_paired: bool = False) -> list[UUID]:
+    async def erase_external(self, external_id: UserName, *, include_paired: bool | None = None) -> None:
         """The same as `erase`, but never by the `id`."""
-        params = query(include_paired=include_paired or None)
-        return _parse_linked_users(
-            await self._http.call(
-                "DELETE", _build_external_id_path(external_id), params=params, attempts=REPEATS
-            )
-        )
+        params = query(include_paired=include_paired)
+        await self._http.call("DELETE", _build_external_id_path(external_id), params=params, attempts=REPEATS)
 
     async def import_many(
         self,
@@ -190,21 +182,18 @@ class PeopleClient(HttpClient):
         body = NewMerge(from_user=name_of(from_user))
         return await self._http.repeatable(MergeResult, "POST", path_of(user_id, "merge/dry-run"), body=body)
 
-    async def erase(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
+    async def erase(self, user_id: UserName, *, include_paired: bool | None = None) -> None:
         """Erase all personal data of a user. The id stays, so past notifications can still be read.
 
-        With `include_paired`, the users in `paired_with` are erased too. Returns the ids of users who remain
-        and may be the same person. `erase_person` covers a whole person in one call.
+        A guest at the account's address causes the error `guest_at_address`, until you decide:
+        `include_paired=True` erases the guest too, and False leaves the guest.
         """
-        params = query(include_paired=include_paired or None)
-        return _parse_linked_users(
-            await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS)
-        )
+        params = query(include_paired=include_paired)
+        await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS)
 
-    async def export(self, user_id: UserName, *, include_paired: bool = False) -> UserExport:
-        """All stored data about a user, and with `include_paired` about the users in `paired_with`."""
-        params = query(include_paired=include_paired or None)
-        return await self._http.read(UserExport, path_of(user_id, "export"), params=params)
+    async def export(self, user_id: UserName) -> UserExport:
+        """All stored data about a user, and about the users who were merged into this one."""
+        return await self._http.read(UserExport, path_of(user_id, "export"))
 
     async def contact(self, user_id: UserName) -> Contact:
         """A user's addresses, devices and preferences, as the channels request them."""
@@ -323,7 +312,3 @@ def name_of(user_id: UserName | None) -> str:
     if user_id is None or user_id == "" or isinstance(user_id, bool):
         raise Unsendable(f"A user's id must be a text that is not empty, a number or a UUID, not {user_id!r}")
     return str(user_id)
-
-
-def _parse_linked_users(answer: Answer) -> list[UUID]:
-    return list(map(UUID, re.findall(r"</v1/users/([\da-f-]{36})>", answer.headers.get("Link", ""))))

@@ -98,9 +98,9 @@ async def change_details(user_id: PersonId, context: SignedIn) -> Response[Any]:
 
 
 @routes.get("/export")
-async def export(user_id: PersonId, context: SignedIn, *, paired: FromQuery[bool] = False) -> Response[bytes]:
+async def export(user_id: PersonId, context: SignedIn) -> Response[bytes]:
     """All data about a person, as a file."""
-    found = await context.tidings.users.export(user_id, include_paired=paired)
+    found = await context.tidings.users.export(user_id)
     known = msgspec.json.format(msgspec.json.encode(found))
     headers = {**HEADERS, "Content-Disposition": f'attachment; filename="user-{user_id}.json"'}
     return Response(known, headers=headers, media_type="application/json")

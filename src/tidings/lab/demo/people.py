@@ -35,7 +35,9 @@ class DemoPeople:
 
     async def heroine(self) -> User:
         """Mia, with all emails turned on again, even if she opted out in an earlier demo."""
-        mia = NewUser(name="Mia Berger", email=f"mia.berger@{DOMAIN}", time_zone="Europe/Berlin")
+        mia = NewUser(
+            name="Mia Berger", email=f"mia.berger@{DOMAIN}", time_zone="Europe/Berlin", confirmed=True
+        )
         person = await self._tidings.users.put(f"{PREFIX}mia", mia)
         if person.opt_outs:
             yes = PreferencesPatch(email=True, categories={"marketing": CategoryChoicePatch(email=True)})
@@ -99,7 +101,7 @@ class DemoPeople:
         async def erase(person: User) -> None:
             nonlocal done
             async with places:
-                await self._tidings.users.erase(person.id)
+                await self._tidings.users.erase(person.id, include_paired=False)
             done += 1
             progress(done * 100 // len(people))
 
