@@ -43,7 +43,7 @@ from tidings_client.answers import (
     Withdrawal,
 )
 from tidings_client.batches import BatchRequest
-from tidings_client.calls import RELATED, make_call, read_answer
+from tidings_client.calls import make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Problem, Refused, Unavailable, invalid
 from tidings_client.operations import build_request
@@ -371,8 +371,8 @@ class Tidings:
     def identify(self, external_id: UserName, **changes: Unpack[UserChanges]) -> IdentifiedUser:
         """Create or change the account with your own id. Details that you leave out do not change.
 
-        Once the owner has confirmed an address, give it with `confirmed=True`. The account then gets the
-        history, the lists and the opt-outs of the guest at that address.
+        Once the owner has confirmed an address, give it with `confirmed=True`. The address then names this
+        account, which gets the history, the lists and the opt-outs of the guest there.
 
         The account's messages go to a new address immediately. So to change an address, `send` your link
         to `{"external_id": …, "email": …, "confirmed": False}`, and call this once it is confirmed.
@@ -437,8 +437,9 @@ class Tidings:
     ) -> ErasureResult:
         """Erase the account with your own id, and the guests at the person's `addresses`. Either is enough.
 
-        Name only confirmed addresses. When a person deletes the account, set `unsubscribe`: it stops optional
-        messages to the guests who remain at the account's unconfirmed addresses.
+        Name only confirmed addresses, or `[]` if there are none. When a person deletes the account, set
+        `unsubscribe`: it stops optional messages to the guests who remain at its unconfirmed addresses.
+        Without either, a guest at the account's address causes the error `guest_at_address`.
 
         To say goodbye first, give the result of `send`, or of Django's `send_mail`, as `after`. Tidings then
         waits for that notification for up to an hour.
@@ -447,7 +448,7 @@ class Tidings:
         return self._call_api(ErasureResult, "POST", "/v1/users/erase", body, once=True)
 
     def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
-        """Older call: use `identify`. This one stores a user, and clears the details that you leave out."""
+        """Like `identify`, but clears the name, addresses, locale and time zone that you leave out."""
         return self._call_api(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
 
     def find_user(self, external_id: UserName) -> User | None:
@@ -455,14 +456,14 @@ class Tidings:
         found = self._call_api(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
         return next(iter(found.users), None)
 
-    def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
-        """Older call: use `erase`, which erases a whole person.
+    def erase_user(self, user_id: UserName, *, include_paired: bool | None = None) -> None:
+        """Like `erase`, but for one user, by either id.
 
-        This one erases one user, and with `include_paired` the users in `paired_with`. It returns the ids of
-        users who remain and may be the same person (docs/reference/older-user-calls.md#pairs).
+        A guest at the account's address causes the error `guest_at_address`, until you decide:
+        `include_paired=True` erases the guest too, and False leaves the guest.
         """
-        query = _encode_query(include_paired="true" if include_paired else None)
-        return self._call_api(RELATED, "DELETE", self._path_of(user_id, by_id=True) + query)
+        query = _encode_query(include_paired=include_paired)
+        self._call_api(type(None), "DELETE", self._path_of(user_id, by_id=True) + query)
 
     def add_device(
         self, user_id: UserName, provider: str, token: str | None = None, **details: object
@@ -697,7 +698,11 @@ def _as_ids(users: Iterable[UserName]) -> list[str]:
 
 
 def _encode_query(**parameters: object) -> str:
-    given = {name: value for name, value in parameters.items() if value is not None}
+    given = {
+        name: str(value).lower() if isinstance(value, bool) else value
+        for name, value in parameters.items()
+        if value is not None
+    }
     return f"?{urlencode(given, doseq=True, errors='replace')}" if given else ""
 
 
