@@ -13,7 +13,7 @@ from tidings.console.layout.pages import HEADERS, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.people import preference_rows
-from tidings.console.people.details import change_in, describe_effects, fields_of
+from tidings.console.people.details import change_in, check_confirmations, describe_effects, fields_of
 from tidings.console.people.names import PARTS
 from tidings.console.people.person import read_person
 from tidings.contracts.scopes import Scope
@@ -24,6 +24,8 @@ from tidings.kit.http.routes import Routes
 PersonId = FromPath[UUID]
 
 NO_TIME_ZONE = "Quiet hours need a time zone, and this user has none. Enter it under Details first"
+UNDECIDED = "Nothing has been erased yet. Choose what happens to the guest"
+ERASES_GUEST = {"erase": True, "keep": False}
 
 routes = Routes("/people/{user_id:uuid}")
 
@@ -80,6 +82,8 @@ async def show_details(
 async def change_details(user_id: PersonId, context: SignedIn) -> Response[Any]:
     """Save the fields that were changed in the form."""
     form = context.form
+    if faults := check_confirmations(form):
+        return await _render_details_form(user_id, context, form=form, faults=faults)
     try:
         saved = await submit(context.tidings.users.change_with_warnings(user_id, change_in(form)))
     except msgspec.DecodeError as error:
@@ -119,10 +123,12 @@ async def erase(user_id: PersonId, context: SignedIn) -> Response[Any]:
     user = await context.tidings.users.read(user_id)
     typed = context.form.text("typed").strip()
     if user.erased_at is None and typed.lower() != (user.email or str(user.id)).lower():
-        return await _render_erase_page(user_id, context, typed=typed)
-    remaining = await context.tidings.users.erase(user_id, include_paired=bool(context.form.text("paired")))
-    if remaining:
-        return context.render("people/remaining.html", remaining=remaining)
+        return await _render_erase_page(
+            user_id, context, form=context.form, typed_fault="This does not match"
+        )
+    call = context.tidings.users.erase(user_id, include_paired=ERASES_GUEST.get(context.form.text("guest")))
+    if isinstance(await submit(call, only={"guest_at_address"}), Rejection):
+        return await _render_erase_page(user_id, context, form=context.form, guest_fault=UNDECIDED)
     return redirect(f"/people/{user_id}")
 
 
@@ -173,15 +179,32 @@ async def _render_details_form(
         known=known,
         typed=typed,
         were=were,
-        confirmed=form is not None and bool(form.text("confirmed")),
+        confirmed=form.texts("confirmed") if form else [],
         tab="details",
         **values,
     )
 
 
 async def _render_erase_page(
-    user_id: UUID, context: RequestContext, *, typed: str | None = None
+    user_id: UUID,
+    context: RequestContext,
+    *,
+    form: Form | None = None,
+    typed_fault: str = "",
+    guest_fault: str = "",
 ) -> Response[str]:
     known = await read_person(context, user_id)
-    status = 200 if typed is None else 422
-    return context.render("people/erase.html", status=status, known=known, typed=typed, tab="details")
+    guest = form.text("guest") if form else ""
+    return context.render(
+        "people/erase.html",
+        status=200 if form is None else 422,
+        known=known,
+        is_erasing=True,
+        # Only the refusal shows replies, and guests at former addresses.
+        asks_about_guest=bool(known.guests or guest or guest_fault),
+        guest=guest,
+        guest_fault=guest_fault,
+        typed=form.text("typed") if form else "",
+        typed_fault=typed_fault,
+        tab="details",
+    )

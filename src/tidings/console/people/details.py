@@ -28,8 +28,22 @@ def fields_of(user: User) -> dict[str, str]:
     return fields | dict.fromkeys(names.PARTS, "") | parts | {"attributes": indented(others)}
 
 
+def check_confirmations(form: Form) -> dict[str, str]:
+    """The errors by field, if saving would confirm more or fewer addresses than the form marks."""
+    confirmed = _list_confirmed_fields(form)
+    were = _read_text_fields(form, "_was")
+    typed = _read_text_fields(form)
+    faults = {}
+    for name in SINGLE_FIELDS if confirmed else ():
+        if name in confirmed and not typed[name]:
+            faults[name] = "An empty field cannot be confirmed"
+        elif name not in confirmed and typed[name] not in {"", were[name]}:
+            faults[name] = "Save this change separately, because you confirm another address"
+    return faults
+
+
 def change_in(form: Form) -> UserPatch:
-    """The fields that were changed since the form was shown. An emptied field is cleared.
+    """The fields that were changed since the form was shown, or are confirmed. An emptied field is cleared.
 
     Raises:
         DecodeError: the attributes are not a JSON object.
@@ -38,8 +52,8 @@ def change_in(form: Form) -> UserPatch:
     typed = _read_text_fields(form)
     typed |= names.follow_correction(were, typed)
     changes: dict[str, Any] = {name: text or None for name, text in typed.items() if text != were[name]}
-    if form.text("confirmed") and any(changes.get(name) for name in SINGLE_FIELDS):
-        changes["confirmed"] = True
+    if confirmed := _list_confirmed_fields(form):
+        changes |= {name: typed[name] for name in confirmed} | {"confirmed": True}
     parts = {part: changes.pop(part) for part in names.PARTS if part in changes}
     others = difference(
         _parse_attributes(form.text("attributes_was")), _parse_attributes(form.text("attributes"))
@@ -75,6 +89,10 @@ def difference(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]
         for name, value in new.items()
         if name not in old or not is_same_json(old[name], value)
     }
+
+
+def _list_confirmed_fields(form: Form) -> list[str]:
+    return [name for name in SINGLE_FIELDS if name in form.texts("confirmed")]
 
 
 def _read_text_fields(form: Form, end: str = "") -> dict[str, str]:

@@ -36,7 +36,7 @@ class KnownPerson:
     """A person, how they can be reached, and the categories and channels of the installation.
 
     `delays` are the reasons why notifications are sent late at the moment. `guests` have an address
-    that the person has not confirmed. `lists` is None if they could not be read.
+    of the account. `lists` is None if they could not be read.
     """
 
     user: User
@@ -108,7 +108,7 @@ def unconfirmed_addresses(user: User) -> list[str]:
 
 async def _find_guests(context: RequestContext, user: User) -> list[User]:
     guests = dict[UUID, User]()
-    for address in unconfirmed_addresses(user):
+    for address in user.addresses.values() if user.external_id else ():
         found = await people_known_as(context.tidings, address)
         guests |= {one.id: one for one in found if one.external_id is None}
     return [*guests.values()]

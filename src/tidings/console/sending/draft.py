@@ -39,6 +39,7 @@ class NotificationDraft:
     `faults` name fields, variables by their paths. `missing` are the required variables that are still
     empty. In `variables`, the template's sample values stand in for them, for the preview and the dry run.
     `chosen` are the template's own channels, if they are used. `channel` is then the one in the preview.
+    `unconfirmed` are the accounts that have the typed address without having confirmed it.
     """
 
     to: str
@@ -51,6 +52,7 @@ class NotificationDraft:
     key: str
     senders: Mapping[str, str]
     sender: str
+    unconfirmed: Sequence[User] = ()
     chosen: Sequence[Channel] = ()
     send_at: datetime | None = None
     replace_key: str = ""
@@ -73,7 +75,7 @@ class NotificationDraft:
 
     @property
     def new_address(self) -> str | None:
-        """The typed address or phone number, if no user has it yet. The notification creates the user."""
+        """The typed address or phone number, if it names no user yet. The notification creates the user."""
         kind = kind_of(self.to)
         if self.people or kind is None:
             return None
@@ -118,9 +120,11 @@ async def draft_of(context: RequestContext, form: Form, *, version: int | None =
     channel = chosen[0] if chosen else Channel(wanted) if wanted in channels else (channels or [*Channel])[0]
     has_sender = Channel.EMAIL in (chosen or [channel])
     send_at, faults = _parse_send_time(form.text("at"), context)
+    unconfirmed = [one for one in people if _is_unconfirmed_for(one, to)]
     draft = NotificationDraft(
         to=to,
-        people=people,
+        people=[one for one in people if one not in unconfirmed],
+        unconfirmed=unconfirmed,
         templates=listed,
         template_id=template_id,
         template=template,
@@ -135,6 +139,11 @@ async def draft_of(context: RequestContext, form: Form, *, version: int | None =
         faults=faults,
     )
     return draft if template is None else _fill_variables(draft, template, form)
+
+
+def _is_unconfirmed_for(user: User, to: str) -> bool:
+    kind = kind_of(to)
+    return kind is not None and to != user.external_id and (user.confirmed or {}).get(kind.name) is False
 
 
 async def _fetch_templates(context: RequestContext) -> Templates:
