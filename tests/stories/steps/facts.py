@@ -75,7 +75,9 @@ class Move(Step):
         user = world.user(self.who)
         if self.channel in ("email", "sms"):
             cleared = {"email" if self.channel == "email" else "phone": None}
-            details = app.details(self._places()) | given(confirmed=(self.confirmed and bool(self.to)) or None)
+            details = app.details(self._places()) | given(
+                confirmed=(self.confirmed and bool(self.to)) or None
+            )
             await app.call("PATCH", app.user_path(self.who), cleared | details)
         elif self.channel in app.channels:
             for place in user.places_on(self.channel) - self._places():

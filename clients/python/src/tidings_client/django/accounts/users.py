@@ -9,7 +9,8 @@ from django.db.models import Model, QuerySet
 from tidings_client.answers import ErasureResult
 from tidings_client.django.addresses import MAX_NAME_CHARS
 from tidings_client.django.backend import get_default_client
-from tidings_client.options import UserChanges
+from tidings_client.errors import Refused
+from tidings_client.options import UserChanges, UserName
 from tidings_client.users import LastNotification
 
 
@@ -22,7 +23,9 @@ def identify(user: Model) -> None:
 
     external_id = user.pk
     email = user_email(user)
-    details: UserChanges = {"email": email, "confirmed": email in _list_verified_addresses(user)}
+    details: UserChanges = {"email": email}
+    if email:
+        details["confirmed"] = email.lower() in _list_verified_addresses(user)
     # An empty name would clear the stored one, which may be that of a merged guest.
     if hasattr(user, "get_full_name") and (name := user.get_full_name()):
         details["name"] = name[:MAX_NAME_CHARS]
@@ -39,7 +42,8 @@ def identify(user: Model) -> None:
 def delete_account(user: Model, *, after: LastNotification | None = None) -> ErasureResult:
     """Delete a user, erase the account in Tidings, and stop the person's newsletters.
 
-    To say goodbye first, give the result of `send_mail` or of `tidings.send` as `after`.
+    To say goodbye first, give the result of `send_mail` or of `tidings.send` as `after`. If you have
+    merged the account into another one, nothing is erased, because the data now belongs to that account.
 
     Raises:
         TidingsError: Tidings has not confirmed the erasure. The user is not deleted, and can try again.
@@ -51,10 +55,26 @@ def delete_account(user: Model, *, after: LastNotification | None = None) -> Era
     with transaction.atomic(using=_find_database(user)):
         user.delete()
         try:
-            return get_default_client().erase(external_id, addresses=addresses, unsubscribe=True, after=after)
+            return _erase_account(external_id, addresses, after)
         except BaseException:
             user.pk = external_id  # a rollback restores only the row
             raise
+
+
+def _erase_account(
+    external_id: UserName, addresses: list[str], after: LastNotification | None
+) -> ErasureResult:
+    try:
+        return get_default_client().erase(external_id, addresses=addresses, unsubscribe=True, after=after)
+    except Refused as error:
+        if error.code == "merged_user":
+            return ErasureResult(erased=[])
+        # Django accepts addresses such as `admin@localhost`, at which Tidings cannot have a guest.
+        rejected = {fault.field for fault in error.errors}
+        valid = [one for index, one in enumerate(addresses) if f"$.addresses[{index}]" not in rejected]
+        if valid == addresses:
+            raise
+    return _erase_account(external_id, valid, after)
 
 
 def _list_verified_addresses(user: Model) -> list[str]:
