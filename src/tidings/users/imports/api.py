@@ -302,7 +302,7 @@ async def import_suppressions(
     lines = _read_upload_lines(request, upload, workbooks, sheet, report)
     phones = _build_phone_reader(phone_country or phone_numbers.country)
 
-    async def store(rows: Sequence[SuppressionRow], import_id: UUID) -> Stored:
+    async def store(rows: Sequence[SuppressionRow], import_id: UUID) -> Stored[SuppressionRow]:
         entries = [entry for row in rows for entry in row.entries]
         created = await (
             import_store.count_new_suppressions(entries, seen=seen)

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Protocol, TypeVar
+from typing import Generic, Protocol, TypeVar
 from uuid import UUID
 
 import msgspec
@@ -63,7 +63,7 @@ Row = TypeVar("Row", bound=ReadRow)
 
 
 @dataclass(frozen=True, slots=True)
-class Stored:
+class Stored(Generic[Row]):
     """The numbers of items that a batch created and updated, and the adjustments that it made.
 
     `rejected` contains the rows that were read without errors, but now have some, by their lines.
@@ -72,7 +72,7 @@ class Stored:
     created: int
     updated: int
     notes: Sequence[ImportFault] = ()
-    rejected: Mapping[int, ReadRow] = field(default_factory=dict)
+    rejected: Mapping[int, Row] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -104,7 +104,7 @@ def note(kind: Adjustment, line: int, message: str, path: str = "$") -> ImportFa
     return ImportFault(line=line, field=path, message=message, kind=kind)
 
 
-Store = Callable[[Sequence[Row], UUID], Awaitable[Stored]]
+Store = Callable[[Sequence[Row], UUID], Awaitable[Stored[Row]]]
 """Stores rows, all or none, under the id of their import."""
 
 
@@ -179,7 +179,7 @@ def _report_findings(report: Report, *, dry_run: bool) -> Iterator[ImportEvent]:
         yield ImportEvent(columns=columns)
 
 
-def _report_batch(batch: Sequence[ReadRow], stored: Stored, report: Report) -> Iterator[ImportEvent]:
+def _report_batch(batch: Sequence[Row], stored: Stored[Row], report: Report) -> Iterator[ImportEvent]:
     for one in (*stored.notes, *(one for row in batch for one in row.notes)):
         report.adjust(one)
     while report.warnings:

@@ -13,7 +13,7 @@ from tidings.users.addresses import IMPORT_SOURCE
 from tidings.users.imports.batches import Stored, note
 from tidings.users.imports.reading.rows import Row
 from tidings.users.imports.reading.subjects import Subject
-from tidings.users.imports.storing.overlaps import at_former_addresses
+from tidings.users.imports.storing.overlaps import warn_of_missed_opt_outs
 from tidings.users.imports.storing.store import ImportStore
 from tidings.users.imports.storing.subscribers import warn_of_ended_subscriptions
 from tidings.users.imports.storing.user_store import ImportedUser
@@ -54,7 +54,7 @@ class LeaverStore:
     def _suppression_cause(self) -> SuppressionCause:
         return SuppressionCause(category=self.subject.category)
 
-    async def store(self, rows: Sequence[Row], import_id: UUID, *, actor: str) -> Stored:
+    async def store(self, rows: Sequence[Row], import_id: UUID, *, actor: str) -> Stored[Row]:
         """Store a batch as a whole, with one entry in the audit log."""
         async with self.imports.transaction() as connection:
             stored = await self._forecast_batch(connection, rows, set())
@@ -72,12 +72,14 @@ class LeaverStore:
             await record(connection, actor, "users.imported", str(import_id), detail)
         return stored
 
-    async def dry_run(self, rows: Sequence[Row], _import_id: UUID, *, new_ids: set[str]) -> Stored:
+    async def dry_run(self, rows: Sequence[Row], *, new_ids: set[str]) -> Stored[Row]:
         """The result that `store` would have. `new_ids` collects the users of earlier batches."""
         async with self.imports.transaction() as connection:
             return await self._forecast_batch(connection, rows, new_ids)
 
-    async def _forecast_batch(self, connection: Connection, rows: Sequence[Row], new_ids: set[str]) -> Stored:
+    async def _forecast_batch(
+        self, connection: Connection, rows: Sequence[Row], new_ids: set[str]
+    ) -> Stored[Row]:
         """Count users and collect warnings. Only an unknown id without an email address becomes a user."""
         named = [(row, row.person) for row in rows if row.person]
         found = await find_ids(connection, [person for _, person in named])
@@ -90,9 +92,7 @@ class LeaverStore:
                 new_ids.add(person.external_id)
                 created += not row.faults
         ids = {named[place][0].line: user_id for place, (user_id, _) in found.items()}
-        notes: list[ImportFault] = await at_former_addresses(
-            connection, [row for row in rows if row.has_left], ids
-        )
+        notes = await warn_of_missed_opt_outs(connection, rows, ids)
         notes += await warn_of_ended_subscriptions(connection, rows, ids, self.imports.opt_out_keys)
         notes += await _warn_of_stricter_entries(connection, rows, self._suppression_cause)
         return Stored(created, updated, notes)

@@ -9,9 +9,10 @@ from tidings.users.imports.batches import Stored
 from tidings.users.imports.reading.rows import Row
 from tidings.users.imports.reading.subjects import Subject
 from tidings.users.imports.storing.effects import Effects
+from tidings.users.imports.storing.forecast import ImportForecast
 from tidings.users.imports.storing.leaver_store import LeaverStore
 from tidings.users.imports.storing.list_categories import ListCategory, extend_refusals
-from tidings.users.imports.storing.overlaps import ImportForecast, Overlaps
+from tidings.users.imports.storing.overlaps import Overlaps
 from tidings.users.imports.storing.store import ImportStore
 
 
@@ -34,32 +35,31 @@ class BatchWriter:
     _forecast: ImportForecast = field(default_factory=ImportForecast)
     _new_ids: set[str] = field(default_factory=set)
 
-    async def write(self, rows: Sequence[Row], import_id: UUID) -> Stored:
+    async def write(self, rows: Sequence[Row], import_id: UUID) -> Stored[Row]:
         """Store a batch as a whole."""
         if self.implied_category:
             rows = [extend_refusals(row, self.implied_category) for row in rows]
         if self.assignment:
             await self.assignment.assign_once(self.caller, dry_run=self.dry_run)
-        store = self._predict if self.dry_run else self._store
-        stored = await store(rows, import_id)
+        stored = await (self._predict(rows) if self.dry_run else self._store(rows, import_id))
         if self.effects:
-            self.effects.count(rows)
+            self.effects.count([stored.rejected.get(row.line, row) for row in rows])
         return stored
 
     def describe_effects(self) -> list[str]:
         """The sentences that say who gets what after the batches so far."""
         return [sentence for one in (self.effects, self.assignment) if one for sentence in one.sentences()]
 
-    async def _store(self, rows: Sequence[Row], import_id: UUID) -> Stored:
+    async def _store(self, rows: Sequence[Row], import_id: UUID) -> Stored[Row]:
         if not self.subject.adds_users:
             return await self.leavers.store(rows, import_id, actor=self.caller.owner)
         return await self.users.store(
             rows, import_id, overlaps=self.overlaps, caller=self.caller, audience=self.audience
         )
 
-    async def _predict(self, rows: Sequence[Row], import_id: UUID) -> Stored:
+    async def _predict(self, rows: Sequence[Row]) -> Stored[Row]:
         if not self.subject.adds_users:
-            return await self.leavers.dry_run(rows, import_id, new_ids=self._new_ids)
+            return await self.leavers.dry_run(rows, new_ids=self._new_ids)
         return await self.users.dry_run(
-            rows, import_id, overlaps=self.overlaps, forecast=self._forecast, audience=self.audience
+            rows, overlaps=self.overlaps, forecast=self._forecast, audience=self.audience
         )
