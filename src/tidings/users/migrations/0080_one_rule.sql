@@ -1,31 +1,107 @@
+-- An address belongs to an account once a caller confirms it. This migration merges no one, confirms nothing, and
+-- changes for no stored user what they get.
+
+-- All locks come first. A wait for a later one could time out, and the work would begin again.
+lock table users, opt_outs, opt_outs_to_spread, mutes, placeholders, guest_takeovers, left_guests;
+-- The joins read whole tables, which may have no statistics after a restore.
+set local enable_nestloop = off;
+set local jit = off;
+set local work_mem = '64MB';
+
+-- The users at each address that both a guest and an account have. `place` counts from the one who was stored first.
+create unlogged table sharers as
+select * from (
+    select id, external_id is null as is_guest, email, phone, kind, key, is_unstated(confirmations, key),
+        row_number() over (at_address order by created_at, id) as place,
+        bool_or(external_id is null) over at_address and bool_or(external_id is not null) over at_address as is_shared
+    from users, addresses_of(email, phone, confirmations)
+    where key is not null and erased_at is null
+    window at_address as (partition by key collate "C", kind)
+) as holders
+where is_shared;
+
+-- Release 1 paired a guest and an account whenever it read one of them, if no caller had stated `confirmed`. It looked
+-- at the first 100 users of an address, and two email addresses at one phone number were two people.
+create unlogged table pairs as
+select distinct own.id, own.is_guest, other.id as other_id, array[
+    case when lower(own.email) = lower(other.email) then 'email' end, case when own.phone = other.phone then 'phone' end
+] as shared_kinds
+from sharers as own join sharers as other using (kind, key)
+where own.is_guest = (not other.is_guest) and own.is_unstated and other.is_unstated and other.place <= 100
+    and (kind = 'email' or own.email is null or other.email is null);
+
+-- Each had the other's mutes.
+insert into mutes (user_id, topic, category, channel)
+select id, topic, category, channel from pairs join mutes on user_id = other_id
+on conflict do nothing;
+
+-- The guest had the account's switches that were off, on the channels of the addresses that both have. As the author,
+-- the account can turn them on again, unless another account has said the same.
+insert into opt_outs (subject, channel, category, said_by)
+select uuid_send(pairs.id), channel, category, case when count(*) = 1 then (array_agg(account.id))[1] end
+from pairs join users as account on account.id = other_id, refusals_in(account.preferences)
+where is_guest and address_kind_of(channel) = any(shared_kinds)
+group by pairs.id, channel, category
+on conflict do nothing;
+
+-- What an account has turned off also stops the guests who come to its address later. That needs digests, whose key
+-- only the service has. An account is left out if this would stop a present guest, who may have subscribed since.
+with refusals as materialized (
+    select id, kind, key, channel, category
+    from (
+        select id, channel, category from users, refusals_in(preferences) where preferences <> '{}'
+        union
+        select id, channel, category from users join opt_outs on subject = uuid_send(id)
+    ) as refused join users using (id), addresses_of(email, phone, confirmations)
+    where external_id is not null and erased_at is null
+        and kind = address_kind_of(channel) and key is not null and confirmations ->> key is null
+), stopping_a_guest as (
+    select distinct kind, key, channel, category
+    from (select distinct kind, key, channel, category from refusals) as refused join sharers using (kind, key)
+    where is_guest and not exists (
+        select from opt_outs
+        where subject = uuid_send(id) and opt_outs.channel = refused.channel and opt_outs.category = refused.category
+    )
+)
+insert into opt_outs_to_spread
+select id from refusals
+except
+select id from refusals join stopping_a_guest using (kind, key, channel, category)
+on conflict do nothing;
+
+drop table sharers, pairs;
+set local enable_nestloop to default;
+
+-- `left_guests` only chose whom an account's future opt-outs would stop. Its earlier ones are rows of those guests.
+drop trigger note_left_guests on users;
+drop trigger erase_left_guests on users;
+drop function note_left_guests, erase_left_guests, is_unstated;
+drop table placeholders, guest_takeovers, left_guests;
+alter table users drop inherited_details, drop matched_address_sha256, drop kept_by_put, drop created_by_import;
+
 -- An account keeps the addresses about which no caller has said anything, so that they still lead to it. Such a key has
 -- the value null. It ends when the address changes, or a caller states `confirmed`.
-alter table users disable trigger user;
-update users set confirmations = (
-    select coalesce(jsonb_object_agg(key, 'null'::jsonb), '{}') from addresses_of(email, phone, null) where key is not null
-)
-where external_id is not null and confirmations is null and erased_at is null;
-alter table users enable trigger user;
+-- This takes most of the time, so it goes through the table in parts, and reports each.
+alter table users disable trigger note_set_at;
+do $$
+declare
+    pages constant int := pg_relation_size('users') / current_setting('block_size')::int;
+    pages_at_once constant int := 2000;
+begin
+    for first_page in 0 .. pages - 1 by pages_at_once loop
+        update users set confirmations = (
+            select coalesce(jsonb_object_agg(key, 'null'::jsonb), '{}') from addresses_of(email, phone, null)
+            where key is not null
+        )
+        where ctid >= format('(%s,0)', first_page)::tid and ctid < format('(%s,0)', first_page + pages_at_once)::tid
+            and external_id is not null and confirmations is null and erased_at is null;
+        raise info '% %% of the users', least(100, (first_page + pages_at_once) * 100::bigint / pages);
+    end loop;
+end
+$$;
+alter table users enable trigger note_set_at;
 
--- What pairs shared whenever they were read is stored for both.
-create temporary table pairs on commit drop as
-select account.id as account_id, guest.id as guest_id, 'email' as kind, account.preferences
-from users as account join users as guest on lower(guest.email) = lower(account.email)
-where account.confirmations -> lower(account.email) = 'null' and guest.external_id is null
-union all
-select account.id, guest.id, 'phone', account.preferences
-from users as account join users as guest on guest.phone = account.phone
-where account.confirmations -> account.phone = 'null' and guest.external_id is null
-    and (guest.email is null or account.email is null or lower(guest.email) = lower(account.email));
-insert into mutes
-select case user_id when account_id then guest_id else account_id end, topic, category, channel
-from pairs, unnest(array[account_id, guest_id]) as own (id) join mutes on user_id = own.id
-on conflict do nothing;
-insert into opt_outs (subject, channel, category, said_by)
-select distinct on (1, 2, 3) uuid_send(guest_id), channel, category, account_id
-from pairs, refusals_in(preferences) where address_kind_of(channel) = kind
-on conflict do nothing;
-
+-- Every new account begins with unconfirmed addresses, whichever statement stores it.
 create function begin_confirmations() returns trigger language plpgsql as $$
 begin
     new.confirmations := '{}';
@@ -49,7 +125,3 @@ returns table (subject bytea, is_unconfirmed boolean) language sql stable parall
     union all
     select token_sha256, false from push_tokens where user_id = subjects_of.id
 $$;
-
-drop function note_left_guests, erase_left_guests, is_unstated cascade;
-drop table placeholders, guest_takeovers, left_guests;
-alter table users drop inherited_details, drop matched_address_sha256, drop kept_by_put, drop created_by_import;
