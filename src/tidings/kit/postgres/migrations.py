@@ -20,6 +20,7 @@ from tidings.kit.postgres.connection_limit import CONNECTIONS_NEEDED
 from tidings.kit.postgres.indexes import Index, build_small_indexes, missing_indexes
 from tidings.kit.postgres.ledger import LEDGER_OF_1_X, find_ledger, find_sessions_of_1_x, lock_out_1_x
 from tidings.kit.postgres.pooler import OTHER_SESSION, is_from_pooler
+from tidings.kit.postgres.progress import logging_progress
 from tidings.kit.postgres.session_limits import (
     TABLE_WAIT,
     keepalives_sql,
@@ -235,7 +236,8 @@ async def _run_missing_migrations(
         await connection.execute(_STOP_AUTOVACUUM)
     await connection.execute(lock_timeout_sql(wait))
     for number, script in scripts.items():
-        await connection.execute(script.read_text())
+        async with logging_progress(connection, schema, script.stem):
+            await connection.execute(script.read_text())
         await connection.execute(f"insert into {ledger} (number) values ($1)", number)  # noqa: S608 - our name
     if scripts:
         await connection.execute(_LOG_NEW_SEQUENCES)
