@@ -4,7 +4,7 @@ import os
 import typing
 from collections.abc import Iterable, Mapping
 from difflib import get_close_matches
-from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
+from typing import Annotated, Any, ClassVar, Literal, TypeVar, get_args, get_origin
 
 import msgspec
 from msgspec import Meta
@@ -66,6 +66,9 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     Tuples are comma-separated. Quotes around a value are removed, because `docker --env-file`, unlike a
     shell, keeps them.
     """
+
+    removed: ClassVar[Mapping[str, str]] = {}
+    """Former settings, each with what to do instead. While one is set, the service does not start."""
 
     def __repr__(self) -> str:
         """Shows names only: values may be secrets."""
@@ -279,7 +282,7 @@ def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
         fault = f"TIDINGS_SECRETS_FOLDER is not usable: {error}"
         raise CannotStart(service, fault) from error
     values: dict[str, Any] = {}
-    faults: list[str] = []
+    faults = _describe_removed(kind, service, environ)
     hints = typing.get_type_hints(kind, include_extras=True)
     for field in msgspec.structs.fields(kind):
         hint = hints[field.name]
@@ -300,6 +303,14 @@ def load_settings(kind: type[S], service: str, environ: Mapping[str, str]) -> S:
     if faults:
         raise CannotStart(service, "\n  ".join(faults))
     return kind(**values)
+
+
+def _describe_removed(kind: type[Settings], service: str, environ: Mapping[str, str]) -> list[str]:
+    return [
+        f"{given[0]} no longer exists, so remove it. {advice}"
+        for name, advice in kind.removed.items()
+        if (given := _find_readable([f"{service}_{name}", name], environ))
+    ]
 
 
 def _explain_rejection(text: str, error: ValueError) -> str:
