@@ -69,8 +69,9 @@ async def merge_user(
 ) -> Response[MergeResult]:
     """Gives this user the lists, devices, inbox, history and opt-outs of the user in `from`.
 
-    This user's details win, and the other's fill gaps. The ids of both then lead to this user. A merge is
-    safe to repeat, and cannot be undone. Without `users:read`, the response only contains ids and times.
+    This user's details win, and the other's fill gaps. The ids of both then lead to this user, and a guest's
+    addresses count as confirmed. A merge is safe to repeat, and cannot be undone. Without `users:read`, the
+    response only contains ids and times.
     """
     caller = request.user
     begin = database.dry_run if is_dry_run(request) else database.transaction
