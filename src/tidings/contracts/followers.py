@@ -102,7 +102,7 @@ class Participants(Outgoing, frozen=True, kw_only=True):
     """
 
     actor_id: UUID | None = None
-    paired_with_actor: list[UUID] = []
+    merged_actor_ids: list[UUID] = []
     followers: list[UUID] = []
     muting: list[UUID] = []
     named: dict[str, UUID] = {}

@@ -200,7 +200,7 @@ def invalid_field(field: str, message: str, *, code: str = "invalid_request") ->
     return Unprocessable(message, code=code, errors=[FieldFault(field=field, message=message)])
 
 
-def invalid_fields(faults: Sequence[FieldFault]) -> Unprocessable:
+def invalid_fields(faults: Sequence[FieldFault], *, code: str = "invalid_request") -> Unprocessable:
     """The error for a request with several invalid fields. Its `detail` names them all."""
     named = "; ".join(f"{fault.field}: {fault.message}" for fault in faults)
-    return Unprocessable(f"The request is not valid: {named}", code="invalid_request", errors=faults)
+    return Unprocessable(f"The request is not valid: {named}", code=code, errors=faults)

@@ -153,7 +153,7 @@ class RecipientsClient:
         return [{one: found[one] for one in some if one in found} for some in asked]
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
-        """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder."""
+        """Find the user for the token of an inbox. A new user is stored, even with only an id."""
         query = RecipientQuery(recipients=[wanted])
         params = {"for_token": "true"}
         found = await self._http.repeatable(FoundRecipients, "POST", "/recipients", body=query, params=params)

@@ -74,7 +74,7 @@ async def build_credentials(connections: Connections, merged_users: MergedUsers)
         jobs=[Job("key_uses", store_uses, every=60, flush=store_uses, waits="key_uses_not_stored")],
         provides=[
             RecipientTokenVerifier(
-                AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users, merged_users
+                AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, merged_users
             ),
             sessions,
             _build_id_token_verifier(settings, connections.session),

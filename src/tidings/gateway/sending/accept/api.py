@@ -53,8 +53,8 @@ UNPROCESSABLE = (
     "`unknown_category`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, "
     "`archived_template`, `missing_variable`, `invalid_variables`, `time_without_offset`, `naive_time`, "
     "`missing_time_zone`, `already_expired`, `expires_before_sending`, `too_far_ahead`, "
-    "`repeated_channel`, `expires_before_fallback` or `idempotency_key_reused`: `errors` lists "
-    "each invalid field"
+    "`repeated_channel`, `shared_address`, `expires_before_fallback` or `idempotency_key_reused`: "
+    "`errors` lists each invalid field"
 )
 TOO_LARGE = (
     "`attachments_too_large` or `body_too_large`: Link to large files instead of attaching them. "
