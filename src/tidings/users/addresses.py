@@ -51,13 +51,17 @@ def confirmed_at(kind: AddressKind, row: str) -> str:
 
 
 def confirmed_in(stored: Mapping[str, Any]) -> dict[str, bool]:
-    """Whether each address in a row of `users` is confirmed, by its field. Unstated ones are left out."""
+    """Whether each address in a row of `users` is confirmed, by its field. A guest's are left out.
+
+    So are the addresses that an account has kept from 1.x. They have no time in `confirmations`, and still
+    lead to the account, until they change or a call states `confirmed`.
+    """
     if stored["confirmations"] is None:
         return {}
     times = {address.lower(): moment for address, moment in stored["confirmations"].items()}
     addresses = {name: stored[name].lower() for name in SINGLE_FIELDS if stored[name]}
-    unstated = {address for address, moment in times.items() if moment is None}
-    return {name: address in times for name, address in addresses.items() if address not in unstated}
+    kept = {address for address, moment in times.items() if moment is None}
+    return {name: address in times for name, address in addresses.items() if address not in kept}
 
 
 def given_rows(types: Mapping[str, str]) -> str:

@@ -4,13 +4,16 @@ Otherwise a mistyped filter would match more than intended.
 """
 
 from functools import cache
-from typing import Any
+from typing import Any, Final
 
 from litestar import Request
 from litestar.handlers import BaseRouteHandler
 from litestar.routes import HTTPRoute
 
 from tidings.kit.errors import FieldFault, Unprocessable
+
+REMOVED_PARAMETERS: Final = "removed_parameters"
+"""The key in a route's `opt` for parameters that it once had, each with what to do instead."""
 
 
 async def refuse_unknown_parameters(request: Request[Any, Any, Any]) -> None:
@@ -25,8 +28,10 @@ async def refuse_unknown_parameters(request: Request[Any, Any, Any]) -> None:
     unknown = sorted(set(request.query_params) - known)
     if unknown:
         listed = f"You can use {', '.join(sorted(known))}" if known else "This operation has none"
+        removed = handler.opt.get(REMOVED_PARAMETERS, {})
+        advice = next((removed[name] for name in unknown if name in removed), listed)
         raise Unprocessable(
-            f"Unknown query parameter {', '.join(map(repr, unknown))}. {listed}",
+            f"Unknown query parameter {', '.join(map(repr, unknown))}. {advice}",
             code="unknown_parameter",
             errors=[
                 FieldFault(field=f"$.{name}", message="This parameter does not exist") for name in unknown

@@ -1,4 +1,4 @@
-"""Confirms the addresses of all accounts that were stored without `confirmed`, page by page."""
+"""Confirms the addresses that accounts have kept from 1.x, page by page."""
 
 from collections.abc import Sequence
 from uuid import UUID
@@ -48,15 +48,15 @@ async def confirm_users(
     confirmer: NamedDependency[Confirmer],
     request: AuthenticatedRequest,
 ) -> ConfirmationResult:
-    """Confirms the addresses that were stored without `confirmed`, and merges their guests.
+    """Confirms the addresses that Tidings 1.x has stored without `confirmed`, and merges their guests.
 
-    Addresses that you stored as unconfirmed stay so. Each request covers one page, and is safe to repeat.
+    Unconfirmed addresses stay so. Each request covers one page, and is safe to repeat.
     """
     actor = request.user.owner
     dry_run = is_dry_run(request)
     async with database.transaction(timeout=CONFIRMING_SECONDS, by_key=True) as connection:
         page = [row["id"] for row in await connection.fetch(_PAGE, data.cursor or UUID(int=0), data.limit)]
-        accounts = await (_read_unstated if dry_run else _lock_unstated)(connection, page)
+        accounts = await (_read_kept if dry_run else _lock_kept)(connection, page)
         statements = {
             user_id: statements_of(one, actor=actor, is_past=True) for user_id, one in accounts.items()
         }
@@ -85,8 +85,8 @@ routes.add_dry_run(
 )
 
 
-async def _read_unstated(connection: Connection, user_ids: Sequence[UUID]) -> dict[UUID, NewUser]:
-    """For each account with unstated addresses, the request that confirms them."""
+async def _read_kept(connection: Connection, user_ids: Sequence[UUID]) -> dict[UUID, NewUser]:
+    """For each account with kept addresses, the request that confirms them."""
     accounts = {}
     for row in await connection.fetch(_ACCOUNTS, user_ids):
         stated = confirmed_in(dict(row))
@@ -95,9 +95,9 @@ async def _read_unstated(connection: Connection, user_ids: Sequence[UUID]) -> di
     return accounts
 
 
-async def _lock_unstated(connection: Connection, user_ids: Sequence[UUID]) -> dict[UUID, NewUser]:
+async def _lock_kept(connection: Connection, user_ids: Sequence[UUID]) -> dict[UUID, NewUser]:
     """The same with locks. An account whose addresses change before the lock is left out."""
-    before = await _read_unstated(connection, user_ids)
+    before = await _read_kept(connection, user_ids)
     await lock_with_guests(connection, list(before.values()))
-    locked = await _read_unstated(connection, list(before))
+    locked = await _read_kept(connection, list(before))
     return {user_id: one for user_id, one in locked.items() if one == before[user_id]}

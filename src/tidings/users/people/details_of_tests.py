@@ -28,8 +28,7 @@ lateral (
 where found.counts and found.origin = '{Origin.TEST_SEND}'
 """  # noqa: S608 - a constant of ours
 _CLEAR = f"""
-update users set name = null, locale = null, time_zone = null, attributes = '{{}}', confirmations = null,
-    inherited_details = null, updated_at = now(),
+update users set name = null, locale = null, time_zone = null, attributes = '{{}}', updated_at = now(),
     email = case when external_id is null and lower(email) = any($2::text[]) then email end,
     phone = case when external_id is null and phone = any($3::text[]) then phone end,
     origin = case when external_id is null then origin else '{Origin.SEND}' end
@@ -39,8 +38,7 @@ where id = any($1::uuid[])
 _REMOVE_TRACES = """
 with devices as (delete from push_tokens where user_id = any($1::uuid[])),
     rooms as (delete from destinations where user_id = any($1)),
-    addresses as (delete from left_addresses where user_id = any($1)),
-    guests as (delete from left_guests where account_id = any($1))
+    addresses as (delete from left_addresses where user_id = any($1))
 update users set former_addresses = null,
     set_at = (select jsonb_object_agg(key, 'epoch'::timestamptz) from jsonb_object_keys(set_at) as key)
 where id = any($1)

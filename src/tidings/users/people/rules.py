@@ -1,4 +1,4 @@
-"""Merges changes into users, and limits what callers see who can change users but not read them."""
+"""Checks and merges changes to users, and limits what callers see who can change users but not read them."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -9,7 +9,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.users.fields import MAX_ATTRIBUTES_BYTES
 from tidings.contracts.users.people import NewUser, User, UserPatch
 from tidings.contracts.users.preferences import Preferences
-from tidings.kit.errors import FieldFault
+from tidings.kit.errors import FieldFault, invalid_field, invalid_fields
 from tidings.kit.security.auth import Principal
 from tidings.users.addresses import FIELDS, TEXT_FIELDS
 
@@ -17,6 +17,20 @@ TOO_MANY_ATTRIBUTES = FieldFault(
     field="$.attributes",
     message=f"With the stored ones, they have more than {MAX_ATTRIBUTES_BYTES:,} bytes as JSON. Remove some",
 )
+NOTHING_TO_CONFIRM = FieldFault(
+    field="$.confirmed",
+    message="There is no address to confirm. Add the `email` or `phone` that its owner has confirmed, or "
+    "leave out `confirmed`",
+)
+
+
+def check_confirmation(person: NewUser, *, is_account: bool) -> None:
+    """Reject a request whose `"confirmed": true` would confirm nothing."""
+    if person.confirmed and not person.addresses:
+        raise invalid_fields([NOTHING_TO_CONFIRM])
+    if person.confirmed and not is_account:
+        message = "Only an account can confirm an address. Add its `external_id`, or leave out `confirmed`"
+        raise invalid_field("$.confirmed", message)
 
 
 def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:

@@ -22,7 +22,6 @@ _HOLDS = "erased_at is null and not is_unconfirmed(confirmations, phone)"
 _LOCK_USERS = f"""
     select id, {_HOLDS} as holds from users where phone = $1 and erased_at is null order by id for share
 """
-_PARTNER = "select phone_partner(users) from users where id = $1"
 _ADD = NamedStatement("""
     insert into replies (
         id, digest, phone, "to", text, provider, received_at, media, treated_as, advertising_sender,
@@ -39,18 +38,13 @@ _PAGE = """
 """
 _OWN_IDS = "select $1::uuid || array(select id from users where merged_into = $1) as ids"
 _OF_USER = f"""
-    with person as (
-        select phone, phone_partner(users) as partner_id from users where id = $1 and {_HOLDS}
-    ), own as ({_OWN_IDS})
+    with person as (select phone from users where id = $1 and {_HOLDS}), own as ({_OWN_IDS})
     select replies.* from replies where user_id = $1
     union select replies.* from replies, own
     where sharer_ids && ids and (sharer_ids || unconfirmed_ids) <@ ids
     union select replies.* from replies join person using (phone), own
-    where user_id = partner_id or user_id is null and sharer_ids is null
-        and coalesce(unconfirmed_ids <@ ids, true) and not exists (
-            select from users
-            where phone = person.phone and erased_at is null and id <> $1 and id is distinct from partner_id
-        )
+    where user_id is null and sharer_ids is null and coalesce(unconfirmed_ids <@ ids, true)
+        and not exists (select from users where phone = person.phone and erased_at is null and id <> $1)
     order by id
 """
 _ANY_UNCONFIRMED = """
@@ -140,12 +134,12 @@ class ReplyStore:
 
 
 async def _lock_owners(connection: Connection, phone: str) -> _Owners:
-    """Lock the users with a number; returns its only user, or else all who share it. A pair is one user."""
+    """Lock the users with a number; returns its only user, or else all who share it."""
     rows = await connection.fetch(_LOCK_USERS, phone)
     ids = [row["id"] for row in rows if row["holds"]]
     if unconfirmed_ids := [row["id"] for row in rows if not row["holds"]]:
         return _Owners(None, ids or None, unconfirmed_ids)
-    if len(ids) > 1 and not await connection.fetchval(_PARTNER, ids[0]):
+    if len(ids) > 1:
         return _Owners(None, ids, None)
     return _Owners(next(iter(ids), None), None, None)
 
