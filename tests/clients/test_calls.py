@@ -326,8 +326,6 @@ async def test_people_and_devices(ask: Both, remote: Remote) -> None:
         ("DELETE", f"/v1/users/{USER}/tokens/https%3A%2F%2Fpush.example%2Fw%3Ft%3Da%252b"),
         ("DELETE", f"/v1/users/{USER}"),
     ]
-    await ask("erase_user", 17, include_paired=True)
-    assert [asked.query for asked in remote.asked[-2:]] == [{}, {"include_paired": "true"}]
 
 
 async def test_destinations(ask: Both, remote: Remote) -> None:

@@ -137,6 +137,25 @@ def test_deletion_names_only_verified_addresses(fake: FakeTidings, address: str)
     assert not get_user_model().objects.filter(username=address).exists()
 
 
+@pytest.mark.usefixtures("fake")
+def test_deletion_leaves_the_guest_at_an_unverified_address(address: str) -> None:
+    """A sign-up with a stranger's address can be deleted, and the stranger stays."""
+    stranger = tidings.subscribe("news", address)
+    assert stranger.user_id not in delete_account(sign_up(Client(), address)).erased
+    assert tidings.erase(addresses=address).erased == [stranger.user_id]
+
+
+@pytest.mark.usefixtures("fake")
+def test_deletion_of_a_merged_account_erases_nothing(address: str) -> None:
+    """The duplicate is deleted in Django, and its data stays with the remaining account."""
+    duplicate = create_user(address)
+    identify(duplicate)
+    tidings.merge("remaining", from_user=duplicate.pk)
+    assert delete_account(duplicate).erased == []
+    assert not get_user_model().objects.filter(username=address).exists()
+    assert tidings.find_user("remaining").email == address
+
+
 def test_failed_erasure_keeps_the_user(fake: FakeTidings, address: str) -> None:
     """After an outage, the user and the verified address remain for another try."""
     user = create_user(address)

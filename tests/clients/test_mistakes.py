@@ -6,7 +6,7 @@ from uuid import uuid4
 
 import pytest
 
-from client.remote import Remote, Reply, problem
+from client.remote import Remote, problem
 from clients.conftest import KEY, Both
 from tidings_client import Refused, Tidings, tidings
 from tidings_client.testing import fake_tidings
@@ -69,14 +69,6 @@ def test_argument_overrides_option() -> None:
         tidings.send(user_id, "news", user_id=uuid4())
         tidings.send_to_followers("issue:17", "news", topic="issue:18")
     assert (fake.calls[0].body["user_id"], fake.calls[1].body["topic"]) == (str(user_id), "issue:17")
-
-
-async def test_erasure_returns_paired_users(ask: Both, remote: Remote) -> None:
-    """The caller learns who remains."""
-    left = [uuid4(), uuid4()]
-    link = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left)
-    remote.replies(Reply(b"", 204, headers={"Link": link}), Reply(b"", 204))
-    assert [await ask("erase_user", 7), await ask("erase_user", 7)] == [left, []]
 
 
 def test_users_by_external_id() -> None:

@@ -7,8 +7,9 @@ from uuid import UUID
 import pytest
 
 from client.remote import Remote, Reply, problem
+from clients.addresses import CASES
 from clients.conftest import ACCEPTED, Both
-from tidings_client import Refused, tidings
+from tidings_client import AsyncTidings, Refused, tidings
 from tidings_client.testing import fake_tidings
 
 ID = ACCEPTED.body["id"]
@@ -37,7 +38,19 @@ async def test_erasure_unsubscribes(ask: Both, remote: Remote) -> None:
     """The option `unsubscribe` is sent if it is set."""
     remote.replies(Reply({"erased": [ID]}))
     await ask("erase", 7, addresses=[], unsubscribe=True)
-    assert remote.asked[0].body == {"external_id": "7", "unsubscribe": True}
+    assert remote.asked[0].body == {"external_id": "7", "addresses": [], "unsubscribe": True}
+
+
+async def test_erasure_sends_only_the_callers_decision(ask: Both, remote: Remote) -> None:
+    """An empty list and `include_paired=False` leave the guests, so the client never adds or drops them."""
+    remote.replies(Reply({"erased": []}))
+    for options in ({}, {"addresses": None}, {"addresses": []}, {"addresses": [None]}):
+        await ask("erase", 7, **options)
+    assert [asked.body.get("addresses", "left out") for asked in remote.asked] == ["left out"] * 2 + [[]] * 2
+    remote.replies(Reply(b"", 204))
+    for options in ({}, {"include_paired": False}, {"include_paired": True}):
+        assert await ask("erase_user", 7, **options) is None
+    assert [asked.query.get("include_paired") for asked in remote.asked[-3:]] == [None, "false", "true"]
 
 
 @pytest.mark.parametrize(
@@ -87,6 +100,13 @@ def test_double_keeps_the_category_of_a_list() -> None:
         assert tidings.subscribe("weekly", ADA).category == "weekly"
         assert tidings.unsubscribe("weekly", ADA, category="trips").category == "trips"
         assert tidings.subscribe("other", ADA).category == "marketing"
+
+
+@pytest.mark.parametrize("case", CASES)
+async def test_double_follows_the_rule_for_addresses(case) -> None:
+    """The double gives the results and refusals that the journeys get from a gateway."""
+    with fake_tidings():
+        await case(AsyncTidings())
 
 
 def test_double_keeps_accounts() -> None:

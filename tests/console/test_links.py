@@ -144,7 +144,7 @@ async def test_no_get_changes_anything(stack, tidings, key, ids):
         "step": "check",
         "do": "send",
     }
-    options = {"again": "true", "count": "yes", "paired": "true", "view": "shown"}
+    options = {"again": "true", "count": "yes", "view": "shown"}
     trace = uuid4().hex
     async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=TIMEOUT) as client:
         await client.post("/sign-in", data={"key": key.key})

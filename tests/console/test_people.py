@@ -124,13 +124,6 @@ async def test_categories_that_do_not_arrive_can_be_turned_off(page, tidings, ad
     assert {name: (one.email, one.sms) for name, one in choices.items()} == {"marketing": (False, False)}
 
 
-async def test_erasure_page_explains_an_unconfirmed_address(page, tidings, ada):
-    """The erasure page says that the account has not confirmed its address."""
-    account = await tidings.users.add(NewUser(external_id=uuid4().hex, email=ada.email, confirmed=False))
-    await page.goto(f"/people/{account.id}/erase")
-    await page.get_by_text("has not confirmed").wait_for()
-
-
 async def test_two_users_are_merged_after_a_preview(page, tidings, ada, check):
     """The preview changes nothing. After the merge, the other user's page leads to the person."""
     other = await tidings.users.add(
@@ -172,19 +165,37 @@ async def test_merge_preview_names_opt_outs_and_stopped_lists(page, tidings, ada
 
 
 async def test_unconfirmed_account_links_its_separate_guest(page, tidings):
-    """The preview marks the unconfirmed address, and the details form can confirm a new one."""
+    """The preview marks the unconfirmed address, and a confirmation merges the guest."""
     guest = await tidings.users.add(NewUser(email=f"{uuid4().hex}@example.com"))
     account = await tidings.users.identify(Identification(external_id=f"id-{uuid4()}", email=guest.email))
-    await page.goto(f"/people/{account.id}/erase")
+    await page.goto(f"/people/{account.id}")
     await expect(page.get_by_role("link", name="A guest")).to_have_attribute("href", f"/people/{guest.id}")
     await page.get_by_role("link", name="merge them").click()
     await page.get_by_role("cell", name=f"{guest.email} (not confirmed)").first.wait_for()
     await page.goto(f"/people/{account.id}/details")
-    await page.locator("input[name=email]").fill(f"new-{guest.email}")
-    await page.get_by_label("The new address is confirmed").check()
+    await page.get_by_label("Confirm the email address").check()
     await page.get_by_role("button", name="Save").click()
     await page.get_by_text("Saved.").wait_for()
-    assert (await tidings.users.read(account.id)).confirmed == {"email": True}
+    saved = await tidings.users.read(account.id)
+    assert (saved.confirmed, saved.merged_ids) == ({"email": True}, [guest.id])
+
+
+async def test_confirmation_covers_only_the_selected_address(page, tidings, ada, check):
+    """An empty field cannot be confirmed, and another new address is not confirmed with the selected one."""
+    await page.goto(f"/people/{ada.id}/details")
+    save = page.get_by_role("button", name="Save")
+    await page.locator("input[name=email]").fill(f"new-{ada.email}")
+    await page.get_by_label("Confirm the phone number").check()
+    await save.click()
+    for fault in ("An empty field cannot be confirmed", "Save this change separately"):
+        await page.get_by_text(fault).wait_for()
+    await check()
+    await page.get_by_label("Confirm the phone number").uncheck()
+    await page.get_by_label("Confirm the email address").check()
+    await save.click()
+    await page.get_by_text("Saved.").wait_for()
+    saved = await tidings.users.read(ada.id)
+    assert (saved.email, saved.confirmed) == (f"new-{ada.email}", {"email": True})
 
 
 async def test_replacing_a_confirmed_address_warns(page, tidings):
@@ -289,32 +300,46 @@ async def test_details_and_devices(page, tidings, ada, check):
     assert (user.time_zone, user.attributes, user.tokens) == ("Europe/Lisbon", {"plan": "silver"}, [])
 
 
-async def test_a_pair_is_exported_and_erased(page, tidings, ada, check):
-    """Both pages name the other user with the address, and include that user on request."""
-    other = await tidings.users.add(NewUser(email=ada.email))
-    await page.goto(f"/people/{ada.id}/details")
-    async with page.expect_download() as begun:
-        await page.get_by_role("link", name="Export them together").click()
-    known = json.loads(await asyncio.to_thread((await (await begun.value).path()).read_text))
-    assert [one["user"]["id"] for one in known["paired"]] == [str(other.id)]
-    await page.get_by_role("link", name="Erase user").click()
-    await page.get_by_label("Also erase").check()
+@pytest.mark.parametrize(("choice", "is_erased"), [("Also erase the guests", True), ("Erase only", False)])
+async def test_support_decides_about_the_guest(*, page, tidings, ada, check, choice, is_erased):
+    """The erasure page offers both choices, selects neither, and keeps the choice after a typing mistake."""
+    guest = await tidings.users.add(NewUser(email=ada.email))
+    await page.goto(f"/people/{ada.id}/erase")
+    await expect(page.get_by_role("link", name="A guest")).to_have_attribute("href", f"/people/{guest.id}")
+    await expect(page.get_by_role("radio", checked=False)).to_have_count(2)
     await check()
-    await page.get_by_label(f"Type {ada.email}").fill(ada.email)
+    await page.get_by_label(choice).check()
+    for typed, result in (("ada", "This does not match"), (ada.email, "This user was erased")):
+        await page.get_by_label(f"Type {ada.email}").fill(typed)
+        await page.get_by_role("button", name="Erase permanently").click()
+        await page.get_by_text(result).wait_for()
+    assert ((await tidings.users.read(guest.id)).erased_at is not None) is is_erased
+
+
+async def test_erasure_asks_about_a_guest_at_a_former_address(page, tidings, ada, check):
+    """The refusal leads to the question, and the page says that this guest stays."""
+    guest = await tidings.users.add(NewUser(email=ada.email))
+    moved = await tidings.users.change(ada.id, UserPatch(email=f"new-{ada.email}"))
+    await page.goto(f"/people/{ada.id}/erase")
+    await page.get_by_label(f"Type {moved.email}").fill(moved.email)
+    await page.get_by_role("button", name="Erase permanently").click()
+    await page.get_by_role("alert").filter(has_text="Nothing has been erased yet").wait_for()
+    await page.get_by_text("A guest at an earlier address always stays").wait_for()
+    await check()
+    assert (await tidings.users.read(ada.id)).erased_at is None
+    await page.get_by_label("Erase only this user").check()
     await page.get_by_role("button", name="Erase permanently").click()
     await page.get_by_text("This user was erased").wait_for()
-    assert (await tidings.users.read(other.id)).erased_at is not None
+    assert (await tidings.users.read(guest.id)).erased_at is None
 
 
-async def test_an_erasure_names_users_who_remain(page, tidings, ada, check):
-    """A link leads to each, so that support can erase them too."""
-    other = await tidings.users.add(NewUser(email=ada.email))
-    await page.goto(f"/people/{ada.id}/erase")
-    await page.get_by_label(f"Type {ada.email}").fill(ada.email)
-    await page.get_by_role("button", name="Erase permanently").click()
-    await page.get_by_role("link", name=str(other.id)).wait_for()
+async def test_unconfirmed_address_does_not_choose_the_account(page, ada, check):
+    """The page for sending offers that account, and takes it only on request."""
+    await page.goto(f"/send?user={ada.email}&template=welcome")
+    await page.get_by_text("who will be added as a new user").wait_for()
     await check()
-    assert (await tidings.users.read(other.id)).erased_at is None
+    await page.get_by_role("button", name=f"Choose the account {ada.name}").click()
+    await expect(page.get_by_role("link", name=ada.name)).to_have_attribute("href", f"/people/{ada.id}")
 
 
 async def test_a_person_is_exported_and_erased(page, tidings, ada, check):

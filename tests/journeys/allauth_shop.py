@@ -120,11 +120,8 @@ def play_life(shop: Shop, close_account: Callable) -> None:
     user.refresh_from_db()
     for notification in export["notifications"]:
         tidings.wait(notification["id"])
-    with TestCase().assertLogs("tidings_client") as logs:
-        close_account(user)
-    [warning] = logs.output
-    assert "guest_not_erased" in warning, "the stranger at the mistyped address stays"
     with TestCase().assertNoLogs("tidings_client"):
+        close_account(user)
         return_after_deletion(shop, close_account, "eve")
 
     delete_unverified_account(shop, close_account, "bo")
@@ -132,6 +129,7 @@ def play_life(shop: Shop, close_account: Callable) -> None:
     subscribers = [tidings.subscribe(shop.audience, one) for one in leavers]
     delete_unverified_account(shop, close_account, "cy")
     delete_moved_account(shop, close_account, "di")
+    delete_account_with_private_address(close_account)
     shop.send_newsletter("Last issue")
     shop.read_email(stranger, "Last issue")
     for leaver, subscriber in zip(leavers, subscribers, strict=True):
@@ -181,6 +179,16 @@ def delete_moved_account(shop: Shop, close_account: Callable, name: str) -> None
     user.refresh_from_db()
     close_account(user)
     shop.read_email(f"new.{address}", "Goodbye")
+
+
+def delete_account_with_private_address(close_account: Callable) -> None:
+    """Delete an account that has also verified an address which Tidings rejects."""
+    address = f"{uuid4().hex}@example.com"
+    user = get_user_model().objects.create_user("admin", address)
+    for email in ("admin@localhost", address):
+        user.emailaddress_set.create(email=email, verified=True)
+    close_account(user)
+    wait_for(lambda: not tidings.call("GET /v1/users", query={"email": address})["users"])
 
 
 if __name__ == "__main__":

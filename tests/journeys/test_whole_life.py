@@ -8,6 +8,7 @@ from uuid import uuid4
 import asyncpg
 import pytest
 
+from clients.addresses import CASES
 from docs.markdown import ROOT
 from support.npm import NODE, run
 from support.polling import eventually
@@ -35,6 +36,14 @@ async def client(stack: Stack) -> AsyncIterator[AsyncTidings]:
         yield client
 
 
+def settings_for(stack: Stack) -> dict[str, str]:
+    return {
+        "TIDINGS_URL": stack.gateway,
+        "TIDINGS_API_KEY": stack.ready["api_key"],
+        "TIDINGS_PATIENCE": str(TIMEOUT),
+    }
+
+
 async def find_tables_with(database: asyncpg.Pool, *texts: str) -> set[str]:
     """The tables of all schemas that contain one of the texts. A row shows its `bytea` in hexadecimal."""
     patterns = [f"%{form}%" for text in texts for form in (text, text.encode().hex())]
@@ -57,13 +66,8 @@ async def test_whole_life(stack: Stack, client: AsyncTidings, application: str) 
     await client.subscribe(name, stranger)
     await stack.close_smtp_connections()
     await asyncio.to_thread(build)
-    settings = {
-        "TIDINGS_URL": stack.gateway,
-        "TIDINGS_API_KEY": stack.ready["api_key"],
-        "TIDINGS_PATIENCE": str(TIMEOUT),
-    }
     await asyncio.to_thread(
-        run, ROOT / "tests", *APPLICATIONS[application], stack.simulator, name, **settings
+        run, ROOT / "tests", *APPLICATIONS[application], stack.simulator, name, **settings_for(stack)
     )
 
     assert await list_subjects(stack, first, "News") == ["News for a guest", "News for an account"]
@@ -85,6 +89,20 @@ async def test_whole_life(stack: Stack, client: AsyncTidings, application: str) 
         assert await find_tables_with(database, stranger) >= {"users.users", "gateway.notifications"}
 
 
+@pytest.mark.parametrize("case", CASES)
+async def test_rule_for_addresses(client: AsyncTidings, case) -> None:
+    """A gateway gives the results and refusals that the test double for Python imitates."""
+    await case(client)
+
+
+async def test_rule_for_addresses_in_typescript(stack: Stack) -> None:
+    """A gateway passes the tests of the test double for TypeScript."""
+    await asyncio.to_thread(build)
+    await asyncio.to_thread(
+        run, PACKAGE, NODE, "test/addresses.test.ts", WITH_GATEWAY="1", **settings_for(stack)
+    )
+
+
 @pytest.mark.parametrize("kind", [int, str, lambda one: one], ids=["number", "text", "UUID"])
 async def test_each_kind_of_own_id(client: AsyncTidings, kind) -> None:
     """Each operation takes a number, a text or a UUID as the own id, and empty fields as Django has them."""
@@ -92,7 +110,7 @@ async def test_each_kind_of_own_id(client: AsyncTidings, kind) -> None:
     twin = kind(uuid4())
     audience = f"list-{uuid4().hex}"
     await client.put_audience(audience, "News")
-    user = await client.identify(ada, name="", email="", phone="", locale="", time_zone="", confirmed=True)
+    user = await client.identify(ada, name="", email="", phone="", locale="", time_zone="")
     other = await client.put_user(twin, email=f"{twin}@example.com", confirmed=True)
     assert other.confirmed == {"email": True}
     assert (await client.subscribe(audience, twin, category="marketing")).user_id == other.id

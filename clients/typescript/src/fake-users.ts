@@ -1,40 +1,72 @@
-// The users of the test double. It stores accounts, but no guests, members or opt-outs.
-import { Refused } from "./errors.js";
+// The users of the test double. It stores accounts and guests, but no members or opt-outs.
+import { invalidField, Refused } from "./errors.js";
 import { type Json, kindOf } from "./values.js";
 
-type User = Json & { id: string; external_id: string; merged_ids?: string[] };
+type User = Json & { id: string; external_id?: string; confirmed?: Record<string, boolean>; merged_ids?: string[] };
 
-/** Accounts in memory. Methods that return the API's response accept users that are not stored. */
+/** The fields with an address, each with the channel that uses it. */
+const CHANNELS: Record<string, string> = { email: "email", phone: "sms" };
+const KINDS = Object.keys(CHANNELS);
+const DETAILS = ["name", ...KINDS, "locale", "time_zone"];
+
+/** Users in memory. Methods that return the API's response accept users that are not stored. */
 export class FakeUsers {
   readonly #users = new Map<string, User>();
-  /** The external ids of merged users, each with the user's former `id`. */
-  readonly #mergedIds = new Map<unknown, string>();
+  /** The `id` that each external id has got. It may be that of a merged user. */
+  readonly #ownIds = new Map<unknown, string>();
+  /** The present and former addresses of each `id`, and whether they were confirmed. */
+  readonly #addresses = new Map<string, Map<string, boolean>>();
   readonly #listCategories = new Map<string, unknown>();
 
   findOwn(externalId: unknown): User | undefined {
-    const mergedId = this.#mergedIds.get(externalId);
-    return [...this.#users.values()].find((one) => one.external_id === externalId) ?? this.#findById(mergedId);
+    return this.#findById(this.#ownIds.get(externalId));
   }
 
   find(name: string): User | undefined {
     return this.#findById(name) ?? this.findOwn(name);
   }
 
-  put(externalId: string, details: Json): User {
-    const before = this.findOwn(externalId) ?? newUser(externalId);
-    if (this.#isMergedId(externalId, before)) return this.#change(before, details, externalId);
-    const { id, external_id, merged_ids } = before;
-    const user = { ...details, id, external_id, confirmed: confirmedAfter(before, details) };
-    return this.#store({ ...user, ...(merged_ids && { merged_ids }) });
+  put(external_id: string, details: Json): User {
+    return this.identify({ ...Object.fromEntries(DETAILS.map((name) => [name, null])), ...details, external_id });
   }
 
   patch(name: string, changes: Json): User {
-    return this.#change(this.find(name) ?? newUser(name), changes, name);
+    checkConfirmation(changes);
+    return this.#change(this.find(name) ?? newAccount(name), changes, name);
   }
 
-  identify({ external_id, merge: _, ...changes }: Json): User {
-    const user = this.findOwn(external_id) ?? newUser(`${external_id}`);
-    return this.#change({ confirmed: {}, ...user }, changes, external_id);
+  identify({ external_id, ...changes }: Json): User {
+    checkConfirmation(changes);
+    return this.#change(this.findOwn(external_id) ?? newAccount(`${external_id}`), changes, external_id);
+  }
+
+  /** Refuse an address that would choose one of several accounts, on a channel that does not use it. */
+  checkRecipient(to: unknown, channels: unknown[], field: string): void {
+    const named = asRecipient(to);
+    const addresses = addressesIn(named);
+    const [address] = addresses.values();
+    const addressed = [...addresses.keys()].map((kind): unknown => CHANNELS[kind]);
+    if (named.external_id != null || !address || channels.every((one) => addressed.includes(one))) return;
+    if (this.#findOwners(address).filter((one) => hasAddress(one, address)).length > 1) {
+      const message = 'Several accounts have this address. Name the user with {"external_id": …}';
+      throw invalidField(field, message, "shared_address");
+    }
+  }
+
+  /** Store the user whom `to` names, unless that user is unknown and has no address. */
+  storeRecipient(to: unknown): User | undefined {
+    const named = asRecipient(to);
+    const addresses = addressesIn(named);
+    const user = this.#findRecipient(to);
+    if (named.external_id == null) {
+      return user || !addresses.size ? user : this.#store({ id: crypto.randomUUID(), ...Object.fromEntries(addresses) });
+    }
+    if (!user && !addresses.size && !named.device) return undefined;
+    // Only a confirmed address replaces another confirmed one.
+    const given = [...DETAILS, "attributes", "confirmed", "merge"]
+      .filter((name) => named[name] != null && (named.confirmed || !user?.confirmed?.[name]));
+    const changes = Object.fromEntries(given.map((name) => [name, named[name]]));
+    return this.#change(user ?? newAccount(`${named.external_id}`), changes, named.external_id);
   }
 
   putAudience(id: string, audience: Json): Json {
@@ -47,97 +79,184 @@ export class FakeUsers {
   }
 
   subscribe(audience: string, { to, category, channel }: Json, subscribed: boolean): Json {
-    const name = `${Object(to).external_id ?? Object(to).email ?? Object(to).phone ?? to}`;
-    return {
-      user_id: this.find(name)?.id ?? crypto.randomUUID(),
-      audience,
-      category: category ?? this.categoryOf(audience),
-      channel: channel ?? (name.startsWith("+") ? "sms" : "email"),
-      subscribed,
-      obstacle: null,
-    };
+    const addresses = addressesIn(asRecipient(to));
+    channel ??= `${[...addresses.keys()]}` === "phone" ? "sms" : "email";
+    const user = subscribed ? this.storeRecipient(to) : this.#findRecipient(to);
+    for (const [kind, address] of addresses) {
+      if (subscribed && user && CHANNELS[kind] === channel && !hasAddress(user, address)) {
+        const message = "The list's messages do not go to this address. Change it with `identify` first";
+        throw invalidField(`$.to.${kind}`, message, "address_not_stored");
+      }
+    }
+    category ??= this.categoryOf(audience);
+    return { user_id: user?.id ?? crypto.randomUUID(), audience, category, channel, subscribed, obstacle: null };
   }
 
   merge(name: string, from: string, { isDryRun = false } = {}): Json {
-    const into = this.find(name) ?? newUser(name);
+    const into = this.find(name) ?? newAccount(name);
     if (from === into.id || from === into.external_id) {
       throw new Refused({ code: "same_user", status: 422, detail: "A user cannot be merged with itself" });
     }
-    const other = this.find(from) ?? newUser(from);
+    const other = this.find(from) ?? newAccount(from);
     const lists = { discarded: [], audiences: [] };
-    if (other === into) return { ...lists, user: into, merged_id: this.#mergedIds.get(from) ?? from };
-    const user: User = {
-      ...applyPatch(other, applyPatch({}, into)) as User,
-      merged_ids: [...into.merged_ids ?? [], ...other.merged_ids ?? [], other.id],
-    };
-    for (const kind of ["email", "phone"]) {
-      if (Object(into.confirmed)[kind] === false && Object(other.confirmed)[kind]) {
-        Object.assign(user, { [kind]: other[kind], confirmed: { ...Object(user.confirmed), [kind]: true } });
-      }
-    }
+    if (other === into) return { ...lists, user: into, merged_id: this.#ownIds.get(from) ?? from };
+    const user = combineUsers(into, other);
     if (!isDryRun) {
+      this.#store(other); // An unknown id has to lead to the remaining user too.
       this.#users.delete(other.id);
-      this.#mergedIds.set(other.external_id, other.id);
       this.#store(user);
     }
     return { ...lists, user, merged_id: other.id };
   }
 
   export(name: string): Json {
-    return { user: this.find(name) ?? newUser(name), exported_at: new Date().toISOString() };
+    return { user: this.find(name) ?? newAccount(name), exported_at: new Date().toISOString() };
   }
 
-  /** Erase the user who was found by `name`. Returns the erased ids. */
-  erase(user: User | undefined, name: unknown): string[] {
-    if (!user) return [];
+  /** Erase an account and the guests at some addresses. Returns the erased ids. */
+  erase({ external_id, addresses, unsubscribe }: Json): string[] {
+    const account = this.findOwn(external_id);
+    const guests = this.#findGuests(((addresses ?? []) as string[]).map(normaliseAddress));
+    if (account) {
+      this.#checkErasure(account, external_id, { isDecided: Boolean(addresses || unsubscribe) });
+      return this.#eraseUsers([account, ...guests]);
+    }
+    const name = `${external_id ?? ""}`.toLowerCase();
+    const meant = [...this.#users.values()].filter((one) => idsOf(one).includes(name) || hasAddress(one, name));
+    if (meant.some((one) => !guests.includes(one))) {
+      const message = "This is the `id` or the address of a user. Put an address into `addresses`";
+      throw invalidField("$.external_id", message, "not_an_external_id");
+    }
+    return this.#eraseUsers(guests);
+  }
+
+  delete(name: string, includePaired: string | null): void {
+    const user = this.find(name);
+    if (!user) return;
+    this.#checkErasure(user, name, { isDecided: includePaired !== null });
+    this.#eraseUsers([user, ...includePaired === "true" ? this.#findGuests(addressesIn(user).values()) : []]);
+  }
+
+  #checkErasure(user: User, name: unknown, { isDecided }: { isDecided: boolean }): void {
     if (name !== user.id && name !== user.external_id) {
       const detail = `This user was merged into the user ${user.id}, so nothing was erased`;
       throw new Refused({ code: "merged_user", status: 409, detail });
     }
-    this.#users.delete(user.id);
-    return [user.id, ...user.merged_ids ?? []];
+    if (user.external_id && !isDecided && this.#findGuests(this.#recallAddresses(user).keys()).length) {
+      const detail = "Nothing was erased, because a guest has an address of this account. Name the confirmed " +
+        "`addresses`, or `[]` to leave the guest. For `eraseUser`, give `include_paired`";
+      throw new Refused({ code: "guest_at_address", status: 409, detail });
+    }
+  }
+
+  #eraseUsers(users: User[]): string[] {
+    for (const { id } of users) this.#users.delete(id);
+    return users.flatMap(idsOf);
   }
 
   #findById(id = ""): User | undefined {
-    return this.#users.get(id) ?? [...this.#users.values()].find((one) => one.merged_ids?.includes(id));
+    return [...this.#users.values()].find((one) => idsOf(one).includes(id));
   }
 
-  #isMergedId(name: unknown, user: User): boolean {
-    return this.#mergedIds.has(name) && name !== user.external_id;
+  /** An address alone names the account that has confirmed it, and otherwise a guest. */
+  #findRecipient(to: unknown): User | undefined {
+    const named = asRecipient(to);
+    if (named.external_id != null) return this.findOwn(named.external_id);
+    const [address] = addressesIn(named).values();
+    return address ? this.#findOwners(address)[0] ?? this.#findGuests([address])[0] : this.find(`${to}`);
   }
 
-  #change(user: User, given: Json, name: unknown): User {
-    const changes = this.#isMergedId(name, user) ? changesFillingGaps(user, given) : given;
-    const attributes = applyPatch(user.attributes, Object(changes.attributes));
-    return this.#store({ ...user, ...changes, attributes, confirmed: confirmedAfter(user, changes) });
+  #findOwners(address: string): User[] {
+    return [...this.#users.values()].filter((one) => this.#recallAddresses(one).get(address));
+  }
+
+  #findGuests(addresses: Iterable<string>): User[] {
+    const wanted = [...addresses];
+    return [...this.#users.values()].filter((user) => !user.external_id && wanted.some((one) => hasAddress(user, one)));
+  }
+
+  #recallAddresses(user: User): Map<string, boolean> {
+    return new Map(idsOf(user).reverse().flatMap((id) => [...this.#addresses.get(id) ?? []]));
+  }
+
+  #change(before: User, { confirmed, merge, ...given }: Json, name: unknown): User {
+    const isMergedId = this.#ownIds.has(name) && name !== before.external_id;
+    const changes = isMergedId ? changesFillingGaps(before, given) : given;
+    let user = applyPatch({ attributes: {}, ...before }, changes) as User;
+    if (!user.external_id) return this.#store(user);
+    user.confirmed = {};
+    for (const [kind, address] of addressesIn(user)) {
+      const staysConfirmed = hasAddress(before, address) && before.confirmed?.[kind];
+      user.confirmed[kind] = Boolean(staysConfirmed || (confirmed && kind in changes));
+    }
+    for (const guest of confirmed && merge !== false ? this.#findGuests(addressesIn(changes).values()) : []) {
+      this.#users.delete(guest.id);
+      if (guest.id !== user.id) user = combineUsers(user, guest);
+    }
+    return this.#store(user);
   }
 
   #store(user: User): User {
     this.#users.set(user.id, user);
+    if (user.external_id) {
+      this.#ownIds.set(user.external_id, user.id);
+      const known = this.#addresses.get(user.id) ?? new Map();
+      for (const [kind, address] of addressesIn(user)) known.set(address, user.confirmed?.[kind]);
+      this.#addresses.set(user.id, known);
+    }
     return user;
+  }
+}
+
+function newAccount(external_id: string): User {
+  return { id: crypto.randomUUID(), external_id, confirmed: {} };
+}
+
+function idsOf(user: User): string[] {
+  return [user.id, ...user.merged_ids ?? []];
+}
+
+function asRecipient(to: unknown): Json {
+  if (typeof to !== "string") return Object(to);
+  if (to.includes("@")) return { email: to };
+  return to.startsWith("+") ? { phone: to } : {};
+}
+
+/** The addresses by their fields, as they are compared. */
+function addressesIn(user: Json): Map<string, string> {
+  return new Map(KINDS.filter((kind) => user[kind]).map((kind) => [kind, normaliseAddress(`${user[kind]}`)]));
+}
+
+function hasAddress(user: User, address: string): boolean {
+  return [...addressesIn(user).values()].includes(address);
+}
+
+function normaliseAddress(address: string): string {
+  return address.replace(/^.*<|[>\s]/g, "").toLowerCase();
+}
+
+function checkConfirmation(changes: Json): void {
+  if (changes.confirmed && !addressesIn(changes).size) {
+    throw invalidField("$.confirmed", "Name the address that is confirmed", "nothing_confirmed");
   }
 }
 
 /** The changes that replace none of the user's details. */
 function changesFillingGaps(user: User, changes: Json): Json {
   const gaps = Object.entries(changes).filter(([name, value]) => (user[name] ?? value) === value);
-  const attributes = { ...Object(changes.attributes), ...Object(user.attributes) };
-  return { ...Object.fromEntries(gaps), attributes, confirmed: changes.confirmed };
+  return { ...Object.fromEntries(gaps), attributes: { ...Object(changes.attributes), ...Object(user.attributes) } };
 }
 
-function newUser(external_id: string): User {
-  return { id: crypto.randomUUID(), external_id };
-}
-
-/** The field `confirmed` of a user after a change. An unchanged address stays confirmed. */
-function confirmedAfter(user: User, changes: Json): Json | undefined {
-  if ((user.confirmed ?? changes.confirmed) == null) return undefined;
-  const confirmed = { ...user.confirmed as Json };
-  for (const kind of ["email", "phone"].filter((one) => one in changes)) {
-    const staysConfirmed = changes[kind] === user[kind] && confirmed[kind];
-    confirmed[kind] = changes[kind] ? Boolean(changes.confirmed || staysConfirmed) : undefined;
+/** The details of `user` win, unless the address of `other` is better. A guest's counts as confirmed. */
+function combineUsers(user: User, other: User): User {
+  const merged = applyPatch(other, user) as User;
+  const confirmed: Record<string, boolean> = {};
+  for (const kind of addressesIn(merged).keys()) {
+    const owner = [user, other].find((one) => one[kind] && one.confirmed?.[kind] !== false);
+    confirmed[kind] = owner !== undefined;
+    merged[kind] = (owner ?? merged)[kind];
   }
-  return confirmed;
+  return { ...merged, confirmed, merged_ids: [...user.merged_ids ?? [], ...other.merged_ids ?? [], other.id] };
 }
 
 /** An object after a JSON merge patch (RFC 7396). */

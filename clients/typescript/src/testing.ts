@@ -53,7 +53,7 @@ const PREFERENCES = {
   frequency_caps: [],
 };
 
-/** A gateway in memory. It does not check recipients, and templates only if it has their folder. */
+/** A gateway in memory. It accepts unknown users, and checks templates only if it has their folder. */
 class FakeTidings {
   readonly sent: SentNotification[] = [];
   readonly broadcasts: SentBroadcast[] = [];
@@ -154,9 +154,8 @@ class FakeTidings {
     }
     if (is("GET /v1/users/{user_id}/export")) return this.#users.export(name);
     if (is("POST /v1/users/erase")) {
-      if (body.external_id == null) return { erased: [] };
-      const mutes = this.#mutesOf(`${body.external_id}`);
-      const erased = this.#users.erase(this.#users.findOwn(body.external_id), body.external_id);
+      const mutes = this.#mutesOf(`${body.external_id ?? ""}`);
+      const erased = this.#users.erase(body);
       mutes.clear();
       return { erased };
     }
@@ -168,7 +167,7 @@ class FakeTidings {
     }
     if (is("DELETE /v1/users/{user_id}")) {
       const mutes = this.#mutesOf(name);
-      this.#users.erase(this.#users.find(name), name);
+      this.#users.delete(name, new URLSearchParams(query).get("include_paired"));
       return void mutes.clear();
     }
     if (is("POST /v1/users/{user_id}/tokens")) {
@@ -221,6 +220,10 @@ class FakeTidings {
     checkTime(request);
     if (request.request_id) this.#earlier(`notification ${request.request_id}`, request);
     this.#templates?.check(request);
+    const channels = [request.channel, ...request.also ?? [], request.fallback?.channel].filter(Boolean);
+    for (const [index, to] of [request.to].flat().entries()) {
+      this.#users.checkRecipient(to, channels, Array.isArray(request.to) ? `$.to[${index}]` : "$.to");
+    }
     return request;
   }
 
@@ -249,6 +252,7 @@ class FakeTidings {
     const replaced = replacing.length ? this.#replacements.add(compared(request), replacing, notification) : [];
     if (replaced.length) response.replaced = replaced;
     this.sent.push({ ...completed(request), id: `${response.id}` });
+    for (const to of [request.to].flat()) this.#users.storeRecipient(to);
     return response;
   }
 

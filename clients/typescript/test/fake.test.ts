@@ -149,7 +149,8 @@ withFake("The options of a batch are merged as the caller wrote them", async (fa
 withFake("The fake updates users, keeps their mutes, and forgets erased users", async () => {
   const { id } = await tidings.putUser(7, { name: "Ada", attributes: { a: 1, b: 2 } });
   await tidings.updateUser(7, { email: ADA, attributes: { b: null } });
-  assert.deepEqual(await tidings.findUser(7), { id, external_id: "7", name: "Ada", email: ADA, attributes: { a: 1 } });
+  const details = { name: "Ada", email: ADA, attributes: { a: 1 }, confirmed: { email: false } };
+  assert.deepEqual(await tidings.findUser(7), { id, external_id: "7", ...details });
   await tidings.removeDevice(7, (await tidings.addDevice(7, { provider: "fcm", token: "t" })).id);
   await tidings.addDevice(7, { provider: "fcm", token: "t", written_at: "2020-01-31T09:00:00Z" });
   await tidings.removeDevice(7, "https://push.example/w?t=a%2b");

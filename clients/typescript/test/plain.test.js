@@ -105,11 +105,13 @@ test("A mute is not widened by an undefined option", async () => {
   assert.deepEqual(asked.map((one) => one.body), [{ remove: [{ topic: "acme/", category: null }] }]);
 });
 
-test("An erasure returns the users who remain", async () => {
-  const erased = (headers) => () => new Response(null, { status: 204, headers });
-  const link = `</v1/users/${ID}>; rel="related"`;
-  const { client } = remote([erased({ link: `${link}, ${link}` }), erased({})]);
-  assert.deepEqual([await client.eraseUser(7), await client.eraseUser(7)], [[ID, ID], []]);
+test("An erasure sends only the caller's decision about guests", async () => {
+  const { client, asked } = remote();
+  for (const addresses of [undefined, null, [], [null]]) await client.erase({ external_id: 7, addresses });
+  assert.deepEqual(asked.map((one) => one.body.addresses), [undefined, undefined, [], []]);
+  for (const include_paired of [undefined, false, true]) await client.eraseUser(7, { include_paired });
+  const queries = asked.slice(-3).map((one) => one.line.split("?")[1]);
+  assert.deepEqual(queries, [undefined, "include_paired=false", "include_paired=true"]);
 });
 
 test("Numbers in attributes and in conditions on them follow the rule for variables", async () => {

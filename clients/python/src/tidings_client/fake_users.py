@@ -1,52 +1,63 @@
-"""The users of the test double. It stores accounts, but no guests, members or opt-outs."""
+"""The users of the test double. It stores accounts and guests, but no members or opt-outs."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import UTC, datetime
+from email.utils import parseaddr
 from typing import Any
 from uuid import NAMESPACE_URL, uuid4, uuid5
 
-from tidings_client.errors import Problem, Refused
+from tidings_client.errors import Problem, Refused, invalid_field
 
 Json = dict[str, Any]
 
+_CHANNELS = {"email": "email", "phone": "sms"}
+"""The fields with an address, each with the channel that uses it."""
+_DETAILS = ("name", *_CHANNELS, "locale", "time_zone")
+
 
 class FakeUsers:
-    """Accounts in memory. Each method returns the API's response, and accepts users that are not stored."""
+    """Users in memory. Methods that return the API's response accept users that are not stored."""
 
     def __init__(self) -> None:
-        self._by_external_id: dict[str, Json] = {}
-        """The external id of a merged user leads to the same object as that of the remaining user."""
+        self._users: dict[str, Json] = {}
+        self._own_ids: dict[str, str] = {}
+        """The `id` that each external id has got. It may be that of a merged user."""
+        self._addresses: dict[str, dict[str, bool]] = {}
+        """The present and former addresses of each `id`, and whether they were confirmed."""
         self._list_categories: dict[str, str | None] = {}
 
     def find(self, external_id: str) -> Json:
-        user = self._by_external_id.get(external_id)
+        user = self._find_account(external_id)
         return {"users": [user] if user else []}
 
     def put(self, external_id: str, details: Json) -> Json:
-        cleared = dict.fromkeys(("name", "email", "phone", "locale", "time_zone", "attributes"))
-        user = self.identify(cleared | details | {"external_id": external_id})
-        if user["external_id"] == external_id:
-            user["attributes"] = details.get("attributes") or {}
-        return user
+        return self.identify(dict.fromkeys(_DETAILS) | details | {"external_id": external_id})
 
     def identify(self, request: Json) -> Json:
-        changes = dict(request)
-        external_id = changes.pop("external_id")
-        is_confirmed = changes.pop("confirmed", None)
-        changes.pop("merge", None)
-        user = self._by_external_id.setdefault(external_id, _new_user(external_id))
-        changes |= {kind: None for kind in ("email", "phone") if changes.get(kind) == ""}
-        if user["external_id"] != external_id:  # a merged id only fills gaps
-            attributes = (changes.get("attributes") or {}) | user["attributes"]
-            changes = {name: value for name, value in changes.items() if user.get(name) in (None, value)}
-            changes["attributes"] = attributes
-        confirmed = {}
-        for kind in changes.keys() & {"email", "phone"}:
-            stays_confirmed = changes[kind] == user.get(kind) and user["confirmed"].get(kind)
-            confirmed[kind] = bool(is_confirmed or stays_confirmed) if changes[kind] else None
-        patched: Json = {"attributes": {}} | _apply_patch(user, changes | {"confirmed": confirmed})
-        user.clear()
-        user.update(patched)
+        if request.get("confirmed") and not _addresses_in(request):
+            raise invalid_field("$.confirmed", "Name the address that is confirmed", "nothing_confirmed")
+        return self._store_account(request)
+
+    def check_recipient(self, to: object, channels: Collection[str], field: str) -> None:
+        """Refuse an address that would choose one of several accounts, on a channel that does not use it."""
+        named = _as_recipient(to)
+        addresses = _addresses_in(named)
+        if named.get("external_id") or not addresses or set(channels) <= {*map(_CHANNELS.get, addresses)}:
+            return
+        kind, address = next(iter(addresses.items()))
+        if sum(_addresses_in(one).get(kind) == address for one in self._find_owners(address)) > 1:
+            message = 'Several accounts have this address. Name the user with {"external_id": …}'
+            raise invalid_field(field, message, "shared_address")
+
+    def store_recipient(self, to: object) -> Json | None:
+        """Store the user whom `to` names. None if it names an unknown user, and has no address."""
+        named = _as_recipient(to)
+        if named.get("external_id"):
+            return self._store_named_account(named)
+        user = self._find_recipient(to)
+        if user is None and _addresses_in(named):
+            user = {"id": str(uuid4()), "attributes": {}, "merged_ids": [], **_addresses_in(named)}
+            self._users[user["id"]] = user
         return user
 
     def put_audience(self, audience: str, request: Json) -> None:
@@ -55,64 +66,151 @@ class FakeUsers:
 
     def subscribe(self, audience: str, request: Json, *, subscribed: bool) -> Json:
         to = request["to"]
-        name = str(
-            to.get("external_id") or to.get("email") or to.get("phone") if isinstance(to, dict) else to
-        )
-        user = self._look_up(name)
+        addresses = _addresses_in(_as_recipient(to))
+        channel = request.get("channel", "sms" if [*addresses] == ["phone"] else "email")
+        user = self.store_recipient(to) if subscribed else self._find_recipient(to)
+        for kind, address in addresses.items():
+            if (
+                subscribed
+                and user
+                and _CHANNELS[kind] == channel
+                and _addresses_in(user).get(kind) != address
+            ):
+                message = "The list's messages do not go to this address. Change it with `identify` first"
+                raise invalid_field(f"$.to.{kind}", message, "address_not_stored")
         return {
-            "user_id": user["id"] if user else uuid5(NAMESPACE_URL, name),
+            "user_id": user["id"] if user else uuid5(NAMESPACE_URL, str(to)),
             "audience": audience,
             "category": request.get("category") or self._list_categories.get(audience) or "marketing",
-            "channel": request.get("channel", "sms" if name.startswith("+") else "email"),
+            "channel": channel,
             "subscribed": subscribed,
         }
 
     def merge(self, name: str, from_name: str, *, dry_run: bool) -> Json:
-        user = self._look_up(name) or _new_user(name)
-        if from_name in {user["id"], user["external_id"]}:
+        user = self._look_up(name) or _new_account(name)
+        if from_name in {user["id"], user.get("external_id")}:
             message = "A user cannot be merged with itself"
             raise Refused(Problem(code="same_user", status=422, detail=message))
-        other = self._look_up(from_name) or _new_user(from_name)
+        other = self._look_up(from_name) or _new_account(from_name)
         if other is user:
             return {"user": user, "merged_id": user["merged_ids"][-1]}
-        merged = other | user | {field: other[field] | user[field] for field in ("attributes", "confirmed")}
-        for kind, is_confirmed in user["confirmed"].items():
-            if not is_confirmed and other["confirmed"].get(kind):
-                merged[kind] = other[kind]
-                merged["confirmed"][kind] = True
-        merged["merged_ids"] = [*user["merged_ids"], *other["merged_ids"], other["id"]]
+        merged = _combine_users(user, other)
         if not dry_run:
-            names = self._list_external_ids(user) | self._list_external_ids(other)
-            self._by_external_id |= dict.fromkeys(names, merged)
+            self._save_user(other)  # an unknown id has to lead to the remaining user too
+            del self._users[other["id"]]
+            self._save_user(merged)
         return {"user": merged, "merged_id": other["id"]}
 
     def export(self, name: str) -> Json:
-        return {"user": self._look_up(name) or _new_user(name), "exported_at": datetime.now(UTC)}
+        return {"user": self._look_up(name) or _new_account(name), "exported_at": datetime.now(UTC)}
 
     def erase(self, request: Json) -> Json:
-        user = self._by_external_id.get(request.get("external_id", ""))
-        if not user:
-            return {"erased": []}
-        self.delete(request["external_id"])
-        return {"erased": [user["id"], *user["merged_ids"]]}
+        name = request.get("external_id", "")
+        account = self._find_account(name)
+        guests = self._find_guests(map(_normalise_address, request.get("addresses") or ()))
+        if account:
+            is_decided = request.get("addresses") is not None or bool(request.get("unsubscribe"))
+            self._check_erasure(account, name, is_decided=is_decided)
+            return {"erased": self._erase_users([account, *guests])}
+        for user in self._users.values():
+            if user not in guests and name.lower() in {*_list_ids(user), *_addresses_in(user).values()}:
+                message = "This is the `id` or the address of a user. Put an address into `addresses`"
+                raise invalid_field("$.external_id", message, "not_an_external_id")
+        return {"erased": self._erase_users(guests)}
 
-    def delete(self, name: str) -> None:
+    def delete(self, name: str, include_paired: str | None) -> None:
         if user := self._look_up(name):
-            if name not in {user["id"], user["external_id"]}:
-                message = f"This user was merged into the user {user['id']}, so nothing was erased"
-                raise Refused(Problem(code="merged_user", status=409, detail=message))
-            for external_id in self._list_external_ids(user):
-                del self._by_external_id[external_id]
+            self._check_erasure(user, name, is_decided=include_paired is not None)
+            addresses = _addresses_in(user).values() if include_paired == "true" else ()
+            self._erase_users([user, *self._find_guests(addresses)])
+
+    def _check_erasure(self, user: Json, name: str, *, is_decided: bool) -> None:
+        if name not in {user["id"], user.get("external_id")}:
+            message = f"This user was merged into the user {user['id']}, so nothing was erased"
+            raise Refused(Problem(code="merged_user", status=409, detail=message))
+        if "external_id" in user and not is_decided and self._find_guests(self._recall_addresses(user)):
+            message = (
+                "Nothing was erased, because a guest has an address of this account. Name the confirmed "
+                "`addresses`, or `[]` to leave the guest. For `erase_user`, give `include_paired`"
+            )
+            raise Refused(Problem(code="guest_at_address", status=409, detail=message))
+
+    def _erase_users(self, users: list[Json]) -> list[str]:
+        for user in users:
+            self._users.pop(user["id"], None)
+        return [one for user in users for one in _list_ids(user)]
+
+    def _store_named_account(self, named: Json) -> Json | None:
+        """Store the details in `to`, where only a confirmed address replaces another confirmed one."""
+        user = self._find_account(named["external_id"])
+        if user is None and not (_addresses_in(named) or named.get("device")):
+            return None
+        kept = {} if user is None or named.get("confirmed") else user["confirmed"]
+        fields = ("external_id", *_DETAILS, "attributes", "confirmed", "merge")
+        return self._store_account(
+            {name: named[name] for name in fields if named.get(name) is not None and not kept.get(name)}
+        )
+
+    def _store_account(self, request: Json) -> Json:
+        changes = {name: value for name, value in request.items() if name not in {"confirmed", "merge"}}
+        external_id = changes.pop("external_id")
+        user = self._find_account(external_id) or _new_account(external_id)
+        changes |= {kind: None for kind in _CHANNELS if changes.get(kind) == ""}
+        if user["external_id"] != external_id:  # a merged id only fills gaps
+            attributes = (changes.get("attributes") or {}) | user["attributes"]
+            changes = {name: value for name, value in changes.items() if user.get(name) in (None, value)}
+            changes["attributes"] = attributes
+        given = _addresses_in(changes)
+        confirmed: dict[str, bool | None] = dict.fromkeys(changes.keys() & _CHANNELS)
+        for kind, address in given.items():
+            stays_confirmed = address == _addresses_in(user).get(kind) and user["confirmed"].get(kind)
+            confirmed[kind] = bool(request.get("confirmed") or stays_confirmed)
+        user = {"attributes": {}} | _apply_patch(user, changes | {"confirmed": confirmed})
+        if request.get("confirmed") and request.get("merge") is not False:
+            for guest in self._find_guests(given.values()):
+                user = _combine_users(user, self._users.pop(guest["id"]))
+        self._save_user(user)
+        return user
+
+    def _save_user(self, user: Json) -> None:
+        self._users[user["id"]] = user
+        if "external_id" in user:
+            self._own_ids[user["external_id"]] = user["id"]
+            present = {address: user["confirmed"][kind] for kind, address in _addresses_in(user).items()}
+            self._addresses[user["id"]] = self._addresses.get(user["id"], {}) | present
 
     def _look_up(self, name: str) -> Json | None:
-        by_id = (one for one in self._by_external_id.values() if name in {one["id"], *one["merged_ids"]})
-        return next(by_id, self._by_external_id.get(name))
+        return self._find_by_id(name) or self._find_account(name)
 
-    def _list_external_ids(self, user: Json) -> set[str]:
-        return {user["external_id"], *(name for name, one in self._by_external_id.items() if one is user)}
+    def _find_by_id(self, user_id: str | None) -> Json | None:
+        return next((one for one in self._users.values() if user_id in _list_ids(one)), None)
+
+    def _find_account(self, external_id: str) -> Json | None:
+        return self._find_by_id(self._own_ids.get(external_id))
+
+    def _find_recipient(self, to: object) -> Json | None:
+        """An address alone names the account that has confirmed it, and otherwise a guest."""
+        named = _as_recipient(to)
+        if named.get("external_id"):
+            return self._find_account(named["external_id"])
+        if address := next(iter(_addresses_in(named).values()), None):
+            return next(iter(self._find_owners(address) or self._find_guests([address])), None)
+        return self._look_up(str(to))
+
+    def _find_owners(self, address: str) -> list[Json]:
+        return [one for one in self._users.values() if self._recall_addresses(one).get(address)]
+
+    def _find_guests(self, addresses: Iterable[str]) -> list[Json]:
+        wanted = set(addresses)
+        guests = (one for one in self._users.values() if "external_id" not in one)
+        return [one for one in guests if wanted.intersection(_addresses_in(one).values())]
+
+    def _recall_addresses(self, user: Json) -> dict[str, bool]:
+        known = [self._addresses.get(one, {}) for one in reversed(_list_ids(user))]
+        return {address: is_confirmed for one in known for address, is_confirmed in one.items()}
 
 
-def _new_user(external_id: str) -> Json:
+def _new_account(external_id: str) -> Json:
     return {
         "id": str(uuid4()),
         "external_id": external_id,
@@ -120,6 +218,37 @@ def _new_user(external_id: str) -> Json:
         "confirmed": {},
         "merged_ids": [],
     }
+
+
+def _list_ids(user: Json) -> list[str]:
+    return [user["id"], *user["merged_ids"]]
+
+
+def _as_recipient(to: object) -> Json:
+    if not isinstance(to, str):
+        return to if isinstance(to, dict) else {}
+    return {"email": to} if "@" in to else {"phone": to} if to.startswith("+") else {}
+
+
+def _addresses_in(user: Json) -> dict[str, str]:
+    """The addresses by their fields, as they are compared."""
+    return {kind: _normalise_address(str(user[kind])) for kind in _CHANNELS if user.get(kind)}
+
+
+def _normalise_address(address: str) -> str:
+    return parseaddr(address)[1].lower() if "@" in address else address.replace(" ", "")
+
+
+def _combine_users(user: Json, other: Json) -> Json:
+    """The details of `user` win, unless the address of `other` is better. A guest's counts as confirmed."""
+    merged = other | user | {"attributes": other["attributes"] | user["attributes"]}
+    merged["merged_ids"] = [*user["merged_ids"], *other["merged_ids"], other["id"]]
+    confirmed = {}
+    for kind in _addresses_in(merged):
+        owners = [one for one in (user, other) if one.get(kind) and one.get("confirmed", {}).get(kind, True)]
+        confirmed[kind] = bool(owners)
+        merged[kind] = (owners or [merged])[0][kind]
+    return merged | {"confirmed": confirmed}
 
 
 def _apply_patch(stored: object, patch: Mapping[str, Any]) -> Json:

@@ -64,7 +64,7 @@ class _Typed(msgspec.Struct):
 
 
 class FakeTidings:
-    """A gateway in memory. It does not check recipients, and templates only if it has their folder."""
+    """A gateway in memory. It accepts unknown users, and checks templates only if it has their folder."""
 
     def __init__(self, *, templates: str | PathLike[str] | None = None) -> None:
         self.sent: list[dict[str, Any]] = []
@@ -172,7 +172,7 @@ class FakeTidings:
             case ["POST", "users", "erase"]:
                 response = self._users.erase(call.body)
             case ["DELETE", "users", name]:
-                self._users.delete(name)
+                self._users.delete(name, query.get("include_paired"))
             case _:
                 response = _answer_other_call(kind, call, route)
         return response
@@ -224,6 +224,10 @@ class FakeTidings:
             raise Refused(Problem(code="idempotency_key_reused", status=422, detail=message))
         if self._templates:
             self._templates.check(request)
+        fallback = request.get("fallback") or {}
+        channels = {request.get("channel"), *(request.get("also") or ()), fallback.get("channel")}
+        for field, to in _list_recipients(request).items():
+            self._users.check_recipient(to, [one for one in channels if one], field)
 
     def _accept_request(self, request: dict[str, Any]) -> dict[str, Any]:
         self._check_request(request)
@@ -276,6 +280,8 @@ class FakeTidings:
         timeline = [{"status": status, "at": at}]
         self._notifications[response["id"]] = usual | request | response | finished | {"timeline": timeline}
         self.sent.append(_complete_request(request) | {"id": response["id"]})
+        for to in _list_recipients(request).values():
+            self._users.store_recipient(to)
 
     def _get_notification(self, name: str) -> dict[str, Any]:
         if name not in self._notifications:
@@ -308,6 +314,12 @@ def fake_tidings(*, templates: str | PathLike[str] | None = None) -> Iterator[Fa
             yield fake
         finally:
             _forget_senders()
+
+
+def _list_recipients(request: dict[str, Any]) -> dict[str, object]:
+    """The entries of `to` by their paths."""
+    to = request.get("to")
+    return {f"$.to[{index}]": one for index, one in enumerate(to)} if isinstance(to, list) else {"$.to": to}
 
 
 def _name_recipients(request: dict[str, Any]) -> set[str]:
