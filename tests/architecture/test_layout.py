@@ -39,8 +39,6 @@ SQL_WITH_EACH_KIND = [
         "opt_outs/separate_guests.py",
         "opt_outs/from_suppressions.py",
         "people/identities.py",
-        "older_calls/pairs.py",
-        "older_calls/placeholders.py",
         "pending_erasures.py",
     )
 ]
