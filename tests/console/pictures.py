@@ -76,7 +76,10 @@ async def fill(stack: Stack, chance: random.Random) -> None:
             host = LATE if number % 8 == 2 else "example.com"
             address = f"{first}.{last}@{host}"
             person = NewUser(
-                name=name, email=address.encode("ascii", "ignore").decode(), time_zone="Europe/Paris"
+                name=name,
+                email=address.encode("ascii", "ignore").decode(),
+                time_zone="Europe/Paris",
+                confirmed=True,
             )
             people.append((await tidings.users.put(f"customer-{1041 + number}", person)).id)
         samples = {name: (await tidings.authoring.template(name)).value.sample for name in TEMPLATE_SHARES}

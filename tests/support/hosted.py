@@ -115,7 +115,12 @@ class HostedStack(Stack):
         await eventually(lambda: _is_ready(url, self._process, self.home))
         test_key = {"name": "bootstrap-test", "scopes": ["*"], "mode": "test"}
         self.ready["test_api_key"] = (await self._write("POST", "/v1/api-keys", test_key))["key"]
-        user = {"name": "Ada Lovelace", "email": "ada@example.com", "phone": "+447900900123"}
+        user = {
+            "name": "Ada Lovelace",
+            "email": "ada@example.com",
+            "phone": "+447900900123",
+            "confirmed": True,
+        }
         self.ready["user_id"] = (await self._write("PUT", "/v1/users/external/demo", user))["id"]
         device = {"provider": "fcm", "token": f"demo-device:APA91b{secrets.token_urlsafe(100)}"}
         await self._write("POST", f"/v1/users/{self.ready['user_id']}/tokens", device)

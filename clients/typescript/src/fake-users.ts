@@ -59,7 +59,9 @@ export class FakeUsers {
     const addresses = addressesIn(named);
     const user = this.#findRecipient(to);
     if (named.external_id == null) {
-      return user || !addresses.size ? user : this.#store({ id: crypto.randomUUID(), ...Object.fromEntries(addresses) });
+      return user || !addresses.size
+        ? user
+        : this.#store({ id: crypto.randomUUID(), ...Object.fromEntries(addresses) });
     }
     if (!user && !addresses.size && !named.device) return undefined;
     // Only a confirmed address replaces another confirmed one.

@@ -17,7 +17,7 @@ const tidings = new Tidings({
   },
 });
 
-const user = await tidings.putUser(name, { name: "Ada", email });
+const user = await tidings.putUser(name, { name: "Ada", email, confirmed: true });
 assert.equal((await tidings.findUser(name))?.id, user.id);
 const twin = await tidings.identify(`${name}|twin`, { time_zone: "Asia/Tokyo" });
 assert.equal((await tidings.merge(name, { from: twin.id, dry_run: true })).merged_id, twin.id);

@@ -1,4 +1,4 @@
-"""`tidings users confirm`, which confirms the addresses of accounts that were stored without `confirmed`."""
+"""`tidings users confirm`, which confirms the addresses that release 1.x has stored without `confirmed`."""
 
 import click
 
@@ -15,8 +15,9 @@ from tidings.contracts.users.people import UnmergedGuest
 async def confirm(*, is_for_all: bool, dry_run: bool, client: Tidings) -> None:
     """Confirm the addresses of accounts, and merge their guests.
 
-    Use this only if your application has verified all these addresses, because a merge cannot be undone.
-    Addresses that you stored as unconfirmed do not change. After an interruption, run the command again.
+    This covers the addresses that release 1.x has stored without `confirmed`. Unconfirmed addresses do not
+    change. Use this only if your application has verified all these addresses, because a merge cannot be
+    undone. After an interruption, run the command again.
     """
     if not is_for_all:
         raise click.UsageError("Add --all to confirm the addresses of all accounts. Try --dry-run first.")
