@@ -22,6 +22,10 @@ _USES = f"""
     where former_addresses && $1 and address = any($1)
 """
 _COMPARED = ", ".join(compared(kind, kind.name) for kind in SINGLE_KINDS)
+_PRESENT_ADDRESSES = f"""
+    select address from users, unnest(array[{_COMPARED}]) as address
+    where id = any($1) and address is not null
+"""
 _OWN_ADDRESSES = f"""
     select address from users, unnest(array[{_COMPARED}] || former_addresses) as address
     where id = any($1) and address is not null and coalesce(confirmations ? address, true)
@@ -40,7 +44,7 @@ _REMOVE_FORMER = """
     ), '{}')
     where id = any($2) and former_addresses && $1
 """
-# An account that is erased already counts too, because the warning about its replies leads to a second call.
+# An account that is erased already counts too, so that a later call can still erase its replies.
 _DELETE_REPLIES = f"""
     update replies set deleted_at = now()
     where phone = any($1) and user_id is null and (sharer_ids is null or exists (
@@ -70,6 +74,11 @@ async def find_address_uses(connection: Connection, addresses: Sequence[str]) ->
     """The users who have or had these addresses."""
     rows = await connection.fetch(_USES, addresses) if addresses else []
     return [AddressUse(*row) for row in rows]
+
+
+async def find_present_addresses(connection: Connection, user_ids: Sequence[UUID]) -> list[str]:
+    """The present addresses of users, including unconfirmed ones."""
+    return [row["address"] for row in await connection.fetch(_PRESENT_ADDRESSES, user_ids)]
 
 
 async def find_own_addresses(connection: Connection, user_ids: Sequence[UUID]) -> list[str]:
