@@ -12,6 +12,7 @@ from tidings.contracts.definitions import AddressKind
 from tidings.contracts.push import DEVICE
 from tidings.contracts.users import Category, NewSuppression, Suppression, SuppressionReason
 from tidings.contracts.users.consent import ANY_REQUIRED, find_suppression
+from tidings.contracts.users.suppressions import SuppressionTerms
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
 from tidings.kit.ids import new_id, now
@@ -20,7 +21,7 @@ from tidings.users.addresses import SUPPRESSION_TABLES, SUPPRESSIONS, compared, 
 from tidings.users.destinations.rules import shown
 from tidings.users.people.destinations import destination_key
 from tidings.users.people.store import Forget
-from tidings.users.suppression_rows import SuppressionRowReader
+from tidings.users.suppression_rows import read_suppression
 from tidings.users.suppressions.rules import PRESUMED_DEAD
 
 BATCH_SECONDS = 10.0
@@ -85,7 +86,6 @@ _USERS_OF = f"""
     union select user_id from push_tokens where {is_device("array_remove($1::bytea[], null)")}
     union select user_id from destinations where key = any($2::text[])
 """
-_REMOVE_ALL = "delete from suppressions where id = any($1) returning *"
 _REMOVE_DISPROVED = """
     delete from suppressions where id = any(array(
         select (select id from suppressions where lower(email) = lower(given) and reason = 'hard_bounce')
@@ -117,13 +117,12 @@ class SuppressionStore:
     """Suppressed addresses.
 
     Code that changes the list must call `forget` with the affected users just before it commits, so that no
-    cached contact is outdated. With `stop_security`, entries make no exceptions, whatever their cause.
+    cached contact is outdated.
     """
 
-    def __init__(self, database: Database, forget: Forget, *, stop_security: bool = False) -> None:
+    def __init__(self, database: Database, forget: Forget) -> None:
         self._database = database
         self._forget = forget
-        self.rows = SuppressionRowReader(stop_security)
 
     async def add(self, new: NewSuppression, *, actor: str) -> tuple[Suppression, bool]:
         """Add a checked entry; returns whether it is new.
@@ -133,7 +132,7 @@ class SuppressionStore:
         async with self._database.transaction() as connection:
             ((row, is_new),) = await self.add_all(connection, [new])
             await self.record_addition(connection, row, actor, is_new=is_new)
-        return self.rows.to_entry(row), is_new
+        return read_suppression(row), is_new
 
     async def record_addition(
         self, connection: Connection, row: asyncpg.Record, actor: str, *, is_new: bool
@@ -193,12 +192,12 @@ class SuppressionStore:
         where = " and ".join(["true", *conditions])
         statement = f"select * from {SUPPRESSIONS} where {where} order by id desc limit $1"
         rows = await self._database.fetch(statement, limit, *given.values())
-        return [self.rows.to_entry(row) for row in rows]
+        return [read_suppression(row) for row in rows]
 
     async def read(self, suppression_id: UUID) -> Suppression | None:
         """An entry, even if it has expired."""
         row = await self._database.fetchrow(_READ, suppression_id)
-        return None if row is None else self.rows.to_entry(row)
+        return None if row is None else read_suppression(row)
 
     async def among(self, written: Mapping[str, str | None], category: Category | None = None) -> list[str]:
         """The addresses and phone numbers that are on the list, as the caller wrote them.
@@ -207,18 +206,12 @@ class SuppressionStore:
         only those entries count that would stop a new notification of it.
         """
         rows = await self._database.fetch(_AMONG, list(written), list(written.values()), now())
-        stopped = {row["written"] for row in rows if find_suppression([self.rows.to_terms(row)], category)}
+        stopped = {row["written"] for row in rows if find_suppression([_read_terms(row)], category)}
         return [one for one in written if one in stopped]
 
     async def remove(self, suppression_id: UUID, *, why: str | None = None, actor: str) -> None:
         """Delete an entry. Deleting it twice is not an error."""
         await self._take_off(actor, _REMOVE_ONE, suppression_id, why=why)
-
-    async def remove_all(self, connection: Connection, ids: Sequence[UUID], *, why: str, actor: str) -> None:
-        """Delete entries of email addresses, in a transaction that is about to end."""
-        if ids:
-            gone = await connection.fetch(_REMOVE_ALL, ids)
-            await self._record_removals(connection, gone, actor, why)
 
     async def clear_presumed_dead(self, kind: AddressKind, address: str, *, actor: str) -> None:
         """Delete the entries that an arrived message disproves: hard bounces and invalid addresses."""
@@ -232,16 +225,15 @@ class SuppressionStore:
         The confirmation shows that this email has arrived, even if no provider reports deliveries.
         Imported bounces record no tries, so they end for the addresses that `were_unconfirmed` until now.
         """
-        if not self.rows.stop_security:
-            gone = await connection.fetch(_REMOVE_DISPROVED, emails, were_unconfirmed)
-            why = "The recipient confirmed the address after the bounce"
-            await self._record_removals(connection, gone, actor, why)
+        gone = await connection.fetch(_REMOVE_DISPROVED, emails, were_unconfirmed)
+        why = "The recipient confirmed the address after the bounce"
+        await self._record_removals(connection, gone, actor, why)
 
     async def find_stopping_required(self, connection: Connection, email: str) -> list[Suppression]:
         """The entries of an address that stop even receipts and other required emails."""
         rows = await connection.fetch(_AT_EMAIL, email, now())
-        stopping = [row for row in rows if find_suppression([self.rows.to_terms(row)], ANY_REQUIRED)]
-        return [self.rows.to_entry(row) for row in stopping]
+        stopping = [row for row in rows if find_suppression([_read_terms(row)], ANY_REQUIRED)]
+        return [read_suppression(row) for row in stopping]
 
     async def end_unsubscription(
         self, connection: Connection, kind: AddressKind, address: str, *, actor: str
@@ -286,3 +278,8 @@ def _build_audit_action(action: str, row: asyncpg.Record, why: str | None = None
     if why is not None:
         detail["why"] = why
     return AuditedAction(action=action, subject=str(row["id"]), detail=detail)
+
+
+def _read_terms(row: asyncpg.Record) -> SuppressionTerms:
+    """The parts of a row that decide what it stops."""
+    return msgspec.convert(dict(row), SuppressionTerms)
