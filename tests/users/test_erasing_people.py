@@ -10,7 +10,6 @@ from support.world import fresh_address
 from tidings.contracts.users.erasures import LAST_NOTIFICATIONS_HEADER
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
-from users.test_recipients import ids_of
 
 GOODBYE = "01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a"
 
@@ -62,49 +61,78 @@ async def test_erasure_of_an_unknown_account_covers_its_address(users, add_user)
     assert await erase(users, external_id="never-stored", addresses=[email]) == {"erased": [guest]}
 
 
-async def test_erasure_of_an_unconfirmed_account_leaves_the_guest(users, add_user):
-    """The guest at an unconfirmed address may be another person, and is not erased."""
+async def refusals_of(users, account):
+    """The status and the code that each way to erase an account returns without a decision about guests."""
+    body = {"external_id": account["external_id"]}
+    headers = {LAST_NOTIFICATIONS_HEADER: json.dumps([GOODBYE])}
+    responses = [
+        await users.post("/users/erase", json=body),
+        await users.post("/users/erase", json=body | {"addresses": None}),
+        await users.post("/users/erase", json=body | {"after": GOODBYE}, headers=headers),
+        await users.delete(f"/users/{account['id']}"),
+        await users.delete(f"/users/external/{account['external_id']}"),
+    ]
+    return {(one.status_code, one.json()["code"]) for one in responses}
+
+
+@pytest.mark.parametrize("confirmed", [False, True])
+@pytest.mark.parametrize("kind", ["email", "phone"])
+async def test_erasure_that_would_leave_a_guest_is_refused(users, add_user, kind, confirmed):
+    """Nothing is erased, and nothing waits."""
+    address = {kind: fresh_address() if kind == "email" else fresh_phone()}
+    guest = await add_user(**address)
+    ada = await identify(users, **address, confirmed=confirmed, merge=False)
+    assert await refusals_of(users, ada) == {(409, "guest_at_address")}
+    for user_id in (ada["id"], guest):
+        contact = (await users.get(f"/users/{user_id}/contact")).raise_for_status().json()
+        assert "last_notifications" not in contact
+
+
+@pytest.mark.parametrize("confirmed", [False, True])
+async def test_guest_at_a_former_address_also_refuses_the_erasure(users, add_user, confirmed):
+    """Naming the former address erases both."""
+    ada = await identify(users, email=fresh_address(), confirmed=confirmed)
+    await identify(users, external_id=ada["external_id"], email=fresh_address(), confirmed=True)
+    guest = await add_user(email=ada["email"])
+    assert await refusals_of(users, ada) == {(409, "guest_at_address")}
+    erased = await erase(users, external_id=ada["external_id"], addresses=[ada["email"]])
+    assert erased == {"erased": [ada["id"], guest]}
+
+
+@pytest.mark.parametrize("decision", [{"addresses": []}, {"unsubscribe": True}])
+async def test_erasure_leaves_the_guest_on_request(users, add_user, decision):
+    """The guest at an unconfirmed address may be another person."""
     email = fresh_address()
     guest = await add_user(email=email)
     bob = await identify(users, email=email)
-    assert await erase(users, external_id=bob["external_id"]) == {"erased": [bob["id"]]}
+    response = await users.post("/users/erase", json={"external_id": bob["external_id"], **decision})
+    assert response.json() == {"erased": [bob["id"]]}
+    assert "Tidings-Warning" not in response.headers
     assert not await is_erased(users, guest)
 
 
-async def erase_and_list_remaining(users, **fields):
-    """Erase a person; returns the ids of the guests in the warnings."""
-    response = (await users.post("/users/erase", json=fields)).raise_for_status()
-    warnings = json.loads(response.headers.get("Tidings-Warning", "[]"))
-    return [one["message"].rpartition("/")[2] for one in warnings if one["code"] == "guest_not_erased"]
+@pytest.mark.parametrize("include_paired", [False, True])
+@pytest.mark.parametrize("path", ["/users", "/users/external"])
+async def test_delete_erases_or_leaves_the_guests_as_asked(users, add_user, path, include_paired):
+    """Another account at the address stays, and so does the guest at a former address."""
+    former, email, phone = fresh_address(), fresh_address(), fresh_phone()
+    guests = [await add_user(email=email), await add_user(email=None, phone=phone)]
+    others = [await add_user(email=former), (await identify(users, email=email))["id"]]
+    ada = await identify(users, email=former)
+    await identify(users, external_id=ada["external_id"], email=email.upper(), phone=phone)
+    response = await users.delete(f"{path}/{ada['external_id']}", params={"include_paired": include_paired})
+    assert response.status_code == 204
+    assert {"link", "tidings-warning"}.isdisjoint(response.headers)
+    erased = [one for one in (ada["id"], *guests, *others) if await is_erased(users, one)]
+    assert erased == [ada["id"], *(guests if include_paired else [])]
 
 
-@pytest.mark.parametrize(("confirmed", "is_named"), [(True, False), (True, True), (False, False)])
-async def test_erasure_names_an_unmerged_guest(users, add_user, confirmed, is_named):
-    """The response names a guest who remains at an address of the account, even an unconfirmed one."""
+async def test_other_users_at_the_address_refuse_no_erasure(users, add_user):
+    """Only an account needs a decision, and only about guests."""
     email = fresh_address()
-    guest = await add_user(email=email)
-    ada = await identify(users, email=email, confirmed=confirmed, merge=False)
-    addresses = [email] if is_named else []
-    remaining = await erase_and_list_remaining(users, external_id=ada["external_id"], addresses=addresses)
-    assert remaining == ([] if is_named else [guest])
-    assert await is_erased(users, guest) == is_named
-
-
-async def test_erasure_names_a_later_guest_at_a_former_address(users, connection):
-    """The response names a guest who was stored at an address after the account left it."""
-    ada = await identify(users, email=fresh_address(), confirmed=True)
-    await identify(users, external_id=ada["external_id"], email=fresh_address(), confirmed=True)
-    await connection.execute("update left_addresses set left_at = left_at - interval '31 days'")
-    guests = await ids_of(users, ada["email"])
-    assert await erase_and_list_remaining(users, external_id=ada["external_id"]) == guests
-
-
-async def test_erasure_names_a_guest_whose_address_gave_way(users, add_user):
-    """The response names a guest who lost the requested address in a merge."""
-    email = fresh_address()
-    guest = await add_user()
-    (await users.post(f"/users/{guest}/merge", json={"from": await add_user(email=email)})).raise_for_status()
-    assert await erase_and_list_remaining(users, addresses=[email]) == [guest]
+    accounts = [(await identify(users, email=email))["id"] for _ in range(2)]
+    for user_id in (await add_user(email=email), *accounts):
+        assert (await users.delete(f"/users/{user_id}")).status_code == 204
 
 
 async def test_erasure_warns_of_another_account(users):
@@ -181,6 +209,7 @@ async def test_erasure_during_a_confirmation_never_erases_the_account(users, add
     ("body", "field"),
     [
         ({}, "$"),
+        ({"addresses": []}, "$"),
         ({"addresses": ["ada@example.com", "ada"]}, "$.addresses[1]"),
         ({"addresses": ["ada@"]}, "$.addresses[0]"),
         ({"external_id": "a\0"}, "$.external_id"),
@@ -228,7 +257,7 @@ async def test_immediate_erasure_ends_the_wait(users, connection):
 
 
 async def test_waiting_erasure_draws_in_no_other_user(users, add_user):
-    """No merge, confirmation or takeover joins a user who is being erased with one who is not."""
+    """No merge or confirmation joins a user who is being erased with one who is not."""
     leaving, staying = fresh_address(), fresh_address()
     leaving_guest = await add_user(email=leaving)
     staying_guest = await add_user(email=staying)
@@ -254,29 +283,20 @@ async def test_waiting_erasure_draws_in_no_other_user(users, add_user):
     assert [one for one in everyone if await is_erased(users, one)] == [ada["id"], leaving_guest]
 
 
-async def test_erasure_names_a_guest_at_a_former_unstated_address(users, add_user):
-    """An imported account moves, and the notice to its old address creates a guest."""
-    email = fresh_address()
-    external_id = f"id-{uuid4()}"
-    await add_user(external_id=external_id, email=email)
-    await identify(users, external_id=external_id, email=fresh_address(), confirmed=True)
-    guests = await ids_of(users, email)
-    assert await erase_and_list_remaining(users, external_id=external_id) == guests
+async def test_id_or_address_as_external_id_is_refused(users, add_user):
+    """Nothing is erased, unless the call covers that user anyway."""
+    email, other = fresh_address(), fresh_address()
+    guests = [await add_user(email=one) for one in (email, other)]
+    for name in (guests[0], email.upper()):
+        response = await users.post("/users/erase", json={"external_id": name, "addresses": [other]})
+        assert (response.status_code, response.json()["code"]) == (422, "not_an_external_id")
+        assert response.json()["errors"][0]["field"] == "$.external_id"
+    assert [await is_erased(users, one) for one in guests] == [False, False]
+    for erased in (guests[:1], []):
+        assert await erase(users, external_id=email, addresses=[email]) == {"erased": erased}
 
 
-async def test_erasure_names_the_mistake_of_an_id_or_address_as_external_id(users, add_user):
-    """The warning comes only if the user remains."""
-    email = fresh_address()
-    guest = await add_user(email=email)
-    for name in (guest, email.upper()):
-        response = await users.post("/users/erase", json={"external_id": name})
-        assert response.json() == {"erased": []}
-        assert "not_an_external_id" in response.headers["Tidings-Warning"]
-    response = await users.post("/users/erase", json={"external_id": email, "addresses": [email]})
-    assert "Tidings-Warning" not in response.raise_for_status().headers
-
-
-async def test_erasure_warns_a_writer_without_ids(users, add_user, service_token):
+async def test_erasure_tells_a_writer_no_ids(users, add_user, service_token):
     """Without `users:read`, the caller learns that users remain, but not who they are."""
     email = fresh_address()
     guest = await add_user(email=email)
@@ -284,15 +304,15 @@ async def test_erasure_warns_a_writer_without_ids(users, add_user, service_token
     bob = await identify(users, email=fresh_address(), confirmed=True)
     headers = {"Authorization": f"Bearer {service_token('users', 'users:write')}"}
     for code, body in {
-        "guest_not_erased": {"external_id": ada["external_id"]},
+        "guest_at_address": {"external_id": ada["external_id"]},
         "address_of_other_account": {"addresses": [bob["email"]]},
         "not_an_external_id": {"external_id": email},
     }.items():
         response = await users.post("/users/erase", json=body, headers=headers, auth=None)
-        (warning,) = json.loads(response.raise_for_status().headers["Tidings-Warning"])
-        assert warning["code"] == code
-        for hidden in (guest, bob["id"], bob["external_id"]):
-            assert hidden not in f"{response.headers} {response.text}"
+        answer = f"{response.headers} {response.text}"
+        assert code in answer
+        for hidden in (guest, bob["id"], bob["external_id"], email):
+            assert hidden not in answer
 
 
 async def test_erasure_forgets_the_lists_that_a_user_has_left(users, connection):
@@ -315,7 +335,7 @@ async def channels_off(users, user_id):
 
 @pytest.mark.parametrize("waiting", [{}, {"after": GOODBYE}])
 async def test_erasure_unsubscribes_the_guests_at_unconfirmed_addresses(users, add_user, waiting):
-    """Each guest loses the channel of the address at once, and a repeated call adds no audit entry."""
+    """Each guest at a present address loses its channel at once, and a repeated call adds no audit entry."""
     former, email, phone = fresh_address(), fresh_address(), fresh_phone()
     guests = [
         await add_user(email=former),
@@ -329,23 +349,12 @@ async def test_erasure_unsubscribes_the_guests_at_unconfirmed_addresses(users, a
     for _ in range(2):
         await erase(users, external_id=ada["external_id"], unsubscribe=True, **waiting)
     await users.patch(f"/users/{ada['id']}/preferences?by=recipient", json={"email": True})
-    assert [await channels_off(users, one) for one in guests] == [["email"], ["email"], ["sms"]]
+    assert [await channels_off(users, one) for one in guests] == [[], ["email"], ["sms"]]
     assert await channels_off(users, bob["id"]) == []
     log = await users.get("/audit-log", params={"action": "preferences.changed", "subject": guests[1]})
     assert [one["detail"]["refused"] for one in log.json()["entries"]] == [["email"]]
-    await erase(users, external_id=ada["external_id"])
+    await erase(users, external_id=ada["external_id"], addresses=[])
     assert await channels_off(users, guests[1]) == ["email"]
-
-
-@pytest.mark.parametrize(("unsubscribe", "off"), [(True, ["email"]), (False, [])])
-async def test_erasure_unsubscribes_a_paired_guest_on_request(users, add_user, unsubscribe, off):
-    """An unstated address is not confirmed either."""
-    email = fresh_address()
-    external_id = f"id-{uuid4()}"
-    await add_user(external_id=external_id, email=email)
-    guest = await add_user(email=email)
-    await erase(users, external_id=external_id, unsubscribe=unsubscribe)
-    assert await channels_off(users, guest) == off
 
 
 @pytest.mark.parametrize("confirmed", [True, False])

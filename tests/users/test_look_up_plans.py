@@ -9,8 +9,7 @@ from support.migrated import create_migrated_database
 from support.servers import drop_database, open_schema, provision
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import NewUser
-from tidings.kit.postgres.planner import BY_KEY, PLAN_EACH_TIME, PLAN_ONCE, planner_sql
-from tidings.users.contacts.store import SELECT_CONTACTS
+from tidings.kit.postgres.planner import PLAN_EACH_TIME, PLAN_ONCE, planner_sql
 from tidings.users.erased_addresses import find_erased_addresses
 from tidings.users.opt_outs.from_suppressions import converting_suppressions
 from tidings.users.opt_outs.store import Choice, OptOuts
@@ -77,10 +76,3 @@ async def test_opt_outs_at_addresses(transaction):
     lines = [(None, NewUser(email=address), [Choice(channel=Channel.EMAIL)]) for address in ADDRESSES]
     async with reads_fewer_than(ACCOUNTS, "users", transaction):
         await OPT_OUTS.refuse_at_addresses(transaction, lines)
-
-
-async def test_pair_is_found_once(transaction):
-    """A contact needs the user's pair for mutes, opt-outs and preferences, but searches for it only once."""
-    await transaction.execute(planner_sql(BY_KEY))
-    plan = await transaction.fetch(f"explain {SELECT_CONTACTS}", IDS, OPT_OUTS.keys)
-    assert len([step for (step,) in plan if "users_by_email on users other" in step]) == 1

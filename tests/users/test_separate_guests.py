@@ -1,6 +1,5 @@
-"""An account's opt-outs stop the guest at its unconfirmed address. Its export leaves that guest out."""
+"""What an account turns off stops the guest at its unconfirmed address. Its export leaves that guest out."""
 
-from datetime import timedelta
 from uuid import uuid4
 
 import pytest
@@ -8,8 +7,8 @@ import pytest
 from support.world import fresh_address
 from users.conftest import fresh_phone
 from users.obstacles import choose, obstacles_of
-from users.test_erasing_people import identify
-from users.test_replies import warnings_of
+from users.test_erasing_people import channels_off, erase, identify
+from users.test_recipients import ids_of
 from users.test_subscriptions import OFF, change, lists_of
 
 
@@ -32,7 +31,7 @@ async def guest(users, news, email):
 
 @pytest.fixture
 async def ada(users, email):
-    return await identify(users, email=email.upper(), confirmed=False)
+    return await identify(users, email=email.upper())
 
 
 async def by_call(users, news, account, *, wanted):
@@ -45,7 +44,13 @@ async def by_switch(users, _news, account, *, wanted):
     return await users.patch(f"/users/{account['id']}/preferences?by=recipient", json=body)
 
 
-EVERY_WAY = pytest.mark.parametrize("turn", [by_call, by_switch])
+async def by_caller(users, _news, account, *, wanted):
+    body = {"categories": {} if wanted else {"marketing": {"email": False}}}
+    return await users.put(f"/users/{account['id']}/preferences", json=body)
+
+
+EVERY_WAY = pytest.mark.parametrize("turn", [by_call, by_switch, by_caller])
+STOPPED = {"marketing": OFF}
 
 
 @EVERY_WAY
@@ -56,7 +61,7 @@ async def test_opt_out_stops_the_guest_until_the_account_takes_it_back(
     others = [await identify(users, email=email, confirmed=one, merge=False) for one in (False, True)]
     assert await obstacles_of(users, guest) == {}
     assert "Tidings-Warning" not in (await turn(users, news, ada, wanted=False)).raise_for_status().headers
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert await obstacles_of(users, guest) == STOPPED
     assert [await obstacles_of(users, one["id"]) for one in others] == [{}, {}]
     assert "Tidings-Warning" not in (await turn(users, news, ada, wanted=True)).raise_for_status().headers
     assert [await obstacles_of(users, one) for one in (guest, ada["id"])] == [{}, {}]
@@ -69,7 +74,7 @@ async def test_account_cannot_end_the_guests_own_opt_out(users, news, guest, ada
     for to in (guest, ada["id"]) if is_guest_first else (ada["id"], guest):
         await change(users, "unsubscribe", to, news)
     assert (await change(users, "subscribe", ada["id"], news))["obstacle"]["reason"] == OFF
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert await obstacles_of(users, guest) == STOPPED
 
 
 @pytest.mark.parametrize("returns", [True, False])
@@ -89,7 +94,7 @@ async def test_guests_other_choice_does_not_keep_the_accounts_opt_out(users, new
     """The account can still take its opt-out back, and the merge does not bring it back."""
     await change(users, "unsubscribe", ada["id"], news)
     await change(users, "subscribe", email, news, category="general")
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert await obstacles_of(users, guest) == STOPPED
     await change(users, "subscribe", ada["id"], news)
     assert await obstacles_of(users, guest) == {}
     await users.post(
@@ -98,28 +103,15 @@ async def test_guests_other_choice_does_not_keep_the_accounts_opt_out(users, new
     assert await obstacles_of(users, ada["id"]) == {}
 
 
-@pytest.mark.parametrize("has_token", [False, True])
-async def test_subscription_of_a_new_id_takes_over_no_guest(users, news, email, guest, has_token):
-    """The address is unconfirmed, as after `identify`, also if an inbox token has named the id before."""
+async def test_subscription_of_a_new_id_ends_no_opt_out_of_the_guest(users, news, email, guest):
+    """The address is unconfirmed, as after `identify`."""
     external_id = uuid4().hex
-    if has_token:
-        wanted = {"to": {"external_id": external_id}, "actor": "test", "id_is_enough": True}
-        found = await users.post("/recipients?for_token=true", json={"recipients": [wanted]})
-        assert found.raise_for_status().json()["recipients"][0]["placeholder"]
     await change(users, "unsubscribe", email, news)
     for _ in range(2):
         result = await change(users, "subscribe", {"external_id": external_id, "email": email}, news)
         assert result["user_id"] != guest
     assert (await users.get(f"/users/{external_id}")).json()["confirmed"] == {"email": False}
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
-
-
-async def test_subscription_of_a_known_id_leaves_its_address_unstated(users, add_user, news, email):
-    """Only a new id makes `confirmed` default to false."""
-    to = {"external_id": uuid4().hex, "email": email}
-    account = await add_user(**to)
-    await change(users, "subscribe", to, news)
-    assert (await change(users, "subscribe", email, news))["user_id"] == account
+    assert await obstacles_of(users, guest) == STOPPED
 
 
 @pytest.mark.parametrize("confirmed", [False, True])
@@ -129,9 +121,9 @@ async def test_guest_stays_stopped_when_the_account_changes_its_address(
     """The owner of the address can subscribe again, which leaves the account's opt-out alone."""
     await change(users, "unsubscribe", ada["id"], news)
     await move(users, ada, confirmed=confirmed)
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert await obstacles_of(users, guest) == STOPPED
     assert (await change(users, "subscribe", email, news))["obstacle"] is None
-    assert await obstacles_of(users, ada["id"]) == {"marketing": OFF}
+    assert await obstacles_of(users, ada["id"]) == STOPPED
 
 
 async def test_opt_out_only_stops_the_guest_on_its_own_channel(users, add_user, email, guest):
@@ -150,173 +142,20 @@ async def move(users, account, **fields):
     return (await users.post("/users/identify", json=body)).raise_for_status()
 
 
-@EVERY_WAY
-@pytest.mark.parametrize("confirmed", [False, True])
-async def test_opt_out_stops_the_guest_at_a_former_address(*, users, news, email, ada, turn, confirmed):
-    """Also after a second move, until the account takes it back. Not after a corrected typo."""
-    guest = await import_subscriber(users, news, email)
-    for _ in range(2):
-        await move(users, ada, confirmed=confirmed)
-    assert await obstacles_of(users, guest) == {}
-    await turn(users, news, ada, wanted=False)
-    assert await obstacles_of(users, guest) == ({} if confirmed else {"marketing": OFF})
-    await turn(users, news, ada, wanted=True)
-    assert await obstacles_of(users, guest) == {}
-
-
-async def make_older(connection, account, days):
-    await connection.execute(
-        "update users set created_at = created_at - $2::interval where id = $1",
-        account["id"],
-        timedelta(days=days),
-    )
-
-
-@EVERY_WAY
-@pytest.mark.parametrize(("days", "is_stopped"), [(29, False), (31, True)])
-async def test_older_account_stops_its_guest_after_confirming_a_new_address(
-    *, users, connection, news, guest, ada, turn, days, is_stopped
-):
-    """Only a change within 30 days counts as the correction of a mistyped sign-up."""
-    await make_older(connection, ada, days)
-    await move(users, ada, confirmed=True)
-    await turn(users, news, ada, wanted=False)
-    assert await obstacles_of(users, guest) == ({"marketing": OFF} if is_stopped else {})
-    await turn(users, news, ada, wanted=True)
-    assert await obstacles_of(users, guest) == {}
-
-
-@EVERY_WAY
-@pytest.mark.parametrize("has_just_signed_up", [False, True])
-async def test_imported_account_counts_as_an_older_one(
-    *, users, news, email, guest, turn, has_just_signed_up
-):
-    """Its change of address is a move from the first day. An import makes no stored account older."""
-    external_id = uuid4().hex
-    if has_just_signed_up:
-        await move(users, {"external_id": external_id}, email=email)
-    response = await users.post(
-        "/users/import?confirmed=false",
-        content=f"external_id,email\n{external_id},{email}\n",
-        headers={"Content-Type": "text/csv"},
-    )
-    response.raise_for_status()
-    account = (await move(users, {"external_id": external_id}, confirmed=True)).json()
-    await turn(users, news, account, wanted=False)
-    assert await obstacles_of(users, guest) == ({} if has_just_signed_up else {"marketing": OFF})
-
-
-@pytest.mark.parametrize("days", [0, 100])
 @pytest.mark.parametrize("at_once", [False, True])
 async def test_guest_keeps_its_lists_when_the_account_confirms_a_new_address(
-    *, users, connection, news, email, guest, ada, days, at_once
+    *, users, news, email, guest, ada, at_once
 ):
-    """A stranger may have signed up with the guest's address, so the account's age makes no difference."""
-    await make_older(connection, ada, days)
+    """A stranger may have signed up with the guest's address."""
     moved = await move(users, ada, confirmed=at_once)
     await move(users, ada, email=moved.json()["email"], confirmed=True)
     assert (await lists_of(users, guest), await lists_of(users, ada["id"])) == ([news], [])
     assert (await users.get(f"/users/{guest}")).json()["email"] == email
 
 
-async def test_corrected_typo_spares_the_guest_later_too(users, connection, news, guest, ada):
-    """The time of the correction counts, and not that of the opt-out or of a further move."""
-    await move(users, ada, confirmed=True)
-    await make_older(connection, ada, 100)
-    await move(users, ada, confirmed=True)
-    await by_call(users, news, ada, wanted=False)
-    assert await obstacles_of(users, guest) == {}
-
-
-async def test_last_time_that_an_address_was_left_counts(*, users, connection, news, email, guest, ada):
-    """An account that returns to its address gets no warning there, and has not mistyped it."""
-    await move(users, ada)
-    await move(users, ada, email=email)
-    assert "Tidings-Warning" not in (await by_call(users, news, ada, wanted=True)).headers
-    await make_older(connection, ada, 100)
-    await move(users, ada, confirmed=True)
-    await by_call(users, news, ada, wanted=False)
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
-
-
-@pytest.mark.parametrize("was_typo", [False, True])
-async def test_merge_does_not_turn_a_typo_into_a_move(*, users, connection, news, guest, ada, was_typo):
-    """The age of the account that left the address counts, and not that of the remaining one."""
-    other = await identify(users, email=fresh_address(), confirmed=True)
-    await make_older(connection, other if was_typo else ada, 100)
-    await move(users, ada, confirmed=True)
-    (await users.post(f"/users/{other['id']}/merge", json={"from": ada["id"]})).raise_for_status()
-    await by_call(users, news, other, wanted=False)
-    assert await obstacles_of(users, guest) == ({} if was_typo else {"marketing": OFF})
-
-
-@pytest.mark.usefixtures("guest")
-async def test_subscription_reveals_no_other_list(users, news, ada, service_token):
-    """There is no warning for a list that the guest is not on, or for a key that cannot read users."""
-    await move(users, ada, confirmed=True)
-    other = f"other-{news}"
-    (await users.put(f"/audiences/{other}", json={"name": "Other", "category": "general"})).raise_for_status()
-    writer = {"Authorization": f"Bearer {service_token('users', 'users:write')}"}
-    for name, headers in ((other, {}), (news, writer)):
-        response = await users.post(f"/audiences/{name}/subscribe", json={"to": ada["id"]}, headers=headers)
-        assert "Tidings-Warning" not in response.raise_for_status().headers
-
-
 @pytest.mark.parametrize("confirmed", [False, True])
-async def test_subscription_warns_while_a_former_address_gets_the_list(users, news, guest, ada, confirmed):
-    """There is no warning for a guest who is stopped, or after a merge."""
-
-    async def names_guest(*, wanted):
-        response = (await by_call(users, news, ada, wanted=wanted)).raise_for_status()
-        return guest in response.headers.get("Tidings-Warning", "")
-
-    await move(users, ada, confirmed=confirmed)
-    assert await names_guest(wanted=False) == confirmed
-    assert await names_guest(wanted=True)
-    (await users.post(f"/users/{ada['id']}/merge", json={"from": guest})).raise_for_status()
-    assert not await names_guest(wanted=True)
-
-
-@pytest.mark.parametrize("is_stored", [False, True])
-async def test_later_subscriber_at_a_former_address_is_not_stopped(
-    *, users, add_user, news, email, ada, is_stored
-):
-    """The address may have a new owner. A move away from a guest who is on no list gives no warning."""
-    if is_stored:
-        await add_user(email=email)
-    assert "Tidings-Warning" not in (await move(users, ada)).headers
-    guest = await import_subscriber(users, news, email)
-    await change(users, "unsubscribe", ada["id"], news)
-    assert await obstacles_of(users, guest) == {}
-
-
-async def test_guest_at_a_former_address_subscribes_again(users, news, email, guest, ada):
-    """The account cannot stop that guest a second time."""
-    await move(users, ada)
-    await change(users, "unsubscribe", ada["id"], news)
-    await change(users, "subscribe", email, news)
-    await change(users, "unsubscribe", ada["id"], news)
-    assert await obstacles_of(users, guest) == {}
-
-
-@pytest.mark.parametrize("has_moved", [False, True])
-async def test_merged_account_still_stops_its_guest(users, news, guest, ada, has_moved):
-    """The account may also lose the address in the merge."""
-    if has_moved:
-        await move(users, ada)
-    other = await identify(users, email=fresh_address(), confirmed=False)
-    (await users.post(f"/users/{other['id']}/merge", json={"from": ada["id"]})).raise_for_status()
-    await change(users, "unsubscribe", other["id"], news)
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
-
-
-@pytest.mark.parametrize("confirmed", [False, True])
-async def test_move_warns_of_the_subscriber_and_a_merge_moves_it(users, news, guest, ada, confirmed):
-    """The list then has one member, at the new address. Other writes give no warning."""
-    assert "Tidings-Warning" not in (await move(users, ada, email=ada["email"].lower())).headers
-    moved = await move(users, ada, confirmed=confirmed)
-    assert guest in warnings_of(moved)["subscriber_not_moved"]
-    assert "Tidings-Warning" not in (await move(users, ada, confirmed=False)).headers
+async def test_merge_moves_the_subscriber_at_a_former_address(users, news, guest, ada, confirmed):
+    """The list then has one member, at the new address."""
     email = (await move(users, ada, confirmed=confirmed)).json()["email"]
     await change(users, "subscribe", ada["id"], news)
     (await users.post(f"/users/{ada['id']}/merge", json={"from": guest})).raise_for_status()
@@ -325,11 +164,120 @@ async def test_move_warns_of_the_subscriber_and_a_merge_moves_it(users, news, gu
     assert (await lists_of(users, ada["id"]), await obstacles_of(users, ada["id"])) == ([news], {})
 
 
-async def test_warning_names_the_subscriber_only_for_readers(users, guest, ada, service_token):
-    """A key that can only write still learns that a subscriber stays."""
-    headers = {"Authorization": f"Bearer {service_token('users', 'users:write')}"}
-    response = await users.patch(f"/users/{ada['id']}", json={"email": fresh_address()}, headers=headers)
-    assert guest not in warnings_of(response)["subscriber_not_moved"]
+@EVERY_WAY
+async def test_no_stops_a_later_guest(users, news, email, ada, turn):
+    """The address alone may be stored after the account has said no."""
+    await turn(users, news, ada, wanted=False)
+    (guest,) = await ids_of(users, email)
+    assert await obstacles_of(users, guest) == STOPPED
+    await turn(users, news, ada, wanted=True)
+    assert await obstacles_of(users, guest) == {}
+
+
+@pytest.mark.parametrize("by", ["caller", "recipient"])
+async def test_no_stops_a_later_guest_at_a_phone_number(users, add_user, by):
+    """The account can take it back there too."""
+    phone = fresh_phone()
+    account = await identify(users, phone=phone)
+    await choose(users, account["id"], by, sms=False, email=False)
+    guest = await add_user(email=None, phone=phone)
+    assert await channels_off(users, guest) == ["sms"]
+    await choose(users, account["id"], by, sms=True)
+    assert await channels_off(users, guest) == []
+
+
+@EVERY_WAY
+async def test_no_follows_a_change_of_address(*, users, add_user, news, guest, ada, turn):
+    """It stops the guests at both addresses, until the account takes it back."""
+    email = fresh_address()
+    guests = [guest, await add_user(email=email)]
+    await turn(users, news, ada, wanted=False)
+    assert [await obstacles_of(users, one) for one in guests] == [STOPPED, {}]
+    await move(users, ada, email=email)
+    assert [await obstacles_of(users, one) for one in guests] == [STOPPED, STOPPED]
+    await turn(users, news, ada, wanted=True)
+    assert [await obstacles_of(users, one) for one in guests] == [{}, {}]
+
+
+@EVERY_WAY
+async def test_later_no_spares_the_guest_at_a_former_address(users, news, guest, ada, turn):
+    """The address may have been a typo."""
+    await move(users, ada)
+    await turn(users, news, ada, wanted=False)
+    assert await obstacles_of(users, guest) == {}
+
+
+@EVERY_WAY
+async def test_no_follows_a_merge_of_accounts(*, users, add_user, news, guest, ada, turn):
+    """The remaining account can take it back at both addresses."""
+    other = await identify(users, email=fresh_address())
+    guests = [guest, await add_user(email=other["email"])]
+    await turn(users, news, ada, wanted=False)
+    (await users.post(f"/users/{other['id']}/merge", json={"from": ada["id"]})).raise_for_status()
+    assert [await obstacles_of(users, one) for one in guests] == [STOPPED, STOPPED]
+    await turn(users, news, other, wanted=True)
+    assert [await obstacles_of(users, one) for one in guests] == [{}, {}]
+
+
+@EVERY_WAY
+async def test_guest_who_subscribes_again_stays_subscribed(*, users, news, email, guest, ada, turn):
+    """The account's other choices and its new phone number do not repeat the no."""
+    await turn(users, news, ada, wanted=False)
+    await change(users, "subscribe", email, news)
+    for by in ("caller", "recipient"):
+        await choose(users, ada["id"], by, push=False)
+    await move(users, ada, email=email, phone=fresh_phone())
+    assert [await obstacles_of(users, one) for one in (guest, ada["id"])] == [{}, STOPPED]
+
+
+@EVERY_WAY
+@pytest.mark.parametrize("is_guest_erased", [False, True])
+async def test_strangers_no_never_reaches_an_account(
+    *, users, news, email, guest, ada, turn, is_guest_erased
+):
+    """Neither the merge nor the erasure of the stopped guest passes it on."""
+    await turn(users, news, ada, wanted=False)
+    await choose(users, guest, push=False)
+    if is_guest_erased:
+        await erase(users, addresses=[email])
+    owner = await identify(users, email=email, confirmed=True)
+    assert await obstacles_of(users, owner["id"]) == {}
+
+
+@pytest.mark.parametrize("merge", [False, True])
+async def test_confirmation_turns_no_switch_into_an_opt_out(*, users, news, email, guest, ada, merge):
+    """The caller can still turn it on. A guest who is not merged no longer follows it."""
+    await by_caller(users, news, ada, wanted=False)
+    assert await obstacles_of(users, guest) == STOPPED
+    await move(users, ada, email=email, confirmed=True, merge=merge)
+    assert await obstacles_of(users, guest) == (STOPPED if merge else {})
+    await by_caller(users, news, ada, wanted=True)
+    assert await obstacles_of(users, ada["id"]) == {}
+
+
+async def test_switch_stays_at_the_address_that_is_not_confirmed(users, news, guest, ada):
+    """A confirmed phone number says nothing about the guest at the email address."""
+    await by_caller(users, news, ada, wanted=False)
+    await identify(users, external_id=ada["external_id"], phone=fresh_phone(), confirmed=True)
+    assert await obstacles_of(users, guest) == STOPPED
+
+
+@EVERY_WAY
+async def test_erasure_ends_switches_and_keeps_opt_outs(users, news, guest, ada, turn):
+    """Only the recipient's own choice outlives the account."""
+    await turn(users, news, ada, wanted=False)
+    assert await obstacles_of(users, guest) == STOPPED
+    await erase(users, external_id=ada["external_id"], addresses=[])
+    assert await obstacles_of(users, guest) == ({} if turn is by_caller else STOPPED)
+
+
+async def test_listed_account_stops_later_guests(*, users, users_app, connection, email, ada):
+    """A migration cannot compute digests, so a job writes the rows for switches that were stored before."""
+    await connection.execute("""update users set preferences = '{"email": false}' where id = $1""", ada["id"])
+    await connection.execute("insert into opt_outs_to_spread values ($1)", ada["id"])
+    await users_app.state.jobs.run("opt_outs")
+    (guest,) = await ids_of(users, email)
+    assert await channels_off(users, guest) == ["email"]
 
 
 async def import_subscriber(users, news, email):
@@ -352,10 +300,20 @@ async def test_earlier_opt_out_stops_an_imported_guest(*, users, add_user, news,
         await obstacles_of(users, await add_user(email=email))
     for _ in range(2):
         guest = await import_subscriber(users, news, email)
-        assert await obstacles_of(users, guest) == {"marketing": OFF}
+        assert await obstacles_of(users, guest) == STOPPED
     assert (await users.get(f"/users/{guest}/preferences")).json()["sms"] is True
     await change(users, "subscribe", ada["id"], news)
     assert await obstacles_of(users, guest) == {}
+
+
+async def test_imported_opt_out_of_an_account_stops_its_guest(users, email, guest):
+    """It does not stop another account at the address."""
+    other = await identify(users, email=email)
+    content = f"external_id,email,unsubscribed\n{uuid4()},{email},yes\n"
+    assert await channels_off(users, guest) == []
+    response = await users.post("/users/import", content=content, headers={"Content-Type": "text/csv"})
+    response.raise_for_status()
+    assert [await channels_off(users, one) for one in (guest, other["id"])] == [["email"], []]
 
 
 async def test_import_does_not_stop_a_guest_who_has_subscribed_since(users, news, email, ada):
@@ -371,7 +329,7 @@ async def test_opt_outs_of_two_accounts_stop_an_imported_guest(users, news, emai
         await change(users, "unsubscribe", account["id"], news)
     guest = await import_subscriber(users, news, email)
     await change(users, "subscribe", ada["id"], news)
-    assert await obstacles_of(users, guest) == {"marketing": OFF}
+    assert await obstacles_of(users, guest) == STOPPED
 
 
 async def test_guest_leaves_the_list_of_a_required_category(users, news, guest, ada):
