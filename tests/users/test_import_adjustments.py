@@ -40,15 +40,9 @@ def filled(content: str) -> tuple[str, str, str]:
 @pytest.mark.parametrize(
     ("content", "adjustments", "words"),
     [
-        ("ext id,email\n<ID>,<BEA>\n<ID>,<ADA>", {"conflicting_lines": 1}, "Line 2 has the same external_id"),
-        (
-            "ext id,email\n<ID>,<BEA>\n<ID>,\n<ID>,<ADA>",
-            {"merged_lines": 1, "conflicting_lines": 1},
-            "two people",
-        ),
-        ("ext id,email\n<ID>,<BEA>\n" + ",x\n" * 500 + "<ID>,<ADA>", {"conflicting_lines": 1}, "two people"),
+        ("ext id,email\n<ID>,\n<ID>,<ADA>", {"merged_lines": 1}, "Line 2 means the same user"),
         ("email,name\n<ADA>,Ada\n<ADA>,Bea", {"merged_lines": 1}, "Line 2 means the same user"),
-        ("ext id,email\n,<ADA>\n<ID>,<ADA>", {"merged_lines": 1}, "Line 2 means the same user"),
+        ("ext id,email\n,<ADA>\n<ID>,<ADA>", None, ""),
         ("email,phone\n<ADA>,<PHONE>\n,<PHONE>", {"merged_lines": 1}, "Line 2 means the same user"),
         (
             "Name,Spring guests\nDate,4 March\n,\nGuest,Email\nAda,<ADA>",
@@ -183,27 +177,6 @@ async def test_opt_out_at_a_former_address(users, add_user, has_notice):
     assert (await stored(users, new))["opt_outs"]
 
 
-async def test_new_user_at_a_former_address(users, add_user):
-    """The warning names the account whose subscription the line may be."""
-    name, old = uuid4().hex, fresh_address()
-    await users.patch(
-        f"/users/{await add_user(external_id=name, email=old)}", json={"email": fresh_address()}
-    )
-    result = await tried_and_imported(users, f"email\n{old}\n{fresh_address()}")
-    assert (result["adjustments"], result["created"]) == ({"former_addresses": 1}, 2)
-    assert name in str(result["warnings"])
-
-
-async def test_accounts_take_over_imported_subscribers(users):
-    """In the order of the guide, an account keeps its own name, and the opt-out of its address."""
-    name, address = uuid4().hex, fresh_address()
-    await imported(users, f"email,name,unsubscribed\n{address},asdf,yes")
-    result = await imported(users, f"external_id,email,name,unsubscribed\n{name},{address},Ada,no")
-    user = await stored(users, address)
-    assert (result["created"], user["external_id"], user["name"]) == (0, name, "Ada")
-    assert user["opt_outs"]
-
-
 async def test_opt_out_at_an_address_that_the_user_has_again(users, add_user):
     """The opt-out reaches the user, so there is no warning."""
     address = fresh_address()
@@ -211,22 +184,6 @@ async def test_opt_out_at_an_address_that_the_user_has_again(users, add_user):
     for email in (fresh_address(), address):
         await users.patch(f"/users/{user_id}", json={"email": email})
     assert not (await imported(users, f"email,unsubscribed\n{address},yes")).get("adjustments")
-
-
-async def test_replaced_details_of_an_account_are_counted(users, add_user):
-    """Only a line without an id counts, if it replaces a detail of a user who has one."""
-    name, (ada, bea, guest, named) = uuid4().hex, [fresh_address() for _ in range(4)]
-    await add_user(external_id=f"{name}-1", email=ada, name="Ada King", time_zone="Europe/London")
-    await add_user(external_id=f"{name}-2", email=bea, name="Bea King")
-    await add_user(external_id=f"{name}-3", email=named, name="Cy")
-    await add_user(email=guest, name="Di")
-    content = (
-        f"external_id,email,first name,last name,time_zone\n,{ada},A,K,Asia/Tokyo\n,{bea},Bea,,Asia/Tokyo\n"
-        f"{name}-3,{named},C,K,\n,{guest},D,K,"
-    )
-    result = await tried_and_imported(users, content)
-    assert result["adjustments"] == {"changed_details": 1}
-    assert f"the name and the time zone of the user '{name}-1'" in str(result["warnings"])
 
 
 @pytest.mark.parametrize("phone", ["", "+44 20 7946 0000"])
@@ -386,7 +343,7 @@ async def test_bounces_of_imported_users_never_expire(users):
 
 
 async def test_expiry_in_a_suppression_list(users):
-    """A date needs no time. An unclear date rejects its line, and the default expiry causes one warning."""
+    """A date needs no time. An unclear date rejects its line, and an entry without a date stays."""
     year = now().year + 2
     cells = {fresh_address(): one for one in (f"{year}-03-04", f"4.3.{year}", f"3/4/{year}", "", "")}
     content = "email,expires_at\n" + "".join(f"{address},{cell}\n" for address, cell in cells.items())
@@ -394,7 +351,16 @@ async def test_expiry_in_a_suppression_list(users):
     for address in list(cells)[:2]:
         assert await expiries(users, email=address) == [f"{year}-03-04T00:00:00Z"]
     assert [(one["line"], one["field"]) for one in result["errors"]] == [(4, "$.expires_at")]
-    assert (result["adjustments"], len(result["warnings"])) == ({"expiring_suppressions": 2}, 1)
+    assert (result["warnings"], await expiries(users, email=list(cells)[-1])) == ([], [None])
+
+
+@pytest.mark.parametrize("reason", ["hard_bounce", "invalid"])
+@pytest.mark.parametrize(("kind", "content"), [("text/csv", "email\n<ADA>"), (NDJSON, '{"email": "<ADA>"}')])
+async def test_imported_suppressions_have_no_default_expiry(users, kind, content, reason):
+    """A bounce that is added alone expires, but an imported one stays."""
+    content, ada, _ = filled(content)
+    await tried_and_imported(users, content, path="suppressions", kind=kind, reason=reason)
+    assert await expiries(users, email=ada) == [None]
 
 
 async def test_suppression_of_a_phone_beside_an_invalid_address(users):

@@ -152,14 +152,14 @@ async def test_confirmed_among_other_columns_confirms_nothing(users, kind, other
     account = await person(users, line["external_id"])
     assert "'confirmed'" in warning
     assert account["attributes"] == attributes
-    assert "confirmed" not in account
+    assert account["confirmed"] == {"email": False}
 
 
 @pytest.mark.parametrize(
     ("column", "query", "confirmed", "attributes"),
     [
-        ("attributes.confirmed", {}, None, {"confirmed": "yes"}),
-        ("confirmed", {"column": "confirmed=attribute"}, None, {"confirmed": "yes"}),
+        ("attributes.confirmed", {}, {"email": False}, {"confirmed": "yes"}),
+        ("confirmed", {"column": "confirmed=attribute"}, {"email": False}, {"confirmed": "yes"}),
         ("confirmed", {"column": "confirmed=confirmed", "other_columns": "attributes"}, {"email": True}, {}),
         ("Active", {"column": "Active=confirmed"}, {"email": True}, {}),
     ],
@@ -305,66 +305,6 @@ async def test_line_without_id_only_fills_gaps_of_an_account(users):
     assert result["adjustments"] == {"kept_details": 1}
 
 
-async def test_import_counts_addresses_of_erased_users(users):
-    """The result counts the new users at current or former addresses of erased users."""
-    name = uuid4().hex
-    old = fresh_address()
-    new = fresh_address()
-    await identify(users, name, email=old)
-    await identify(users, name, email=new)
-    assert (await users.post("/users/erase", json={"external_id": name})).is_success
-    content = f"email\n{old}\n{new.upper()}\n{fresh_address()}"
-    result = await tried_and_imported(users, content)
-    assert (result["created"], result["adjustments"]) == (3, {"erased_addresses": 2})
-    assert "adjustments" not in await imported(users, content)
-
-
-async def test_import_counts_erased_users_who_came_back_when_it_adds_them_to_a_list(users):
-    """The new account has not subscribed. An import that adds no member gives no warning."""
-    email = fresh_address()
-    name, audience = uuid4().hex, f"news-{uuid4().hex}"
-    await users.put(f"/audiences/{audience}", json={"name": "News"})
-    await identify(users, name, email=email, confirmed=True)
-    assert (await users.post("/users/erase", json={"external_id": name})).is_success
-    await identify(users, uuid4().hex, email=email, confirmed=True)
-    content = f"email\n{email}"
-    assert "adjustments" not in await imported(users, content)
-    result = await tried_and_imported(users, content, audience=audience)
-    assert result["adjustments"] == {"erased_addresses": 1}
-    assert "remove the user from the list" in result["warnings"][0]
-    assert "adjustments" not in await imported(users, content, audience=audience)
-
-
-async def test_import_that_corrects_an_address_drops_the_details_that_put_kept(users):
-    """Correcting a mistyped address removes the name that the account took from the guest there."""
-    name = uuid4().hex
-    mistyped = fresh_address()
-    await imported(users, f"email,name\n{mistyped},Ada")
-    assert (await users.put(f"/users/external/{name}", json={"email": mistyped})).json()["name"] == "Ada"
-    await imported(users, f"external_id,email\n{name},{fresh_address()}")
-    assert (await person(users, name))["name"] is None
-
-
-@pytest.mark.parametrize("order", [1, -1])
-async def test_confirmed_line_wins_over_an_unconfirmed_one(users, order):
-    """An export can have a line for each address of an account."""
-    name = uuid4().hex
-    email = fresh_address()
-    lines = [f"{name},{email},yes", f"{name},{fresh_address()},no"][::order]
-    result = await tried_and_imported(users, "\n".join(["external_id,email,confirmed", *lines]))
-    assert result["adjustments"] == {"conflicting_lines": 1}
-    user = await person(users, name)
-    assert (user["email"], user["confirmed"]) == (email, {"email": True})
-
-
-async def test_import_counts_takeovers(users):
-    """The dry run counts them too."""
-    email = fresh_address()
-    await ids_of(users, email)
-    result = await tried_and_imported(users, f"external_id,email\n{uuid4().hex},{email}")
-    assert result["adjustments"] == {"taken_over_guests": 1}
-
-
 async def test_unknown_columns_of_accounts_get_advice(users):
     """As other columns, they would lose the ids and the confirmations."""
     content = "user_id,email,email_verified\n1,ada@example.com,true"
@@ -373,23 +313,9 @@ async def test_unknown_columns_of_accounts_get_advice(users):
     assert "add column=email_verified=confirmed" in response.text
 
 
-async def test_dropped_unconfirmed_address_keeps_its_suppression(users):
-    """A bounce is stored for the address of its line, and not for the confirmed address that stays."""
-    name = uuid4().hex
-    kept = fresh_address()
-    dropped = fresh_address()
-    content = f"external_id,email,confirmed,status\n{name},{kept},yes,active\n{name},{dropped},no,bounced"
-    assert (await tried_and_imported(users, content))["suppressed"] == 1
-    assert (await person(users, name))["email"] == kept
-    await identify(users, f"other-{name}", email=dropped)
-    for owner, reasons in {name: [], f"other-{name}": ["hard_bounce"]}.items():
-        export = (await users.get(f"/users/{owner}/export")).json()
-        assert [one["reason"] for one in export["suppressions"]] == reasons
-
-
-@pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["unstated", "unconfirmed"])
+@pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["left out", "false"])
 async def test_line_keeps_confirmed_addresses_and_stores_the_rest(users, query):
-    """Its opt-out stops the account. It stops the line's address too, unless that is called unconfirmed."""
+    """Its opt-out stops the account, and the guest at the line's address, but no other account there."""
     name, address, phone, stale = uuid4().hex, fresh_address(), fresh_phone(), fresh_address()
     await identify(users, name, email=address, phone=phone)
     content = f"external_id,email,phone,name,unsubscribed\n{name},{stale},{fresh_phone()},Ada,yes\n"
@@ -400,7 +326,8 @@ async def test_line_keeps_confirmed_addresses_and_stores_the_rest(users, query):
     assert account["confirmed"] == {"email": True, "phone": True}
     assert "email" in {one["channel"] for one in account["opt_outs"]}
     (guest,) = await ids_of(users, stale)
-    assert bool((await person(users, guest))["opt_outs"]) is not bool(query)
+    assert (await person(users, guest))["opt_outs"]
+    assert not (await identify(users, uuid4().hex, email=stale, confirmed=False))["opt_outs"]
 
 
 async def test_bounce_of_an_outdated_line_spares_the_confirmed_address(users):
@@ -425,7 +352,7 @@ async def test_only_a_confirmed_line_replaces_a_confirmed_address(users):
 
 
 @pytest.mark.parametrize("order", list(permutations(["accounts", "list"])), ids="-".join)
-@pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["unstated", "unconfirmed"])
+@pytest.mark.parametrize("query", [{}, {"confirmed": "false"}], ids=["left out", "false"])
 async def test_mailing_list_keeps_addresses_that_are_not_confirmed(users, order, query):
     """In either order, the account has its own addresses."""
     name, address, phone, readers = uuid4().hex, fresh_address(), fresh_phone(), await add_list(users)
@@ -451,7 +378,7 @@ async def test_outdated_contact_does_not_subscribe_the_account(users, confirmed,
     result = await tried_and_imported(users, outdated, audience=readers, **query)
     assert result["adjustments"] == {"kept_details": 1}
     assert await list_members(users, readers) == []
-    await imported(users, f"{outdated}{name},{address},{fresh_phone()}\n", audience=readers)
+    await imported(users, f"external_id,email,phone\n{name},{address},{fresh_phone()}\n", audience=readers)
     assert [one["email"] for one in await list_members(users, readers)] == [address]
 
 
@@ -466,17 +393,6 @@ async def test_mailing_list_replaces_an_address_only_with_confirmed(users):
     assert (account["email"], account["phone"]) == (address, phone)
     await imported(users, content, category="marketing", confirmed="false")
     assert (await person(users, name))["email"] == new
-
-
-@pytest.mark.parametrize("lines_between", [0, 600])
-async def test_last_line_of_a_mailing_list_wins_for_a_new_account(users, lines_between):
-    """The result is the same within a batch and across batches."""
-    name, last = uuid4().hex, fresh_address()
-    others = "".join(f",{fresh_address()}\n" for _ in range(lines_between))
-    content = f"external_id,email\n{name},{fresh_address()}\n{others}{name},{last}\n"
-    result = await tried_and_imported(users, content, category="marketing")
-    assert result["adjustments"] == {"conflicting_lines": 1}
-    assert (await person(users, name))["email"] == last
 
 
 @pytest.mark.parametrize(

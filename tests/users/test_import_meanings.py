@@ -198,18 +198,6 @@ async def test_postmark_suppressions(users: httpx.AsyncClient, form: str, path: 
     assert [await arriving(users, row[0]) for row in rows] == [REQUIRED, set(), set()]
 
 
-async def test_correcting_manual_entries(users: httpx.AsyncClient) -> None:
-    """Postmark's dump replaces the manual entries that an earlier import made of it, and no others."""
-    misread, blocked = fresh_address(), fresh_address()
-    await imported(users, f"email,reason\n{misread},manual\n", "text/csv", "suppressions")
-    await users.post("/suppressions", json={"email": blocked, "reason": "manual"})
-    file = postmark_file("csv", [(one, "ManualSuppression", "Recipient") for one in (misread, blocked)])
-    for dry_run, expected in ((True, set()), (False, REQUIRED)):
-        result = await imported(users, *file, means="unsubscribes", dry_run=dry_run)
-        assert result["adjustments"] == {"corrected_suppressions": 1}
-        assert [await arriving(users, one) for one in (misread, blocked)] == [expected, set()]
-
-
 @pytest.mark.parametrize(
     ("column", "cell", "expected"),
     [

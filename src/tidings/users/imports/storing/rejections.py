@@ -26,7 +26,7 @@ _RETURNED = (
     "line. If the person has subscribed again, add the user to the list without an import"
 )
 _SECOND_ADDRESS = (
-    "Line {} has the same external_id with another {}. If they are two people, give each their own id. "
+    "Line {} has the same id with another {}. If they are two people, give each their own id. "
     "Otherwise keep only the line with the current {}"
 )
 
