@@ -18,7 +18,6 @@ SERVICE_SCOPES = frozenset(
         "emails:domains",
         "emails:test",
         "erasures:read",
-        "inboxes:close",
         "sends:claim",
         "inboxes:follow",
         RECIPIENT_SCOPE,

@@ -64,3 +64,9 @@ async def test_inbox_without_user_service(installation, gateway_settings):
         assert (await api.get(f"/v1/users/{user_id}/inbox/counts")).json()["unread"] == 1
         answer = await api.get(f"/v1/users/{name}/inbox/counts")
     assert (answer.status_code, answer.json()["code"]) == (503, "users_unavailable")
+
+
+async def test_external_id_that_looks_like_an_export(installation):
+    """Reading the user with the id `export` returns nothing but the user."""
+    stored = (await installation.api.put("/v1/users/external/export", json={})).json()
+    assert (await installation.api.get("/v1/users/external/export")).json() == stored

@@ -43,6 +43,7 @@ class Cell:
 
         self.key, self.category = "live", "news"
         self.secret = self.own_content = self.by_address = self.has_topic = False
+        self.to: str | None = None  # an address on another channel that names the person
         self.variables: dict[str, Any] = {"word": self.word, "code": self.code, "parts": 1}
         self.options: dict[str, Any] = {}
         self.rows: list[dict[str, int]] = []  # a further variable
@@ -58,9 +59,9 @@ class Cell:
         return self.traits.secret_part and self.traits.secret_part(self.address)
 
     @property
-    def user(self) -> dict[str, str]:
+    def user(self) -> dict[str, object]:
         """The fields with which the person is stored. They have an address only on this channel."""
-        named = {self.traits.field: self.address} if self.traits.is_named else {}
+        named = {self.traits.field: self.address, "confirmed": True} if self.traits.is_named else {}
         return {"external_id": self.external_id, **named}
 
     async def begin(self, user_id: str) -> None:
@@ -116,7 +117,8 @@ class Cell:
     @property
     def recipient(self) -> dict[str, str]:
         """The field of a request that names the person."""
-        return {"to": self.address} if self.by_address and self.traits.is_named else {"user_id": self.user_id}
+        to = self.address if self.by_address and self.traits.is_named else self.to
+        return {"to": to} if to else {"user_id": self.user_id}
 
     def message(self, *channels: Channel) -> dict[str, Any]:
         """The fields of a request that say what is sent: on the cell's channel, or first on another."""

@@ -146,7 +146,7 @@ class System:
             raise NotSent(json.loads(text)["code"], f"{method} {url}: {text}")
         return json.loads(text or "null")
 
-    async def import_users(self, users: Sequence[dict[str, str]]) -> dict[str, str]:
+    async def import_users(self, users: Sequence[dict[str, object]]) -> dict[str, str]:
         """Store the users with one request. Returns their ids by external id."""
         url, lines = f"{self.stack.gateway}/v1/users/import", "\n".join(map(json.dumps, users))
         headers = {"Authorization": f"Bearer {self.keys['live']}", "Content-Type": "application/x-ndjson"}

@@ -398,6 +398,26 @@ async def test_address_of_record(system):
     )
 
 
+async def test_shared_addresses(system):
+    """An address that two accounts have confirmed chooses neither of them on another channel."""
+
+    async def is_refused(cell):
+        other = next(one for one in TRAITS.values() if one.is_named and one is not cell.traits)
+        cell.to = other.address(next(system.numbers))
+        for name in (cell.external_id, f"other-{cell.external_id}"):
+            await system.call(
+                "POST", "/v1/users/identify", {"external_id": name, other.field: cell.to, "confirmed": True}
+            )
+        if cell.way.dry_run:
+            assert await cell.way.dry_run(cell) == "shared_address"
+        await is_stopped(cell, "shared_address")
+
+    unless = {"broadcast": "it names an audience", "followers": "it names a topic"}
+    unless |= dict.fromkeys(("repeat", "replay"), "it goes to the user of the original")
+    unless |= dict.fromkeys(("SMTP", "template test"), "it only sends to the address that it names")
+    await holds_everywhere(system, Case("shared", is_refused, unless))
+
+
 async def test_order_of_keys(system):
     """A loop over an object shows its keys in the order of the request, also in `/content`."""
 

@@ -16,6 +16,8 @@ from support.patience import patient
 from support.ports import free_port
 from support.servers import SERVICE_SECRET, FreshToken, ValkeyNode, provision
 from support.serving import serving
+from tidings.kit.ids import now
+from tidings.kit.postgres.urls import connected
 from tidings.templates.app import open_app as open_templates
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.app import open_app as open_users
@@ -131,6 +133,14 @@ async def neighbour(app: Litestar, sign: Callable[[], str]) -> AsyncIterator[Nei
         http_client(url, auth=FreshToken(sign)) as http,
     ):
         yield Neighbour(app, url, http)
+
+
+async def mark_taken_over(world: World, user_id: str) -> None:
+    """Store what 1.x has noted when an external id took over a guest."""
+    async with connected(world.database_url) as connection:
+        await connection.execute("update users.users set taken_over_at = $2 where id = $1", user_id, now())
+    change = {"external_id": f"account-{user_id}"}  # this also clears the cached contact
+    (await world.users.http.patch(f"/users/{user_id}", json=change)).raise_for_status()
 
 
 def fresh_address() -> str:

@@ -12,7 +12,7 @@ from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import unsubscribe_path
 from tidings.kit.ids import now
 from tidings.kit.security.auth import ServiceTokens
-from users.conftest import MAX_DEVICES, AddUser
+from users.conftest import MAX_DEVICES, AddUser, keep_addresses
 
 CHANGE_NOTHING = {
     ("post", "/contacts"),
@@ -21,6 +21,7 @@ CHANGE_NOTHING = {
     ("post", "/users/search"),
     ("post", "/users/import/columns"),
 }
+CONFIRM_ALL = Write(route="/users/confirm", action="user.changed", body={})
 ADDRESS = "ada.lovelace@example.com"
 
 
@@ -42,12 +43,6 @@ async def an_own_id(client: httpx.AsyncClient) -> dict[str, str]:
 async def two_users(client: httpx.AsyncClient) -> dict[str, str]:
     await made(client, "/users", {"external_id": "merged"})
     return await a_user(client)
-
-
-async def an_unstated_address(client: httpx.AsyncClient) -> dict[str, str]:
-    await client.post("/users/confirm", json={})
-    await made(client, "/users", {"external_id": "unstated", "email": "unstated@example.com"})
-    return {}
 
 
 async def a_device(client: httpx.AsyncClient) -> dict[str, str]:
@@ -139,7 +134,6 @@ WRITES = [
     Write(
         route="/users/identify", action="user.created", body={"external_id": "identified", "email": ADDRESS}
     ),
-    Write(route="/users/confirm", action="user.changed", body={}, prepare=an_unstated_address),
     Write(route="/users/{user_id}/merge", action="user.merged", body={"from": "merged"}, prepare=two_users),
     Write(route="/users/erase", action="user.erased", body={"external_id": "erased"}, prepare=an_own_id),
     Write(
@@ -250,7 +244,10 @@ WRITES = [
 
 async def test_all_writes_are_tested_here(users: httpx.AsyncClient) -> None:
     """A new route that changes something needs an audit entry, and a line in the list of writes."""
-    assert await write_operations(users) == {write.operation for write in WRITES} | CHANGE_NOTHING
+    assert (
+        await write_operations(users)
+        == {write.operation for write in (*WRITES, CONFIRM_ALL)} | CHANGE_NOTHING
+    )
 
 
 @pytest.mark.parametrize("write", WRITES, ids=lambda write: "-".join(write.operation))
@@ -260,6 +257,15 @@ async def test_each_write_adds_one_entry(users: httpx.AsyncClient, write: Write)
     assert [(entry["actor"], entry["action"]) for entry in found] == [("tests", write.action)]
     assert "example.com" not in str(found)
     assert "secret-" not in str(found)
+
+
+async def test_confirming_a_kept_address_adds_one_entry(users, add_user, connection) -> None:
+    """The entry names the field that has changed."""
+    await users.post("/users/confirm", json={})
+    await add_user(external_id="kept")
+    await keep_addresses(connection, "kept")
+    found = await CONFIRM_ALL.send(users)
+    assert [(one["action"], one["detail"]) for one in found] == [("user.changed", {"fields": ["confirmed"]})]
 
 
 async def test_entry_names_changed_fields_without_values(users: httpx.AsyncClient, add_user: AddUser) -> None:

@@ -9,8 +9,8 @@ import asyncpg
 import pytest
 
 from tidings.kit.ids import now
-from users.conftest import fresh_phone
-from users.test_one_person import by_post, by_put, by_to
+from users.conftest import fresh_phone, keep_addresses
+from users.test_one_person import by_patch, by_post, by_put, by_to
 from users.test_recipients import BY_ADDRESS, ask, fresh, ids_of, people_at, person
 
 
@@ -18,11 +18,6 @@ async def identify(users, name, /, **fields):
     response = await users.post("/users/identify", json={"external_id": name, **fields})
     assert response.status_code == 200, response.text
     return response.json()
-
-
-async def by_patch(users, name, /, **fields):
-    await identify(users, name)
-    (await users.patch(f"/users/{name}", json=fields)).raise_for_status()
 
 
 EVERY_CHANGE = pytest.mark.parametrize("store", [identify, by_put, by_patch, by_to])
@@ -110,17 +105,6 @@ async def test_new_address_brings_its_lists(users, store, name, email, guest):
     assert (await users.post(f"/audiences/{name}/members", json={"remove": [name]})).json()["removed"] == 1
 
 
-@EVERY_WAY
-async def test_mistyped_address_leaves_the_guest_alone(users, store, name, email, guest):
-    """There is no pair, and the stranger's export does not name the guest."""
-    before = await person(users, guest)
-    await store(users, name, email=email, confirmed=False)
-    assert await person(users, guest) == before
-    await identify(users, name, email=fresh(), confirmed=True)
-    assert await ids_of(users, email) == [guest]
-    assert guest not in (await users.get(f"/users/{name}/export?include_paired=true")).text
-
-
 @BY_ADDRESS
 @pytest.mark.parametrize(("method", "path"), [("POST", "identify"), ("PUT", "external/{}"), ("PATCH", "{}")])
 async def test_replacing_a_confirmed_address_warns(*, users, name, field, address, method, path):
@@ -140,11 +124,13 @@ async def test_replacing_a_confirmed_address_warns(*, users, name, field, addres
         assert await replace_confirmed(old, **{field: address()}, confirmed=confirmed) == []
 
 
-@pytest.mark.parametrize(("stored", "codes"), [({}, ["new_address_unconfirmed"]), ({"confirmed": False}, [])])
-async def test_replacing_an_unstated_address_warns(users, name, email, stored, codes):
-    """An address that was stored without `confirmed` may work. An unconfirmed one may be mistyped."""
-    await by_put(users, name, email=email, **stored)
-    for address, expected in ((email, []), (fresh(), codes)):
+@pytest.mark.parametrize("is_kept", [False, True])
+async def test_replacing_a_kept_address_warns(users, name, email, sql, is_kept):
+    """An address that 1.x has stored without `confirmed` may work. An unconfirmed one may be mistyped."""
+    await by_put(users, name, email=email)
+    if is_kept:
+        await keep_addresses(sql, name)
+    for address, expected in ((email, []), (fresh(), ["new_address_unconfirmed"] * is_kept)):
         response = await users.post("/users/identify", json={"external_id": name, "email": address})
         assert warning_codes(response.raise_for_status()) == expected
 
@@ -160,13 +146,6 @@ async def test_first_address_gets_no_warning(users, name, field, address, is_sto
         assert warning_codes((await users.post("/users/identify", json=body)).raise_for_status()) == []
 
 
-async def test_unconfirmed_address_means_a_new_guest(users, name, email):
-    """The confirmation merges that guest later."""
-    await identify(users, name, email=email)
-    guests = await ids_of(users, email)
-    assert (await identify(users, name, email=email, confirmed=True))["merged_ids"] == guests
-
-
 @pytest.mark.parametrize("store", [identify, by_put, by_patch])
 async def test_address_stays_confirmed_until_it_changes(users, store, name, email):
     """Another spelling is not a change. An address that comes back needs a new confirmation."""
@@ -180,17 +159,35 @@ async def test_address_stays_confirmed_until_it_changes(users, store, name, emai
     assert await ids_of(users, email) != [account["id"]]
 
 
-async def test_identify_leaves_an_unstated_address_alone(users, name, email):
-    """An address from an older call still means the account after a profile edit."""
-    assert "confirmed" not in (await by_put(users, name, email=email)).json()
-    account = await identify(users, name, email=email, phone=fresh_phone())
+@EVERY_CHANGE
+async def test_kept_address_still_means_its_account(users, store, name, email, sql):
+    """A write without `confirmed` leaves it so, and a new address beside it is unconfirmed."""
+    await identify(users, name, email=email)
+    await keep_addresses(sql, name)
+    await store(users, name, email=email, phone=fresh_phone())
+    account = await person(users, name)
     assert account["confirmed"] == {"phone": False}
     assert await ids_of(users, email) == [account["id"]]
 
 
 @EVERY_CHANGE
+@pytest.mark.parametrize("is_stated", [False, True])
+async def test_kept_address_ends(users, store, name, email, sql, *, is_stated):
+    """It is unconfirmed after `"confirmed": false`, and when it comes back after a change."""
+    account = await identify(users, name, email=email)
+    await keep_addresses(sql, name)
+    if is_stated:
+        await store(users, name, email=email, confirmed=False)
+    else:
+        for address in (fresh(), email):
+            await store(users, name, email=address)
+    assert (await person(users, name))["confirmed"] == {"email": False}
+    assert await ids_of(users, email) != [account["id"]]
+
+
+@EVERY_CHANGE
 @pytest.mark.parametrize("earlier", [{}, {"confirmed": True}])
-async def test_next_confirmation_ends_a_pair(users, store, name, email, earlier):
+async def test_each_confirmation_merges_all_guests(users, store, name, email, earlier):
     """It merges all guests at the address, even if the address is confirmed already."""
     await by_put(users, name, email=email, **earlier)
     for _ in range(2):
@@ -263,10 +260,61 @@ async def test_writer_reads_nothing_of_the_guest(users, name, email, guest, serv
     assert guest not in response.text
 
 
-async def test_confirmation_without_an_address_warns(users, name):
-    """`confirmed` only covers the addresses in the call."""
-    response = await users.post("/users/identify", json={"external_id": name, "confirmed": True})
-    assert warning_codes(response) == ["nothing_confirmed"]
+@pytest.mark.parametrize(
+    ("method", "path"), [("POST", ""), ("POST", "/identify"), ("PUT", "/external/{}"), ("PATCH", "/{}")]
+)
+async def test_confirmation_without_an_address_is_refused(users, name, email, method, path):
+    """`confirmed` only covers the addresses in the call. `false` needs none."""
+    if path:
+        await identify(users, name, email=email)
+    before = await people_at(users, email)
+    url = f"/users{path.format(name)}"
+    response = await users.request(method, url, json={"external_id": name, "confirmed": True})
+    assert (response.status_code, [one["field"] for one in response.json()["errors"]]) == (
+        422,
+        ["$.confirmed"],
+    )
+    assert await people_at(users, email) == before
+    (await users.request(method, url, json={"external_id": name, "confirmed": False})).raise_for_status()
+
+
+async def test_guest_cannot_confirm(users, name, email, guest):
+    """The request needs an account, which PATCH can make of a guest."""
+    body = {"email": email, "confirmed": True}
+    for response in (await users.post("/users", json=body), await users.patch(f"/users/{guest}", json=body)):
+        assert [one["field"] for one in response.json()["errors"]] == ["$.confirmed"]
+    account = (await users.patch(f"/users/{guest}", json=body | {"external_id": name})).json()
+    assert account["confirmed"] == {"email": True}
+
+
+async def test_confirmation_leaves_a_further_address_of_the_guest_unconfirmed(users, name, email):
+    """Anyone may have typed the phone number beside the email address."""
+    phone = fresh_phone()
+    await ids_of(users, {"email": email, "phone": phone})
+    account = await identify(users, name, email=email, confirmed=True)
+    assert (account["phone"], account["confirmed"]) == (phone, {"email": True, "phone": False})
+
+
+@pytest.mark.parametrize("has_address", [False, True])
+@pytest.mark.parametrize("guest_remains", [False, True])
+async def test_explicit_merge_confirms_the_address_of_the_guest(
+    users, name, email, guest, *, has_address, guest_remains
+):
+    """The address then means the account, whose switches have not become opt-outs."""
+    await identify(users, name, email=email if has_address else None)
+    (await users.patch(f"/users/{name}/preferences", json={"email": False})).raise_for_status()
+    into, other = (guest, name) if guest_remains else (name, guest)
+    account = (await users.post(f"/users/{into}/merge", json={"from": other})).json()["user"]
+    assert (account["confirmed"], account["opt_outs"]) == ({"email": True}, [])
+    assert await ids_of(users, email) == [account["id"]]
+
+
+async def test_explicit_merge_does_not_redirect_the_account(users, name, email, guest):
+    """The account keeps its unconfirmed address, and the guest's becomes a former one."""
+    before = await identify(users, name, email=fresh())
+    account = (await users.post(f"/users/{name}/merge", json={"from": guest})).json()["user"]
+    assert (account["email"], account["confirmed"]) == (before["email"], {"email": False})
+    assert await ids_of(users, email) == [account["id"]]
 
 
 async def test_shared_mailbox(users, name, email, guest):
@@ -275,7 +323,7 @@ async def test_shared_mailbox(users, name, email, guest):
     first = await identify(users, name, email=email, confirmed=True, merge=False)
     await by_to(users, f"{name}-older", email=email, confirmed=True, merge=False)
     assert first["unmerged_guests"] == [{"id": guest, "reason": "merge_off"}]
-    assert [one["paired_with"] for one in await people_at(users, email)] == [[], [], []]
+    assert len(await people_at(users, email)) == 3
     assert await ids_of(users, email) == [first["id"]]
 
 
@@ -438,11 +486,12 @@ async def confirm_all(users, path="/users/confirm"):
     return [sum(page[count] for page in pages) for count in ("confirmed", "merged")]
 
 
-async def test_confirm_all(users, name, email, guest):
-    """It ends pairs as its dry run says, and leaves unconfirmed addresses alone."""
+async def test_confirm_all(users, name, email, guest, sql):
+    """It confirms kept addresses as its dry run says, and leaves unconfirmed addresses alone."""
     await confirm_all(users)
     await identify(users, f"{name}-stranger", email=email)
-    await by_patch(users, name, email=email)
+    await identify(users, name, email=email)
+    await keep_addresses(sql, name)
     assert await confirm_all(users, "/users/confirm/dry-run") == [1, 1]
     assert await confirm_all(users) == [1, 1]
     assert await confirm_all(users) == [0, 0]

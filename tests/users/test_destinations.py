@@ -191,22 +191,6 @@ async def test_audiences_count_a_destination_as_an_address(users, add_user):
     assert answer.json()["address_keys"] == {ada: ada, bob: bob}
 
 
-async def test_a_placeholder_with_a_destination_is_not_replaced(users, add_user):
-    """Otherwise its external id would go to the user with the address, and the destination would be lost."""
-    external_id, email = uuid4().hex, f"{uuid4().hex}@example.com"
-    await add_user(email=email)
-
-    async def find(params, **to):
-        wanted = {"to": {"external_id": external_id, **to}, "actor": "test", "id_is_enough": True}
-        answer = await users.post("/recipients", params=params, json={"recipients": [wanted]})
-        return answer.json()["recipients"][0]["user_id"]
-
-    placeholder = await find({"for_token": "true"})
-    await add(users, placeholder)
-
-    assert await find({}, email=email) == placeholder
-
-
 async def test_a_contact_without_destinations_has_no_bytes_for_them(users, add_user, valkey_url):
     """Neither in the cache, nor in the response to workers."""
     user_id = await add_user()

@@ -2,7 +2,6 @@
 
 from uuid import uuid4
 
-from support.world import fresh_address
 from tidings.kit.postgres.urls import connected
 from tidings.users.merges.rules import COMBINED_COLUMNS
 from users.conftest import fresh_phone
@@ -19,7 +18,6 @@ NOT_MOVED = {
     "pending_erasures.notification_ids": "not a user",
     "pending_erasures.user_id": "such a user cannot be merged",
     "suppressions.tried_by": "not a user",
-    "left_guests.guest_id": "a merged guest has no address at which to stop it",
     "merges.user_id": "history",
     "merges.merged_into": "history",
     "push_tokens.moved_from": "history",
@@ -33,12 +31,9 @@ NOT_MOVED = {
 
 async def store_all_kinds_of_data(users, add_user):
     phone = fresh_phone()
-    user_id = await add_user(external_id=uuid4().hex, name="Ada", phone=phone, attributes={"plan": "pro"})
+    details = {"name": "Ada", "phone": phone, "confirmed": True, "attributes": {"plan": "pro"}}
+    user_id = await add_user(external_id=uuid4().hex, **details)
     await merge(users, user_id, await add_user())
-    email = fresh_address()
-    await add_user(email=email)
-    for change in ({"email": email, "confirmed": False}, {"email": fresh_address()}):
-        (await users.patch(f"/users/{user_id}", json=change)).raise_for_status()
     left_list = await add_audience(users)
     for action in ("subscribe", "unsubscribe"):
         await post(users, f"/audiences/{left_list}/{action}", {"to": user_id, "category": "marketing"})
@@ -67,15 +62,14 @@ async def test_no_table_keeps_a_merged_id(users, users_settings, add_user):
     into = await add_user(external_id=uuid4().hex)
     other = await store_all_kinds_of_data(users, add_user)
     async with connected(users_settings.database_url) as connection:
-        await connection.execute("insert into users.placeholders values ($1)", other)
         columns = {row[0] for row in await connection.fetch(ID_COLUMNS)} - NOT_MOVED.keys()
         assert await columns_with(connection, columns, other) == columns
         await merge(users, into, other)
         assert await columns_with(connection, columns, other) == set()
-        assert await columns_with(connection, columns, into) == columns - {"placeholders.user_id"}
+        assert await columns_with(connection, columns, into) == columns
         row = await connection.fetchrow("select * from users.users where id = $1", other)
     filled = {name for name, value in row.items() if value and value != "{}" and not name.endswith("_at")}
     assert filled == {"id", "external_id", "merged_into"}
     # A new column of `users` needs a rule in merges/rules.py, unless each row keeps its own value.
-    own = {"id", "merged_into", "created_at", "created_by_import", "updated_at", "erased_at", "taken_over_at"}
+    own = {"id", "merged_into", "created_at", "updated_at", "erased_at", "taken_over_at"}
     assert set(row.keys()) == {*COMBINED_COLUMNS, *own}

@@ -171,17 +171,6 @@ async def test_lists_topics_and_mutes_are_united(users, add_user):
     assert [one["topic"] for one in export["topics"]] == [one["topic"] for one in export["mutes"]] == names
 
 
-@pytest.mark.parametrize("merged", ["guest", "account"])
-async def test_account_keeps_the_mutes_of_a_pair_that_ends(users, add_user, merged):
-    """One half of the pair is merged into a user with another address."""
-    address = fresh()
-    pair = {"account": await add_user(email=address, external_id=uuid4().hex)}
-    pair["guest"] = await add_user(email=address)
-    await post(users, f"/users/{pair['guest']}/mutes", {"add": [{"topic": "a"}]})
-    await merge(users, await add_user(external_id=uuid4().hex), pair[merged])
-    assert [one["topic"] for one in (await contact_of(users, pair["account"]))["mutes"]] == ["a"]
-
-
 async def test_newest_devices_stay(users, add_user):
     """The export shows the removed devices of both users."""
     pair = [await add_user(), await add_user()]
@@ -314,8 +303,10 @@ async def test_preview_of_a_merge_without_the_scope_to_read(users, add_user):
 async def test_address_that_gave_way_leads_to_the_person_until_the_erasure(users, add_user, accounts):
     """The remaining user keeps its own address, and the export lists the other."""
     address = fresh()
-    into = await add_user(external_id=uuid4().hex if accounts else None)
-    other = await add_user(email=address, external_id=uuid4().hex if accounts == 2 else None)
+    into = await add_user(external_id=uuid4().hex if accounts else None, confirmed=accounts > 0)
+    other = await add_user(
+        email=address, external_id=uuid4().hex if accounts == 2 else None, confirmed=accounts == 2
+    )
     user = (await merge(users, into, other))["user"]
     assert await ids_of(users, address) == [into]
     await users.post("/users/import", content=f"email\n{address}\n", headers={"Content-Type": "text/csv"})
@@ -330,9 +321,9 @@ async def test_address_that_gave_way_leads_to_the_person_until_the_erasure(users
 async def test_addresses_stay_confirmed_or_unconfirmed(users, add_user, confirmed):
     """The phone number fills a gap, and the email address gives way. Unconfirmed ones lead to guests."""
     addresses = {"email": fresh(), "phone": fresh_phone()}
-    into = await add_user(external_id=uuid4().hex)
+    into = await add_user(external_id=uuid4().hex, confirmed=True)
     other = await add_user(external_id=uuid4().hex, confirmed=confirmed, **addresses)
-    assert (await merge(users, into, other))["user"]["confirmed"] == {"phone": confirmed}
+    assert (await merge(users, into, other))["user"]["confirmed"] == {"email": True, "phone": confirmed}
     assert [one == into for one in await ids_of(users, *addresses.values())] == [confirmed] * 2
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from tidings.kit.ids import now
 from users.conftest import fresh_phone
-from users.test_one_person import by_import, by_put, by_to
-from users.test_recipients import fresh, ids_of, person
+from users.test_one_person import by_import, by_patch, by_put, by_to
+from users.test_recipients import fresh, person
 
 
 @pytest.fixture
@@ -27,10 +27,6 @@ async def send(users, name, *rows):
     return [one.get("email") for one in answer.json()["recipients"]]
 
 
-async def by_patch(users, name, /, **fields):
-    (await users.patch(f"/users/{name}", json=fields)).raise_for_status()
-
-
 @pytest.mark.parametrize("change", [by_put, by_patch, by_to, by_import])
 async def test_older_request_undoes_no_change(users, name, change):
     """Its message goes to the address that it names, and the user keeps the newer details."""
@@ -44,26 +40,6 @@ async def test_older_request_undoes_no_change(users, name, change):
 
     user = await person(users, name)
     assert {field: user[field] for field in new} == new
-
-
-@pytest.mark.parametrize("store", [by_put, by_to, by_import])
-async def test_older_request_undoes_no_takeover(users, name, store):
-    """The id got the address with the takeover, although the user had it before."""
-    address = fresh()
-    await ids_of(users, address)
-    row = (now(), {"email": fresh()})
-    await store(users, name, email=address)
-    await send(users, name, row)
-    assert (await person(users, name))["email"] == address
-
-
-async def test_takeover_by_an_older_request(users, name):
-    """It counts from its own time, so the request that was written next still changes the address."""
-    first, second = (now(), {"email": fresh()}), (now(), {"email": fresh()})
-    await ids_of(users, first[1]["email"])
-    await send(users, name, first)
-    await send(users, name, second)
-    assert (await person(users, name))["email"] == second[1]["email"]
 
 
 async def test_older_request_sets_other_details(users, name):

@@ -88,7 +88,7 @@ async def test_concurrent_requests_store_one_user(
     """A new recipient in ten processes at the same time is stored once, by whatever key."""
     email, both, own_id, phone = fresh(), fresh(), uuid4().hex, fresh_phone()
     device = {"device": {"provider": "fcm", "token": uuid4().hex}}
-    named = [email, {"external_id": own_id, "email": both, "name": "Ada"}, both, device]
+    named = [email, {"external_id": own_id, "email": both, "name": "Ada", "confirmed": True}, both, device]
     named += [phone, {"email": fresh(), "phone": phone}]
     async with AsyncExitStack() as open_ones:
         clients = []
@@ -106,14 +106,15 @@ async def test_concurrent_requests_store_one_user(
 async def test_later_details_of_a_recipient(
     users: httpx.AsyncClient, field: str, address: Callable[[], str]
 ) -> None:
-    """A name and an external id that come later belong to the same user."""
+    """A name and a confirming account that come later belong to the same user."""
     known_as, own_id = address(), uuid4().hex
     (first,) = await ids_of(users, known_as)
     (named,) = await ids_of(users, {field: known_as, "name": "Ada", "locale": "pt-BR"})
-    (known,) = await ids_of(users, {"external_id": own_id, field: known_as, "attributes": {"plan": "gold"}})
+    account = {"external_id": own_id, field: known_as, "confirmed": True, "attributes": {"plan": "gold"}}
+    (known,) = await ids_of(users, account)
     (later,) = await ids_of(users, {"external_id": own_id})
     found = await person(users, first)
-    assert {first, named, known, later} == {first}
+    assert (named, known, later) == (first, found["id"], found["id"])
     assert (found["name"], found["locale"], found["external_id"]) == ("Ada", "pt-BR", own_id)
     assert found["attributes"] == {"plan": "gold"}
 
@@ -146,7 +147,7 @@ async def test_updating_a_recipient_by_external_id(users: httpx.AsyncClient) -> 
 async def test_address_does_not_change_user_with_external_id(users: httpx.AsyncClient) -> None:
     """Details that contradict a user with an external id are ignored if the request lacks that id."""
     own_id, email = uuid4().hex, fresh()
-    (ada,) = await ids_of(users, {"external_id": own_id, "email": email, "name": "Ada"})
+    (ada,) = await ids_of(users, {"external_id": own_id, "email": email, "name": "Ada", "confirmed": True})
     (found,) = await ids_of(users, {"email": email, "name": "Bob", "locale": "de"})
     assert found == ada
     assert ((await person(users, ada))["name"], (await person(users, ada))["locale"]) == ("Ada", None)
@@ -156,21 +157,20 @@ async def test_address_does_not_change_user_with_external_id(users: httpx.AsyncC
 async def test_users_who_share_an_address(
     users: httpx.AsyncClient, add_user: AddUser, field: str, address: Callable[[], str]
 ) -> None:
-    """The address alone means the oldest user. External ids distinguish the users."""
+    """The address alone means the account that confirmed it first. External ids distinguish the users."""
     shared, ada_id, bob_id = address(), uuid4().hex, uuid4().hex
-    ada = await add_user(external_id=ada_id, **{field: shared})
-    (bob,) = await ids_of(users, {"external_id": bob_id, field: shared, "name": "Bob"})
+    ada = await add_user(external_id=ada_id, confirmed=True, **{field: shared})
+    (bob,) = await ids_of(users, {"external_id": bob_id, field: shared, "name": "Bob", "confirmed": True})
     assert bob != ada
     assert await ids_of(users, shared, {"external_id": ada_id}, {"external_id": bob_id}) == [ada, ada, bob]
 
 
 async def test_two_external_ids_for_one_address(users: httpx.AsyncClient) -> None:
-    """If two new ids name the address of a user without an id, the first one gets that user."""
+    """If two new ids confirm the address of a guest in one call, the first one gets that guest."""
     email, ids = fresh(), sorted(uuid4().hex for _ in range(2))
     (first,) = await ids_of(users, email)
-    ada, bob = await ids_of(users, *({"external_id": one, "email": email} for one in ids))
-    assert ada == first
-    assert bob != first
+    ada, bob = await ids_of(users, *({"external_id": one, "email": email, "confirmed": True} for one in ids))
+    assert (await person(users, first))["id"] == ada != bob
 
 
 async def test_name_in_address_replaces_no_name(users: httpx.AsyncClient) -> None:
@@ -195,7 +195,7 @@ async def test_recipient_after_an_erasure(
     users: httpx.AsyncClient, field: str, address: Callable[[], str]
 ) -> None:
     """The same address and external id are then a new user."""
-    named = {"external_id": uuid4().hex, field: address()}
+    named = {"external_id": uuid4().hex, field: address(), "confirmed": True}
     (first,) = await ids_of(users, named)
     (await users.delete(f"/users/{first}")).raise_for_status()
     (second,) = await ids_of(users, named)
@@ -221,7 +221,7 @@ async def test_device_of_user_with_external_id(users: httpx.AsyncClient) -> None
     tokens = sorted(uuid4().hex for _ in range(3))
     named = [{"external_id": own_id, "device": {"provider": "fcm", "token": one}} for one in tokens[:2]]
     ada, _ = await ids_of(users, *named)
-    await ids_of(users, {"external_id": own_id, "email": email})
+    await ids_of(users, {"external_id": own_id, "email": email, "confirmed": True})
     await ids_of(users, {"email": email, "device": {"provider": "fcm", "token": tokens[2]}})
     assert sorted(one["token"] for one in (await person(users, ada))["tokens"]) == tokens[:2]
 
@@ -237,6 +237,7 @@ async def test_device_of_user_with_external_id(users: httpx.AsyncClient) -> None
         ({"email": "ada"}, "$.email"),
         ({"phone": "07900 900123"}, "$.phone"),
         ({"name": "Ada"}, "$"),
+        ({"external_id": "x", "confirmed": True}, "$.confirmed"),
         ({"external_id": "x", "time_zone": "Mars/Olympus"}, "$.time_zone"),
         ({"email": "ada@example.com", "name": "nul\0"}, "$.name"),
         ({"device": {"provider": "fcm"}}, "$.device.token"),

@@ -10,7 +10,7 @@ import pytest
 from support.polling import eventually
 from tidings.kit.ids import now
 from tidings.users.app import open_app
-from users.conftest import fresh_phone
+from users.conftest import fresh_phone, keep_addresses
 
 
 async def receive(users, phone, text, *, days_ago=0, event_id=None):
@@ -77,7 +77,7 @@ async def test_unconfirmed_phone_gives_an_account_no_replies(users, add_user, co
         (await users.post(f"/users/{name}/merge", json={"from": user_id})).raise_for_status()
     export = (await users.get(f"/users/{name}/export")).json()
     assert [one["text"] for one in export["replies"]] == (["before", "after"] if confirmed else [])
-    (await users.post("/users/erase", json={"external_id": name})).raise_for_status()
+    (await users.post("/users/erase", json={"external_id": name, "addresses": []})).raise_for_status()
     assert await texts_from(users, phone) == ([] if confirmed else ["after", "before"])
     (await users.post("/users/erase", json={"addresses": [phone]})).raise_for_status()
     assert await texts_from(users, phone) == []
@@ -94,23 +94,22 @@ async def exported(users, user_id):
 
 async def erase(users, user_id):
     name = (await users.get(f"/users/{user_id}")).json()["external_id"]
-    (await users.post("/users/erase", json={"external_id": name})).raise_for_status()
+    (await users.post("/users/erase", json={"external_id": name, "addresses": []})).raise_for_status()
 
 
 async def move(users, user_id):
     (await users.patch(f"/users/{user_id}", json={"phone": fresh_phone()})).raise_for_status()
 
 
-@pytest.mark.parametrize("stated", [{}, {"confirmed": True}], ids=str)
 @pytest.mark.parametrize("has_moved", [False, True])
-async def test_reply_stays_with_its_user(users, add_user, has_moved, stated):
+async def test_reply_stays_with_its_user(users, add_user, has_moved):
     """An account that gets or shares the number later neither exports nor erases it."""
     phone = fresh_phone()
-    first = await add_account(add_user, phone, **stated)
+    first = await add_account(add_user, phone, confirmed=True)
     await receive(users, phone, "mine")
     if has_moved:
         await move(users, first)
-    second = await add_account(add_user, phone, **stated)
+    second = await add_account(add_user, phone, confirmed=True)
     assert await exported(users, second) == []
     await erase(users, second)
     assert await exported(users, first) == ["mine"]
@@ -145,19 +144,17 @@ async def test_merged_sharers_get_their_reply(users, add_user):
     assert await exported(users, into) == ["shared"]
 
 
-async def test_account_has_the_replies_of_its_guest(users, add_user):
-    """A pair does not count as two users who share a number."""
-    phone = fresh_phone()
+async def test_account_with_a_kept_number_gets_no_replies_of_the_guest(users, add_user, connection):
+    """The two are users who share a number, until the account confirms it."""
+    phone, name = fresh_phone(), uuid4().hex
     guest = await add_user(phone=phone, email=None)
     await receive(users, phone, "guest")
-    account = await add_account(add_user, fresh_phone())
-    (await users.patch(f"/users/{account}", json={"phone": phone})).raise_for_status()
-    await receive(users, phone, "pair")
-    found = (await users.get("/replies", params={"phone": phone})).json()["replies"]
-    assert [one["user_id"] for one in found] == [guest, guest]
-    assert await exported(users, account) == ["guest", "pair"]
-    await erase(users, account)
-    assert await texts_from(users, phone) == []
+    await add_user(external_id=name, phone=phone)
+    await keep_addresses(connection, name)
+    await receive(users, phone, "shared")
+    assert [await exported(users, one) for one in (guest, name)] == [["guest"], []]
+    (await users.patch(f"/users/{name}", json={"phone": phone, "confirmed": True})).raise_for_status()
+    assert await exported(users, name) == ["guest", "shared"]
 
 
 @pytest.mark.parametrize("erased", ["confirmed", "unconfirmed", "unconfirmed earlier"])
@@ -242,17 +239,15 @@ async def test_shared_number_that_is_confirmed_later(users, add_user):
     assert (await users.get("/replies", params={"phone": phone})).json()["replies"] == []
 
 
-async def test_erasure_warns_of_replies_from_an_unconfirmed_number(users, add_user):
-    """Both calls that erase name the remedy. A call that names the number has no warning."""
-    phones = {uuid4().hex: fresh_phone() for _ in range(3)}
-    for name, phone in phones.items():
-        await add_user(external_id=name, phone=phone, confirmed=False)
-        await receive(users, phone, "mine")
-    posted, deleted, named = phones
+async def test_erasure_is_refused_for_replies_from_an_unconfirmed_number(users, add_user):
+    """Both calls that erase need a decision. A call that names the number deletes the replies."""
+    name, phone = uuid4().hex, fresh_phone()
+    await add_user(external_id=name, phone=phone)
+    await receive(users, phone, "mine")
     for response in (
-        await users.post("/users/erase", json={"external_id": posted}),
-        await users.delete(f"/users/{deleted}"),
+        await users.post("/users/erase", json={"external_id": name}),
+        await users.delete(f"/users/{name}"),
     ):
-        assert "`addresses`" in warnings_of(response)["guest_not_erased"]
-    erasure = {"external_id": named, "addresses": [phones[named]]}
-    assert warnings_of(await users.post("/users/erase", json=erasure)) == {}
+        assert (response.status_code, response.json()["code"]) == (409, "guest_at_address")
+    (await users.post("/users/erase", json={"external_id": name, "addresses": [phone]})).raise_for_status()
+    assert await texts_from(users, phone) == []

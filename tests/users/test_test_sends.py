@@ -57,7 +57,7 @@ async def test_live_account_stays(users, connection, way, confirmed):
 
 @pytest.mark.parametrize("confirmed", [None, False, True])
 async def test_live_guest_stays(users, confirmed):
-    """The guest gets no details, is neither taken over nor merged, and the address still means the guest."""
+    """The guest gets no details, is not merged, and the address still means the guest."""
     address = fresh()
     (guest,) = await ids_of(users, address)
     before = await person(users, guest)
@@ -71,7 +71,7 @@ async def test_live_guest_stays(users, confirmed):
 
 @pytest.mark.parametrize("has_id", [True, False])
 async def test_live_device_stays_with_its_user(users, has_id):
-    """A test that names the device with a new id neither moves it nor takes over its user."""
+    """A test that names the device with a new id neither moves it nor changes its user."""
     phone = device()
     (owner,) = await ids_of(users, {"device": phone, "external_id": uuid4().hex if has_id else None})
     before = await person(users, owner)

@@ -48,16 +48,6 @@ async def test_repeated_deletion(write: Write, new_key: str) -> None:
     ]
 
 
-async def test_repeated_erasure_names_the_paired_user(write: Write, new_key: str) -> None:
-    """A client that has lost the first response still learns who remains."""
-    address = {"email": f"{new_key}@example.com"}
-    alone = (await write(f"{new_key}-a", "/v1/users", json=address)).json()["id"]
-    await write(f"{new_key}-b", f"/v1/users/external/{new_key}", method="PUT", json={"name": "Ada"})
-    await write(f"{new_key}-c", f"/v1/users/{new_key}", method="PATCH", json=address)
-    answers = [await write(new_key, f"/v1/users/{new_key}", method="DELETE", json=None) for _ in range(2)]
-    assert [one.headers.get("Link") for one in answers] == [f'</v1/users/{alone}>; rel="related"'] * 2
-
-
 async def test_forwarded_writes_are_done_once(write: Write, new_key: str) -> None:
     """A write that the gateway forwards to another service runs only once."""
     first = await write(new_key, "/v1/users", json={"name": "Ada", "locale": "en"})

@@ -45,26 +45,23 @@ def warnings_in(response):
     return [(one["code"], one["field"]) for one in response.raise_for_status().json().get("warnings", [])]
 
 
-@pytest.mark.parametrize("stated", [{}, {"confirmed": True}, {"confirmed": False}])
-async def test_takeover_warns(gateway, stated):
-    """Only the request that takes over a guest warns, also as a dry run and when it is repeated."""
+async def test_sign_up_gets_no_notifications_of_the_guest(gateway):
+    """Neither earlier nor later ones to the address alone are in the account's export."""
     name = uuid4().hex
-    to = {"external_id": name, "email": f"{name}@example.com", **stated}
-    assert warnings_in(await send(gateway, to["email"])) == []
-    body = {"request_id": name, "to": to, **TEXT}
-    for dry_run in (True, False, False):
-        response = await gateway.post("/v1/notifications", json=body, params={"dry_run": dry_run})
-        assert warnings_in(response) == ([] if stated else [("guest_taken_over", "$.to.confirmed")])
-    assert warnings_in(await send(gateway, to)) == []
+    address = f"{name}@example.com"
+    responses = [
+        await send(gateway, to) for to in (address, {"external_id": name, "email": address}, address)
+    ]
+    assert [warnings_in(one) for one in responses] == [[], [], []]
+    export = (await gateway.get(f"/v1/users/{name}/export")).json()
+    assert [one["id"] for one in export["notifications"]] == [responses[1].json()["id"]]
 
 
-async def test_sign_in_on_a_device_does_not_warn(gateway):
-    """A new id gets the user of its device without a warning, although it has a new address."""
-    name = uuid4().hex
-    device = {"provider": "fcm", "token": name}
-    (await send(gateway, {"device": device})).raise_for_status()
-    to = {"external_id": name, "email": f"{name}@example.com", "device": device}
-    assert warnings_in(await send(gateway, to)) == []
+async def test_confirmation_without_an_address_is_refused(gateway):
+    """The error names the field."""
+    response = await send(gateway, {"external_id": uuid4().hex, "confirmed": True})
+    assert response.status_code == 422
+    assert [one["field"] for one in response.json()["errors"]] == ["$.to.confirmed"]
 
 
 async def test_address_that_is_not_stored_warns(gateway):

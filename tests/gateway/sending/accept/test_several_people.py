@@ -119,15 +119,6 @@ async def test_no_recipients(gateway: Gateway, world: World, way: str) -> None:
     assert (await gateway.post(f"{PATH}/{row['id']}/repeat", json={})).json()["code"] == "unknown_user"
 
 
-async def test_actor_in_a_pair(gateway: Gateway, world: World) -> None:
-    """The user who is stored by the actor's address alone is the actor too."""
-    crowd, address = await add_crowd(world, 2), fresh_address()
-    alone = await world.add_user(email=address)
-    (await world.users.http.patch(f"/users/{crowd.ids[0]}", json={"email": address})).raise_for_status()
-    response = await accepted(gateway, crowd.event(to=[alone, crowd.ids[1]], actor=crowd.names[0]))
-    assert response["left_out"] == [{"reason": "actor", "user_id": alone, "index": 0}]
-
-
 async def test_unknown_actor(gateway: Gateway, world: World) -> None:
     """An unknown actor is a warning."""
     response = await accepted(gateway, (await add_crowd(world, 1)).event(actor=str(uuid4())))

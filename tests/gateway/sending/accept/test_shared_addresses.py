@@ -1,44 +1,76 @@
-"""The warning if an address that several users share chooses the recipient on another channel."""
+"""An address that several users share cannot choose the recipient on another channel."""
 
 from uuid import uuid4
 
 import pytest
 
-from gateway.sending.accept.test_channel_warnings import warnings_of  # noqa: F401 - a fixture
+from gateway.sending.accept.crowds import PATH, add_choosing_template
 from gateway.sending.accept.test_recipients import fresh_phone
 from support.world import fresh_address
 
-SHARED = [("shared_address", "$.to")]
+ACCOUNT = {"confirmed": True, "merge": False}
+UNCONFIRMED = {"confirmed": False}
+GUEST = {"external_id": None}
 
 
-async def add_account(world, **addresses):
-    name = str(uuid4())
-    await world.add_device(await world.add_user(external_id=name, **addresses), f"token-{name}")
-    return name
+@pytest.fixture
+def refused(gateway, new_body):
+    """Gives the fields for which a request is refused, which are the same in its dry run."""
+
+    async def send(**changed):
+        body = new_body(user_id=None, **changed)
+        dry_run = (await gateway.post(f"{PATH}/dry-run", json=body)).json()
+        response = await gateway.post(PATH, json=body)
+        if response.status_code == 202:
+            return []
+        problem = response.json()
+        assert (response.status_code, problem["code"], dry_run["code"]) == (422, *["shared_address"] * 2)
+        return [one["field"] for one in problem["errors"]]
+
+    return send
 
 
+async def add_user(world, kind, **addresses):
+    return await world.add_user(**{"external_id": str(uuid4()), **kind, **addresses})
+
+
+@pytest.mark.parametrize(("field", "address"), [("email", fresh_address), ("phone", fresh_phone)])
 @pytest.mark.parametrize(
-    ("fields", "expected"),
+    ("kinds", "expected"),
     [
-        ({"channel": "push", "fallback": {"channel": "sms", "unless": "sent"}}, SHARED),
-        ({"channel": "sms", "also": ["inbox"]}, SHARED),
-        ({"channel": "email"}, SHARED),
-        ({"channel": "sms"}, []),
+        ((ACCOUNT, ACCOUNT), ["$.to"]),
+        ((GUEST, GUEST), ["$.to"]),
+        ((ACCOUNT, UNCONFIRMED), []),
+        ((GUEST, UNCONFIRMED, UNCONFIRMED), []),
+        ((GUEST, ACCOUNT), []),
     ],
 )
-async def test_shared_number(warnings_of, world, fields, expected):  # noqa: F811 - the fixture
-    """The warning begins with the second user, and a text message to the number needs none."""
-    phone = fresh_phone()
-    await add_account(world, phone=phone, email=fresh_address())
-    assert await warnings_of(to=phone, **fields) == []
-    await add_account(world, phone=phone)
-    assert await warnings_of(to=phone, **fields) == expected
+async def test_who_shares_an_address(refused, world, *, field, address, kinds, expected):
+    """Only users with an equal claim count, so a sign-up with the address blocks no one."""
+    shared = address()
+    for kind in kinds:
+        await add_user(world, kind, **{field: shared})
+    assert await refused(to=shared, channel="push") == expected
 
 
-async def test_shared_address_beside_an_id(warnings_of, world):  # noqa: F811 - the fixture
-    """An own id leaves no doubt, and in a list the warning names the doubtful entry."""
+async def test_requests_to_a_shared_address(refused, world):
+    """An email needs no choice, and an id leaves no doubt. In a list, the error names each doubtful entry."""
+    email, name = fresh_address(), str(uuid4())
+    await add_user(world, ACCOUNT, email=email)
+    await add_user(world, ACCOUNT, email=email, external_id=name)
+    by_id = {"external_id": name, "email": email}
+    assert await refused(to=email, channel="email") == []
+    assert await refused(to=by_id, channel="push") == []
+    assert await refused(to=[email, by_id, email.upper()], channel="push") == ["$.to[0]", "$.to[2]"]
+    template_id = await add_choosing_template(world, channels=["email", "push"])
+    assert await refused(to=email, channel=None, template_id=template_id) == ["$.to"]
+
+
+async def test_repeated_request_is_not_refused(gateway, world, new_body):
+    """A request from before the address was shared gets its first response."""
     email = fresh_address()
-    await add_account(world, email=email)
-    by_id = {"external_id": await add_account(world, email=email), "email": email}
-    assert await warnings_of(to=by_id, channel="push") == []
-    assert await warnings_of(to=[by_id, email.upper()], channel="push") == [("shared_address", "$.to[1]")]
+    await add_user(world, ACCOUNT, email=email)
+    body = new_body(user_id=None, to=email, channel="push")
+    first = (await gateway.post(PATH, json=body)).json()["id"]
+    await add_user(world, ACCOUNT, email=email)
+    assert (await gateway.post(PATH, json=body)).json()["id"] == first
