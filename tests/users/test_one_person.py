@@ -74,7 +74,7 @@ async def test_sign_up_gets_nothing_of_the_guest(users, store, name, field, addr
     assert (export["audiences"], export["mutes"]) == ([], [])
     assert await ids_of(users, typed) == [guest]
     await by_to(users, name, **{field: address()})
-    (await users.delete(f"/users/{name}")).raise_for_status()
+    (await users.post("/users/erase", json={"external_id": name, "addresses": []})).raise_for_status()
     assert await export_of(users, guest) == before
 
 

@@ -50,7 +50,7 @@ _OF_USER = f"""
 _ANY_UNCONFIRMED = """
     select exists (
         select from users join replies using (phone)
-        where users.id = any($1) and is_unconfirmed(confirmations, users.phone) and phone <> all($2::text[])
+        where users.id = any($1) and is_unconfirmed(confirmations, users.phone)
             and user_id is null and (sharer_ids is null or users.id = any(unconfirmed_ids))
     )
 """
@@ -154,11 +154,9 @@ async def has_shared_replies(connection: Connection, user_id: UUID) -> bool:
     return bool(await connection.fetchval(_ANY_SHARED, user_id))
 
 
-async def has_unconfirmed_replies(
-    connection: Connection, user_ids: Sequence[UUID], *, except_from: Sequence[str] = ()
-) -> bool:
+async def has_unconfirmed_replies(connection: Connection, user_ids: Sequence[UUID]) -> bool:
     """Whether replies that may be these users' came from a number that they have not confirmed."""
-    return bool(await connection.fetchval(_ANY_UNCONFIRMED, user_ids, except_from))
+    return bool(await connection.fetchval(_ANY_UNCONFIRMED, user_ids))
 
 
 def read_reply(row: asyncpg.Record) -> Reply:
