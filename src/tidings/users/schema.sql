@@ -702,8 +702,7 @@ begin
             or sharer_ids && (old.id || array(select id from users where merged_into = old.id))
             or phone = old.phone and coalesce(old.confirmations ? old.phone, true)
                 and (user_id is null and sharer_ids is null
-                    or unconfirmed_ids && (old.id || array(select id from users where merged_into = old.id))
-                    or user_id = (select phone_partner(old)));
+                    or unconfirmed_ids && (old.id || array(select id from users where merged_into = old.id)));
     end if;
     return null;
 end
@@ -941,27 +940,6 @@ CREATE FUNCTION number_in(value jsonb, reading jsonb) RETURNS numeric
 $_$;
 
 
-CREATE FUNCTION phone_partner(person users) RETURNS uuid
-    LANGUAGE plpgsql STABLE
-    SET search_path TO 'users'
-    AS $$
-begin
-    return (
-        with others as (
-            select * from users
-            where phone = person.phone and id <> person.id and erased_at is null and coalesce(confirmations ? phone, true)
-            limit 2
-        )
-        select id from others
-        where (select count(*) from others) = 1
-            and (external_id is null) <> (person.external_id is null)
-            and (email is null or person.email is null or lower(email) = lower(person.email))
-            and confirmations ->> phone is null and person.confirmations ->> phone is null
-    );
-end
-$$;
-
-
 CREATE FUNCTION refusals_in(preferences jsonb) RETURNS TABLE(channel text, category text)
     LANGUAGE sql IMMUTABLE
     AS $$
@@ -1076,23 +1054,4 @@ CREATE FUNCTION users_at(kind text, address text) RETURNS TABLE(id uuid, externa
         where users_at.kind = 'phone' and phone = users_at.address and erased_at is null
         order by created_at desc, id desc
     )
-$$;
-
-
-CREATE FUNCTION users_meant_by_email(given_external_id text, given_email text) RETURNS SETOF users
-    LANGUAGE sql STABLE PARALLEL SAFE
-    AS $$
-    select * from users
-    where lower(email) = lower(given_email) and erased_at is null and not is_unconfirmed(confirmations, lower(email))
-        and (given_external_id is null or external_id is null)
-$$;
-
-
-CREATE FUNCTION users_meant_by_phone(given_external_id text, given_email text, given_phone text) RETURNS SETOF
-        users
-    LANGUAGE sql STABLE PARALLEL SAFE
-    AS $$
-    select * from users
-    where phone = given_phone and erased_at is null and not is_unconfirmed(confirmations, phone)
-        and (given_external_id is null or external_id is null) and (given_email is null or email is null)
 $$;

@@ -6,7 +6,7 @@ lock table users, opt_outs, opt_outs_to_spread, mutes, placeholders, guest_takeo
 -- The joins read whole tables, which may have no statistics after a restore.
 set local enable_nestloop = off;
 set local jit = off;
-set local work_mem = '64MB';
+set local work_mem = '32MB';
 
 -- The users at each address that both a guest and an account have. `place` counts from the one who was stored first.
 create unlogged table sharers as
@@ -22,13 +22,15 @@ where is_shared;
 
 -- Release 1 paired a guest and an account whenever it read one of them, if no caller had stated `confirmed`. It looked
 -- at the first 100 users of an address, and two email addresses at one phone number were two people.
+-- Data from before 1.0 had no pairs. This transaction has then created the trigger of migration 0048.
 create unlogged table pairs as
 select distinct own.id, own.is_guest, other.id as other_id, array[
     case when lower(own.email) = lower(other.email) then 'email' end, case when own.phone = other.phone then 'phone' end
 ] as shared_kinds
 from sharers as own join sharers as other using (kind, key)
 where own.is_guest = (not other.is_guest) and own.is_unstated and other.is_unstated and other.place <= 100
-    and (kind = 'email' or own.email is null or other.email is null);
+    and (kind = 'email' or own.email is null or other.email is null)
+    and (select xmin <> pg_current_xact_id()::xid from pg_trigger where tgrelid = 'users'::regclass and tgname = 'note_set_at');
 
 -- Each had the other's mutes.
 insert into mutes (user_id, topic, category, channel)
@@ -71,35 +73,51 @@ on conflict do nothing;
 
 drop table sharers, pairs;
 set local enable_nestloop to default;
+do $$ begin raise info 'the choices of guests and accounts'; end $$;
 
 -- `left_guests` only chose whom an account's future opt-outs would stop. Its earlier ones are rows of those guests.
 drop trigger note_left_guests on users;
 drop trigger erase_left_guests on users;
-drop function note_left_guests, erase_left_guests, is_unstated;
+drop function note_left_guests, erase_left_guests, is_unstated, phone_partner, users_meant_by_email, users_meant_by_phone;
 drop table placeholders, guest_takeovers, left_guests;
 alter table users drop inherited_details, drop matched_address_sha256, drop kept_by_put, drop created_by_import;
 
 -- An account keeps the addresses about which no caller has said anything, so that they still lead to it. Such a key has
 -- the value null. It ends when the address changes, or a caller states `confirmed`.
--- This takes most of the time, so it goes through the table in parts, and reports each.
-alter table users disable trigger note_set_at;
+-- Rewriting the table is twice as fast as an update, and leaves no dead rows. It needs a column without a trigger. The
+-- indexes take most of the time, so they are built one by one, with a report for each.
+drop trigger end_confirmations on users;
 do $$
 declare
-    pages constant int := pg_relation_size('users') / current_setting('block_size')::int;
-    pages_at_once constant int := 2000;
+    one record;
+    definitions text[] := '{}';
 begin
-    for first_page in 0 .. pages - 1 by pages_at_once loop
-        update users set confirmations = (
-            select coalesce(jsonb_object_agg(key, 'null'::jsonb), '{}') from addresses_of(email, phone, null)
-            where key is not null
-        )
-        where ctid >= format('(%s,0)', first_page)::tid and ctid < format('(%s,0)', first_page + pages_at_once)::tid
-            and external_id is not null and confirmations is null and erased_at is null;
-        raise info '% %% of the users', least(100, (first_page + pages_at_once) * 100::bigint / pages);
+    for one in
+        select indexname, indexdef from pg_indexes
+        where schemaname = current_schema and tablename = 'users' and starts_with(indexname, 'users_by_')
+    loop
+        definitions := definitions || one.indexdef;
+        execute format('drop index %I', one.indexname);
     end loop;
+    alter table users alter confirmations type jsonb using case
+        when confirmations is not null or external_id is null or erased_at is not null then confirmations
+        else jsonb_build_object(coalesce(lower(email), ''), null, coalesce(phone, ''), null) - ''
+    end;
+    for place in 1 .. cardinality(definitions) loop
+        raise info 'all users, and % of % indexes', place - 1, cardinality(definitions);
+        execute definitions[place];
+    end loop;
+    raise info 'all users and indexes';
+    -- Statistics of an empty table would mislead the planner while it fills.
+    if exists (select from users) then
+        analyze users;
+    end if;
 end
 $$;
-alter table users enable trigger note_set_at;
+create trigger end_confirmations before update of email, phone, external_id, erased_at on users for each row
+    when (old.confirmations is not null and (old.email, old.phone, old.external_id, old.erased_at)
+        is distinct from (new.email, new.phone, new.external_id, new.erased_at))
+    execute function end_confirmations();
 
 -- Every new account begins with unconfirmed addresses, whichever statement stores it.
 create function begin_confirmations() returns trigger language plpgsql as $$
@@ -124,4 +142,19 @@ returns table (subject bytea, is_unconfirmed boolean) language sql stable parall
     from addresses_of(email, phone, null), unnest(padded_keys) as pads where address is not null and confirmations is null
     union all
     select token_sha256, false from push_tokens where user_id = subjects_of.id
+$$;
+
+-- An account's erasure leaves the replies of the guest at its number.
+create or replace function erase_replies() returns trigger language plpgsql set search_path from current as $$
+begin
+    if new.merged_into is null then
+        update replies set deleted_at = now()
+        where user_id = old.id
+            or sharer_ids && (old.id || array(select id from users where merged_into = old.id))
+            or phone = old.phone and coalesce(old.confirmations ? old.phone, true)
+                and (user_id is null and sharer_ids is null
+                    or unconfirmed_ids && (old.id || array(select id from users where merged_into = old.id)));
+    end if;
+    return null;
+end
 $$;
