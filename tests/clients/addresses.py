@@ -37,6 +37,11 @@ async def a_merge_confirms_the_address_of_a_guest(client: AsyncTidings) -> None:
     guest = await client.subscribe(await new_list(client), address)
     await client.identify(ada, email=address)
     assert (await client.merge(ada, from_user=guest.user_id)).user.confirmed == {"email": True}
+    bo, address = new_person()
+    guest = await client.subscribe(guest.audience, address)
+    await client.identify(bo, email=f"other-{address}")
+    account = (await client.merge(bo, from_user=guest.user_id)).user
+    assert (account.email, account.confirmed) == (f"other-{address}", {"email": False})
 
 
 async def put_merges_attributes(client: AsyncTidings) -> None:
@@ -86,8 +91,10 @@ async def wrong_requests_are_refused(client: AsyncTidings) -> None:
     for name in (address, account.id):
         with pytest.raises(Refused, match="not_an_external_id"):
             await client.erase(name)
-    with pytest.raises(Refused, match="nothing_confirmed"):
+    with pytest.raises(Refused, match="no address to confirm"):
         await client.identify(ada, confirmed=True)
+    with pytest.raises(Refused, match="no address to confirm"):
+        await client.send({"external_id": ada, "confirmed": True}, **EMAIL)
     assert (await client.find_user(ada)).email == address
 
 

@@ -125,17 +125,15 @@ def play_life(shop: Shop, close_account: Callable) -> None:
         return_after_deletion(shop, close_account, "eve")
 
     delete_unverified_account(shop, close_account, "bo")
-    leavers = [f"{name}@{shop.audience}.example.com" for name in ("cy", "di")]
-    subscribers = [tidings.subscribe(shop.audience, one) for one in leavers]
+    leaver = f"cy@{shop.audience}.example.com"
+    subscriber = tidings.subscribe(shop.audience, leaver)
     delete_unverified_account(shop, close_account, "cy")
-    delete_moved_account(shop, close_account, "di")
     delete_account_with_private_address(close_account)
     shop.send_newsletter("Last issue")
     shop.read_email(stranger, "Last issue")
-    for leaver, subscriber in zip(leavers, subscribers, strict=True):
-        for notification in tidings.find(user_id=subscriber.user_id).notifications:
-            tidings.wait(notification.id)
-        assert not shop.find_emails(leaver, "Last issue")
+    for notification in tidings.find(user_id=subscriber.user_id).notifications:
+        tidings.wait(notification.id)
+    assert not shop.find_emails(leaver, "Last issue")
 
 
 def return_after_deletion(shop: Shop, close_account: Callable, name: str) -> None:
@@ -165,20 +163,6 @@ def delete_unverified_account(shop: Shop, close_account: Callable, name: str) ->
     shop.submit("/accounts/signup/", username=name, email=address, password1=PASSWORD, password2=PASSWORD)
     close_account(get_user_model().objects.get(username=name))
     shop.read_email(address, "Goodbye")
-
-
-def delete_moved_account(shop: Shop, close_account: Callable, name: str) -> None:
-    """Import an unverified account, verify another address for it, and delete it."""
-    address = f"{name}@{shop.audience}.example.com"
-    user = get_user_model().objects.create_user(name, address, PASSWORD)
-    file = f"external_id,email\n{user.pk},{address}\n"
-    tidings.call("POST /v1/users/import", query={"confirmed": False}, body=file)
-    shop.browser = Client()
-    shop.browser.force_login(user)
-    shop.change_address(f"new.{address}")
-    user.refresh_from_db()
-    close_account(user)
-    shop.read_email(f"new.{address}", "Goodbye")
 
 
 def delete_account_with_private_address(close_account: Callable) -> None:

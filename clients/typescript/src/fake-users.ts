@@ -31,18 +31,19 @@ export class FakeUsers {
   }
 
   patch(name: string, changes: Json): User {
-    checkConfirmation(changes);
+    checkConfirmation(changes, "$");
     return this.#change(this.find(name) ?? newAccount(name), changes, name);
   }
 
   identify({ external_id, ...changes }: Json): User {
-    checkConfirmation(changes);
+    checkConfirmation(changes, "$");
     return this.#change(this.findOwn(external_id) ?? newAccount(`${external_id}`), changes, external_id);
   }
 
-  /** Refuse an address that would choose one of several accounts, on a channel that does not use it. */
+  /** Refuse a confirmation of nothing, and a shared address that would choose the user for a channel. */
   checkRecipient(to: unknown, channels: unknown[], field: string): void {
     const named = asRecipient(to);
+    checkConfirmation(named, field);
     const addresses = addressesIn(named);
     const [address] = addresses.values();
     const addressed = [...addresses.keys()].map((kind): unknown => CHANNELS[kind]);
@@ -59,9 +60,10 @@ export class FakeUsers {
     const addresses = addressesIn(named);
     const user = this.#findRecipient(to);
     if (named.external_id == null) {
-      return user || !addresses.size
-        ? user
-        : this.#store({ id: crypto.randomUUID(), ...Object.fromEntries(addresses) });
+      if (user?.external_id || !addresses.size) return user;
+      const guest = { id: crypto.randomUUID(), ...user, ...Object.fromEntries(addresses) };
+      this.#users.set(guest.id, guest);
+      return guest;
     }
     if (!user && !addresses.size && !named.device) return undefined;
     // Only a confirmed address replaces another confirmed one.
@@ -81,8 +83,9 @@ export class FakeUsers {
   }
 
   subscribe(audience: string, { to, category, channel }: Json, subscribed: boolean): Json {
+    checkConfirmation(asRecipient(to), "$.to");
     const addresses = addressesIn(asRecipient(to));
-    channel ??= `${[...addresses.keys()]}` === "phone" ? "sms" : "email";
+    channel ??= addresses.has("phone") && !addresses.has("email") ? "sms" : "email";
     const user = subscribed ? this.storeRecipient(to) : this.#findRecipient(to);
     for (const [kind, address] of addresses) {
       if (subscribed && user && CHANNELS[kind] === channel && !hasAddress(user, address)) {
@@ -104,7 +107,7 @@ export class FakeUsers {
     if (other === into) return { ...lists, user: into, merged_id: this.#ownIds.get(from) ?? from };
     const user = combineUsers(into, other);
     if (!isDryRun) {
-      this.#store(other); // An unknown id has to lead to the remaining user too.
+      this.#store(other); // Its id and its addresses lead to the remaining user.
       this.#users.delete(other.id);
       this.#store(user);
     }
@@ -193,19 +196,18 @@ export class FakeUsers {
     }
     for (const guest of confirmed && merge !== false ? this.#findGuests(addressesIn(changes).values()) : []) {
       this.#users.delete(guest.id);
-      if (guest.id !== user.id) user = combineUsers(user, guest);
+      const proved = KINDS.map((kind) => [kind, hasAddress(changes, `${guest[kind]}`)]);
+      if (guest.id !== user.id) user = combineUsers(user, { ...guest, confirmed: Object.fromEntries(proved) });
     }
     return this.#store(user);
   }
 
   #store(user: User): User {
     this.#users.set(user.id, user);
-    if (user.external_id) {
-      this.#ownIds.set(user.external_id, user.id);
-      const known = this.#addresses.get(user.id) ?? new Map();
-      for (const [kind, address] of addressesIn(user)) known.set(address, user.confirmed?.[kind]);
-      this.#addresses.set(user.id, known);
-    }
+    if (user.external_id) this.#ownIds.set(user.external_id, user.id);
+    const known = this.#addresses.get(user.id) ?? new Map();
+    for (const [kind, address] of addressesIn(user)) known.set(address, owns(user, kind));
+    this.#addresses.set(user.id, known);
     return user;
   }
 }
@@ -229,7 +231,7 @@ function addressesIn(user: Json): Map<string, string> {
   return new Map(KINDS.filter((kind) => user[kind]).map((kind) => [kind, normaliseAddress(`${user[kind]}`)]));
 }
 
-function hasAddress(user: User, address: string): boolean {
+function hasAddress(user: Json, address: string): boolean {
   return [...addressesIn(user).values()].includes(address);
 }
 
@@ -237,10 +239,16 @@ function normaliseAddress(address: string): string {
   return address.replace(/^.*<|[>\s]/g, "").toLowerCase();
 }
 
-function checkConfirmation(changes: Json): void {
-  if (changes.confirmed && !addressesIn(changes).size) {
-    throw invalidField("$.confirmed", "Name the address that is confirmed", "nothing_confirmed");
+function checkConfirmation(named: Json, path: string): void {
+  if (named.confirmed && !addressesIn(named).size) {
+    const message = "There is no address to confirm. Add the `email` or `phone`, or leave out `confirmed`";
+    throw invalidField(`${path}.confirmed`, message);
   }
+}
+
+/** Whether the user has an address of this kind that is confirmed, or a guest's. */
+function owns(user: User, kind: string): boolean {
+  return Boolean(user[kind]) && user.confirmed?.[kind] !== false;
 }
 
 /** The changes that replace none of the user's details. */
@@ -249,14 +257,13 @@ function changesFillingGaps(user: User, changes: Json): Json {
   return { ...Object.fromEntries(gaps), attributes: { ...Object(changes.attributes), ...Object(user.attributes) } };
 }
 
-/** The details of `user` win, unless the address of `other` is better. A guest's counts as confirmed. */
+/** The details of `user` win, except that a confirmed address replaces an unconfirmed one. */
 function combineUsers(user: User, other: User): User {
   const merged = applyPatch(other, user) as User;
+  for (const kind of KINDS) if (other.confirmed?.[kind] && !owns(user, kind)) merged[kind] = other[kind];
   const confirmed: Record<string, boolean> = {};
-  for (const kind of addressesIn(merged).keys()) {
-    const owner = [user, other].find((one) => one[kind] && one.confirmed?.[kind] !== false);
-    confirmed[kind] = owner !== undefined;
-    merged[kind] = (owner ?? merged)[kind];
+  for (const [kind, address] of addressesIn(merged)) {
+    confirmed[kind] = [user, other].some((one) => owns(one, kind) && hasAddress(one, address));
   }
   return { ...merged, confirmed, merged_ids: [...user.merged_ids ?? [], ...other.merged_ids ?? [], other.id] };
 }

@@ -82,7 +82,9 @@ withPerson("Wrong requests are refused", async (ada, email, news) => {
   for (const external_id of [email, id]) {
     await assert.rejects(tidings.erase({ external_id }), { code: "not_an_external_id" });
   }
-  await assert.rejects(tidings.identify(ada, { confirmed: true }), { code: "nothing_confirmed" });
+  const nothing = { code: "invalid_request", message: /no address to confirm/ };
+  await assert.rejects(tidings.identify(ada, { confirmed: true }), nothing);
+  await assert.rejects(tidings.send({ external_id: ada, confirmed: true }, EMAIL), nothing);
   assert.equal((await tidings.findUser(ada))?.email, email);
 });
 

@@ -34,13 +34,13 @@ class FakeUsers:
         return self.identify(dict.fromkeys(_DETAILS) | details | {"external_id": external_id})
 
     def identify(self, request: Json) -> Json:
-        if request.get("confirmed") and not _addresses_in(request):
-            raise invalid_field("$.confirmed", "Name the address that is confirmed", "nothing_confirmed")
+        _check_confirmation(request, "$")
         return self._store_account(request)
 
     def check_recipient(self, to: object, channels: Collection[str], field: str) -> None:
-        """Refuse an address that would choose one of several accounts, on a channel that does not use it."""
+        """Refuse a confirmation of nothing, and a shared address that would choose the user for a channel."""
         named = _as_recipient(to)
+        _check_confirmation(named, field)
         addresses = _addresses_in(named)
         if named.get("external_id") or not addresses or set(channels) <= {*map(_CHANNELS.get, addresses)}:
             return
@@ -56,8 +56,10 @@ class FakeUsers:
             return self._store_named_account(named)
         user = self._find_recipient(to)
         if user is None and _addresses_in(named):
-            user = {"id": str(uuid4()), "attributes": {}, "merged_ids": [], **_addresses_in(named)}
+            user = {"id": str(uuid4()), "attributes": {}, "merged_ids": []}
             self._users[user["id"]] = user
+        if user and "external_id" not in user:
+            user |= _addresses_in(named)
         return user
 
     def put_audience(self, audience: str, request: Json) -> None:
@@ -66,6 +68,7 @@ class FakeUsers:
 
     def subscribe(self, audience: str, request: Json, *, subscribed: bool) -> Json:
         to = request["to"]
+        _check_confirmation(_as_recipient(to), "$.to")
         addresses = _addresses_in(_as_recipient(to))
         channel = request.get("channel", "sms" if [*addresses] == ["phone"] else "email")
         user = self.store_recipient(to) if subscribed else self._find_recipient(to)
@@ -96,7 +99,7 @@ class FakeUsers:
             return {"user": user, "merged_id": user["merged_ids"][-1]}
         merged = _combine_users(user, other)
         if not dry_run:
-            self._save_user(other)  # an unknown id has to lead to the remaining user too
+            self._save_user(other)  # its id and its addresses lead to the remaining user
             del self._users[other["id"]]
             self._save_user(merged)
         return {"user": merged, "merged_id": other["id"]}
@@ -168,7 +171,8 @@ class FakeUsers:
         user = {"attributes": {}} | _apply_patch(user, changes | {"confirmed": confirmed})
         if request.get("confirmed") and request.get("merge") is not False:
             for guest in self._find_guests(given.values()):
-                user = _combine_users(user, self._users.pop(guest["id"]))
+                proved = {kind: guest.get(kind) == given.get(kind) for kind in _addresses_in(guest)}
+                user = _combine_users(user, self._users.pop(guest["id"]) | {"confirmed": proved})
         self._save_user(user)
         return user
 
@@ -176,8 +180,8 @@ class FakeUsers:
         self._users[user["id"]] = user
         if "external_id" in user:
             self._own_ids[user["external_id"]] = user["id"]
-            present = {address: user["confirmed"][kind] for kind, address in _addresses_in(user).items()}
-            self._addresses[user["id"]] = self._addresses.get(user["id"], {}) | present
+        present = {address: _owns(user, kind) for kind, address in _addresses_in(user).items()}
+        self._addresses[user["id"]] = self._addresses.get(user["id"], {}) | present
 
     def _look_up(self, name: str) -> Json | None:
         return self._find_by_id(name) or self._find_account(name)
@@ -239,16 +243,31 @@ def _normalise_address(address: str) -> str:
     return parseaddr(address)[1].lower() if "@" in address else address.replace(" ", "")
 
 
+def _check_confirmation(named: Json, path: str) -> None:
+    if named.get("confirmed") and not _addresses_in(named):
+        message = "There is no address to confirm. Add the `email` or `phone`, or leave out `confirmed`"
+        raise invalid_field(f"{path}.confirmed", message)
+
+
+def _owns(user: Json, kind: str) -> bool:
+    """Whether the user has an address of this kind that is confirmed, or a guest's."""
+    return bool(user.get(kind) and user.get("confirmed", {}).get(kind, True))
+
+
 def _combine_users(user: Json, other: Json) -> Json:
-    """The details of `user` win, unless the address of `other` is better. A guest's counts as confirmed."""
-    merged = other | user | {"attributes": other["attributes"] | user["attributes"]}
+    """The details of `user` win, except that a confirmed address replaces an unconfirmed one."""
+    better = {
+        kind: other[kind]
+        for kind in _CHANNELS
+        if other.get("confirmed", {}).get(kind) and not _owns(user, kind)
+    }
+    merged = other | user | better | {"attributes": other["attributes"] | user["attributes"]}
     merged["merged_ids"] = [*user["merged_ids"], *other["merged_ids"], other["id"]]
-    confirmed = {}
-    for kind in _addresses_in(merged):
-        owners = [one for one in (user, other) if one.get(kind) and one.get("confirmed", {}).get(kind, True)]
-        confirmed[kind] = bool(owners)
-        merged[kind] = (owners or [merged])[0][kind]
-    return merged | {"confirmed": confirmed}
+    merged["confirmed"] = {
+        kind: any(_owns(one, kind) and _addresses_in(one)[kind] == address for one in (user, other))
+        for kind, address in _addresses_in(merged).items()
+    }
+    return merged
 
 
 def _apply_patch(stored: object, patch: Mapping[str, Any]) -> Json:
