@@ -227,7 +227,7 @@ async def test_export_contains_the_inbox(installation):
 async def test_token_for_each_name_of_a_recipient(installation):
     """A token opens the same inbox, whether the user is named by address, phone number or id."""
     person = {"external_id": "customer-10", "email": "ten@example.com", "phone": "+447900900110"}
-    user_id = (await installation.api.post("/v1/users", json=person)).json()["id"]
+    user_id = (await installation.api.post("/v1/users", json=person | {"confirmed": True})).json()["id"]
     names = [{field: value} for field, value in person.items()]
     tokens = [await installation.token_for(name) for name in [*names, {"user_id": user_id}]]
     opened = {jwt.decode(token, options={"verify_signature": False})["sub"] for token in tokens}

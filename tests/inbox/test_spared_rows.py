@@ -130,11 +130,8 @@ async def test_withdrawal_hides_one_visible_message(tables):
     assert await tables.changed() == named(["ada"], "new", "inbox")
 
 
-async def test_closing_hides_only_the_messages_of_its_user(tables):
-    """Late messages are hidden too, but only in an inbox that is closed."""
-    await tables.items.close(ADA)
-    assert {owner for owner, _ in await tables.changed()} == {"ada", "ada's tests"}
-
+async def test_closure_hides_only_the_messages_of_its_user(tables):
+    """Late messages are only hidden in an inbox that 1.x has closed."""
     await tables.database.execute("update inboxes set closed_before = $1 where not sandbox", UUID("f" * 32))
     await tables.database.execute(
         "update inboxes set closed_before = null where sandbox or user_id = $1", BOB

@@ -49,7 +49,9 @@ class Crowd:
 async def add_crowd(world: World, count: int) -> Crowd:
     """Create users who follow a topic."""
     topic, names = f"issue:{uuid4()}", [f"user-{uuid4()}" for _ in range(count)]
-    ids = [await world.add_user(external_id=name, email=f"{name}@example.com") for name in names]
+    ids = [
+        await world.add_user(external_id=name, email=f"{name}@example.com", confirmed=True) for name in names
+    ]
     if ids:
         (await world.users.http.post(f"/topics/{topic}/followers", json={"add": ids})).raise_for_status()
     return Crowd(world, topic, ids, names)

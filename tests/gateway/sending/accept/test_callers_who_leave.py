@@ -16,7 +16,7 @@ from support.ports import free_port
 from support.serving import serving
 from tidings.gateway.sending.batches.acceptance import MAX_IN_FLIGHT
 
-STATEMENTS = {"users.users": "else given.external_id end as external_id"}
+STATEMENTS = {"users.users": "coalesce(given.external_id, users.external_id) as external_id"}
 """The first statement of an import. Background jobs wait for the same table."""
 
 

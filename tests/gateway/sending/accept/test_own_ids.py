@@ -102,7 +102,7 @@ async def test_address_that_is_an_own_id_gets_a_warning(gateway, world, new_body
     """The text stays an address. There is no warning if the id and the address belong to one user."""
     login, both = fresh_address(), fresh_address()
     owner = await world.add_user(external_id=login, email=fresh_address())
-    await world.add_user(external_id=both, email=both)
+    await world.add_user(external_id=both, email=both, confirmed=True)
 
     async def send(**fields):
         response = await gateway.post(PATH, json=new_body(user_id=None, **fields))

@@ -11,6 +11,7 @@ from support.world import fresh_address
 ACCOUNT = {"confirmed": True, "merge": False}
 UNCONFIRMED = {"confirmed": False}
 GUEST = {"external_id": None}
+VARIABLES = {"name": "Ada", "link": "https://example.com"}
 
 
 @pytest.fixture
@@ -18,7 +19,7 @@ def refused(gateway, new_body):
     """Gives the fields for which a request is refused, which are the same in its dry run."""
 
     async def send(**changed):
-        body = new_body(user_id=None, **changed)
+        body = new_body(user_id=None, variables=VARIABLES, **changed)
         dry_run = (await gateway.post(f"{PATH}/dry-run", json=body)).json()
         response = await gateway.post(PATH, json=body)
         if response.status_code == 202:
@@ -70,7 +71,7 @@ async def test_repeated_request_is_not_refused(gateway, world, new_body):
     """A request from before the address was shared gets its first response."""
     email = fresh_address()
     await add_user(world, ACCOUNT, email=email)
-    body = new_body(user_id=None, to=email, channel="push")
+    body = new_body(user_id=None, variables=VARIABLES, to=email, channel="push")
     first = (await gateway.post(PATH, json=body)).json()["id"]
     await add_user(world, ACCOUNT, email=email)
     assert (await gateway.post(PATH, json=body)).json()["id"] == first

@@ -72,7 +72,7 @@ async def test_own_id_finds_the_user_of_an_earlier_item(
     """Every form of the own id finds the user, even if the item that stores them is slower and far ahead."""
     number, address = new_id().int % 10**15, fresh_address()
     name = str(number)
-    user = {"external_id": name, "email": address}
+    user = {"external_id": name, "email": address, "confirmed": True}
     named = {
         "list": {"to": [name]},
         "objects": {"to": [{"external_id": name}]},

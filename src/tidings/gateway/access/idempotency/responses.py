@@ -12,7 +12,7 @@ from tidings.kit.security.auth import Principal
 from tidings.kit.security.encryption import Unsealable, seal, unseal
 
 MAX_BODY_BYTES = 256 * 1024
-KEPT_HEADERS = ("cache-control", "content-type", "etag", "link", "location", "vary")
+KEPT_HEADERS = ("cache-control", "content-type", "etag", "location", "vary")
 REPLAYED_HEADER = "Idempotent-Replayed"
 PURPOSE = "tidings kept answers"
 
