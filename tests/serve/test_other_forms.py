@@ -16,7 +16,7 @@ from tidings.kit.security.signed_links import as_text
 from tidings.lab.simulator.app import API as SIMULATOR
 from tidings.outbox.app import API as OUTBOX
 from tidings.push.providers.webpush.keys import public_point, read_private_key
-from tidings.users.imports.reading.surveys import IN_MEMORY
+from tidings.users.imports.lines import IN_MEMORY
 
 pytestmark = pytest.mark.expensive
 

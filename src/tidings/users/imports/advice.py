@@ -5,13 +5,11 @@ from collections.abc import Sequence
 from msgspec import UNSET, UnsetType
 
 from tidings.contracts.users import ImportFault
-from tidings.contracts.users.imports import AS_ATTRIBUTE, Adjustment, ImportProblem
+from tidings.contracts.users.imports import AS_ATTRIBUTE, Adjustment
 from tidings.kit.errors import FieldFault, Remedy, suggest
 
 
-def advise(
-    message: str, *remedies: Remedy, code: ImportProblem | None = None, field: str = "$"
-) -> FieldFault:
+def advise(message: str, *remedies: Remedy, code: str | None = None, field: str = "$") -> FieldFault:
     """A fault without a line. The message must contain the words of each remedy."""
     return FieldFault(field=field, message=message, code=code, remedies=remedies)
 

@@ -1,6 +1,8 @@
 """Importing people and entries of the suppression list over HTTP."""
 
 from collections.abc import AsyncIterator, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from dataclasses import replace
 from typing import Annotated
 from uuid import UUID
 
@@ -11,10 +13,8 @@ from tidings.contracts.base import is_slug
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportFault, ImportMeaning, ImportOutline, SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY
-from tidings.kit.concurrency.fair_queuing import time_sliced
 from tidings.kit.errors import UnsupportedMediaType, invalid_field
 from tidings.kit.formats.phone_numbers import unknown_country
-from tidings.kit.http.callers import check_caller
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.durability import CONFIRMS_ITSELF, READS_ONLY
@@ -24,27 +24,26 @@ from tidings.users import examples
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.categories.store import CategoryStore
 from tidings.users.imports.batches import MAX_ROWS, MAX_TABLE_ROWS, Report, Stored, import_rows
-from tidings.users.imports.lines import JSON, XLSX, Chunks, Line, csv_lines, read_lines
+from tidings.users.imports.lines import JSON, XLSX, Chunks, TextFile, spool
 from tidings.users.imports.reading import suppressed
+from tidings.users.imports.reading.cells import CsvGrid, Grid
 from tidings.users.imports.reading.columns import OtherColumns
-from tidings.users.imports.reading.headers import outline, read_corrections
-from tidings.users.imports.reading.json_lists import json_lines
+from tidings.users.imports.reading.headers import Corrections, outline, read_corrections
+from tidings.users.imports.reading.json_lists import MAX_JSON_BYTES, read_json_list
 from tidings.users.imports.reading.leavers import LeaverReader
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options, Row
 from tidings.users.imports.reading.subjects import Subject
 from tidings.users.imports.reading.suppressed import SuppressionRow
 from tidings.users.imports.reading.user_objects import read_ndjson
-from tidings.users.imports.reading.user_tables import read_csv
-from tidings.users.imports.reading.workbooks import SheetNeeded, Workbooks
+from tidings.users.imports.reading.user_tables import read_users
+from tidings.users.imports.reading.workbooks import MAX_PACKED, SheetNeeded, Workbooks
 from tidings.users.imports.rejected_rows import RejectedRows
 from tidings.users.imports.responses import (
     CSV,
     ERRORS,
     NDJSON,
     RESPONSES,
-    drain,
-    receive_upload,
     refusing,
     stream_events,
     upload_of,
@@ -76,10 +75,12 @@ AboutCategory = Annotated[
     ),
 ]
 Others = Annotated[
-    OtherColumns,
+    OtherColumns | None,
     QueryParameter(
         description="What to do with unknown columns, or keys in NDJSON: `refuse` the file, `ignore` "
-        "them, or store them as `attributes`. Ignore them in a table of accounts, which may contain secrets",
+        "them, or store them as `attributes`. Ignore them in a table of accounts, which may contain secrets. "
+        "The default is `attributes` for an export of Mailchimp, Kit, Brevo, Klaviyo, beehiiv, Substack or "
+        "listmonk, and otherwise `refuse`",
     ),
 ]
 List = Annotated[
@@ -121,7 +122,9 @@ Columns = Annotated[
     list[str] | None,
     QueryParameter(
         description="How to read a column of a table: its name or `#` and its number, then `=`, and then "
-        "`ignore`, `attribute`, `category.<id>` or the name of a known column. Repeat it for each column",
+        "`ignore`, `attribute`, `category.<id>` or the name of a known column. After `subscribed` or a "
+        "category, `:empty_means_no` or `:empty_means_nothing` says what an empty cell means. Repeat it for "
+        "each column",
     ),
 ]
 FirstRows = Annotated[
@@ -139,7 +142,7 @@ Rejected = Annotated[
     bool, QueryParameter(description="Return the cells of the rejected rows of a table, as `rejected`")
 ]
 
-_READERS = {CSV: csv_lines, JSON: json_lines, NDJSON: read_lines}
+_Opening = AbstractAsyncContextManager[Grid | TextFile]
 
 routes = Routes(
     guards=[requires("users:write")],
@@ -171,7 +174,7 @@ async def import_users(
     audience_store: NamedDependency[AudienceStore],
     means: Means = None,
     category: AboutCategory = None,
-    other_columns: Others = OtherColumns.REFUSE,
+    other_columns: Others = None,
     audience: List = None,
     confirmed: Confirmed = None,
     dry_run: DryRunFlag = False,
@@ -200,12 +203,16 @@ async def import_users(
 
     Fields that a line leaves out do not change. Nor do null or empty ones, unless `empty_cells` is `clear`.
 
+    The whole file is checked before its first line is stored. It is refused if a row is broken or hidden, or
+    if a column may say who wants no messages and its meaning is not clear. Each error lists as `remedies` the
+    choices that settle it.
+
     Lines are stored in groups of up to 500, each in one transaction. The response has a line of progress
     after each group, a line for each error and warning, and a summary at the end. If the summary is missing,
     the import was interrupted, and you can send it again.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload = receive_upload(request)
+    upload = request.stream()
     report = Report(_max_rows(request, max_rows), RejectedRows() if with_rejected else None)
 
     known = await category_store.all()
@@ -213,14 +220,15 @@ async def import_users(
     categories = await add_own_category(audience_store, own_list, known) if own_list else known
     subject = Subject(means or ImportMeaning.SUBSCRIBERS, category, categories)
     _refuse_users_as_json(request, subject)
-    lines = _read_upload_lines(request, upload, workbooks, sheet, report)
+    opening = _open_upload(request, upload, workbooks, sheet, report)
     corrections = read_corrections(column or ())
-    subject.check(audience=audience, confirmed=confirmed, meanings=corrections.values())
+    subject.check(audience=audience, confirmed=confirmed, meanings=corrections.meanings.values())
     list_category = await _check_list(import_store, audience_store, audience, may_be_new=bool(own_list))
 
     phones = _build_phone_reader(phone_country or phone_numbers.country)
+    subject = replace(subject, implied=_find_implied_category(audience, list_category, subject, corrections))
     options = Options(phones, other_columns, date_order, decimal_mark, corrections, confirmed, subject)
-    rows = _read_rows(request, lines, options, report)
+    rows = _read_rows(opening, options, report)
 
     assignment = None
     if audience and category:
@@ -235,7 +243,7 @@ async def import_users(
         users=import_store,
         leavers=LeaverStore(import_store, cause_store, subject),
         overlaps=Overlaps(empty_cells, is_mailing_list=bool(category or list_category)),
-        implied_category=_find_implied_category(audience, list_category, options),
+        implied_category=subject.implied,
         assignment=assignment,
         effects=Effects(subject) if means or category else None,
     )
@@ -261,11 +269,10 @@ async def outline_user_import(
     upload = request.stream()
     async with refusing(upload):
         try:
-            found = await outline(_read_upload_lines(request, upload, workbooks, sheet, Report()))
+            async with _open_upload(request, upload, workbooks, sheet, Report()) as file:
+                return await outline(CsvGrid(file) if isinstance(file, TextFile) else file)
         except SheetNeeded as error:
-            found = ImportOutline(sheets=error.sheets)
-    await drain(upload)
-    return found
+            return ImportOutline(sheets=error.sheets)
 
 
 @routes.post(
@@ -296,10 +303,10 @@ async def import_suppressions(
     An entry without `expires_at` does not expire, whatever its reason.
     """
     dry_run = dry_run or is_dry_run(request)
-    upload = receive_upload(request)
+    upload = request.stream()
     report = Report(_max_rows(request))
     seen = set[str]()
-    lines = _read_upload_lines(request, upload, workbooks, sheet, report)
+    opening = _open_upload(request, upload, workbooks, sheet, report)
     phones = _build_phone_reader(phone_country or phone_numbers.country)
 
     async def store(rows: Sequence[SuppressionRow], import_id: UUID) -> Stored[SuppressionRow]:
@@ -311,11 +318,7 @@ async def import_suppressions(
         )
         return Stored(created=created, updated=len(entries) - created)
 
-    rows = (
-        suppressed.read_ndjson(lines, phones, reason)
-        if request.content_type[0] == NDJSON
-        else suppressed.read_csv(lines, phones, reason, report)
-    )
+    rows = _read_entries(opening, phones, reason, report)
     return await stream_events(upload, import_rows(rows, store, report, dry_run=dry_run))
 
 
@@ -333,20 +336,36 @@ routes.add_dry_run(
 )
 
 
-def _read_rows(
-    request: AuthenticatedRequest, lines: AsyncIterator[Line], options: Options, report: Report
-) -> AsyncIterator[Row | None]:
-    is_ndjson = request.content_type[0] == NDJSON
-    if is_ndjson and options.corrections:
-        message = (
-            "`column` only applies to tables, so the keys of NDJSON are read by their own names. Rename or "
-            "remove the keys in the file, or send it as CSV"
-        )
-        report.warnings.append(ImportFault(line=1, field="$", message=message))
-    if options.subject.adds_users:
-        return (read_ndjson if is_ndjson else read_csv)(lines, options, report)
-    reader = LeaverReader(options, report)
-    return reader.read_ndjson(lines) if is_ndjson else reader.read_csv(lines)
+async def _read_rows(opening: _Opening, options: Options, report: Report) -> AsyncIterator[Row | None]:
+    async with opening as file:
+        rows: AsyncIterator[Row | None]
+        if isinstance(file, TextFile) and options.corrections:
+            message = (
+                "`column` only applies to tables, so the keys of NDJSON are read by their own names. "
+                "Rename or remove the keys in the file, or send it as CSV"
+            )
+            report.warnings.append(ImportFault(line=1, field="$", message=message))
+        if not options.subject.adds_users:
+            reader = LeaverReader(options, report)
+            rows = reader.read_ndjson(file) if isinstance(file, TextFile) else reader.read_table(file)
+        elif isinstance(file, TextFile):
+            rows = read_ndjson(file, options, report)
+        else:
+            rows = read_users(file, options, report)
+        async for row in rows:
+            yield row
+
+
+async def _read_entries(
+    opening: _Opening, phones: ImportedPhones, reason: SuppressionReason | None, report: Report
+) -> AsyncIterator[SuppressionRow | None]:
+    async with opening as file:
+        async for row in (
+            suppressed.read_ndjson(file, phones, reason)
+            if isinstance(file, TextFile)
+            else suppressed.read_entries(file, phones, reason, report)
+        ):
+            yield row
 
 
 def _refuse_users_as_json(request: AuthenticatedRequest, subject: Subject) -> None:
@@ -368,11 +387,13 @@ async def _check_list(
     return (await audiences.read(audience)).category or None
 
 
-def _find_implied_category(audience: str | None, list_category: str | None, options: Options) -> str | None:
+def _find_implied_category(
+    audience: str | None, list_category: str | None, subject: Subject, corrections: Corrections
+) -> str | None:
     """The list's own category, unless the caller has named a category, or a column for this one."""
     if not audience or list_category != audience:
         return None
-    is_named = options.subject.category or AS_CATEGORY + audience in options.corrections.values()
+    is_named = subject.category or AS_CATEGORY + audience in corrections.meanings.values()
     return None if is_named else list_category
 
 
@@ -387,15 +408,22 @@ def _max_rows(request: AuthenticatedRequest, asked: int | None = None) -> int:
     return min(most, asked or most)
 
 
-def _read_upload_lines(
+@asynccontextmanager
+async def _open_upload(
     request: AuthenticatedRequest, upload: Chunks, workbooks: Workbooks, sheet: str | None, report: Report
-) -> AsyncIterator[Line]:
-    """The lines, in time slices: a sheet can end in a million empty ones, which never become rows."""
+) -> AsyncIterator[Grid | TextFile]:
+    """The table in an upload, or the text of NDJSON."""
     media_type, parameters = request.content_type
     if media_type == XLSX:
-        return time_sliced(workbooks.lines(upload, sheet, report), check_caller)
-    read = _READERS.get(media_type)
-    if read is None:
+        async with spool(upload, MAX_PACKED, "An .xlsx file") as file:
+            yield await workbooks.read(file.read(), sheet, report)
+    elif media_type == JSON:
+        async with spool(upload, MAX_JSON_BYTES, "A JSON list") as file:
+            yield await read_json_list(TextFile(file, parameters.get("charset")))
+    elif media_type in {CSV, NDJSON}:
+        async with spool(upload) as file:
+            text = TextFile(file, parameters.get("charset"))
+            yield CsvGrid(text) if media_type == CSV else text
+    else:
         message = f"Send {NDJSON} or {CSV} as Content-Type, or {XLSX} for an .xlsx spreadsheet"
         raise UnsupportedMediaType(message, code="unsupported_media_type")
-    return time_sliced(read(upload, parameters.get("charset")), check_caller)

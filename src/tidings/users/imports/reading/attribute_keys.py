@@ -6,27 +6,17 @@ from contextlib import suppress
 import msgspec
 
 from tidings.contracts.users import ImportFault
-from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING, Adjustment
+from tidings.contracts.users.imports import AS_CATEGORY, AS_NOTHING, Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise, at_line, read_as
-from tidings.users.imports.batches import MAX_WARNINGS
-from tidings.users.imports.reading.consent import cell_warning, is_choice
-from tidings.users.imports.reading.exports import is_listmonk
+from tidings.users.imports.reading.columns import ColumnNames
+from tidings.users.imports.reading.consent import Answer, read_answer
+from tidings.users.imports.reading.doubts import KeyWatches, Watch
+from tidings.users.imports.reading.exports import LISTMONK, find_export
 from tidings.users.imports.reading.headers import Corrections
-from tidings.users.imports.reading.names import (
-    ATTRIBUTE,
-    CONSENT,
-    ColumnPart,
-    field_of,
-    is_consent,
-    may_refuse,
-    resembles_consent,
-)
+from tidings.users.imports.reading.json_lists import cell_of
+from tidings.users.imports.reading.names import ATTRIBUTE, ColumnPart, field_of, is_consent
 from tidings.users.imports.reading.subjects import Subject
-from tidings.users.imports.reading.surveys import Table
-
-MAX_REMEMBERED = 1_000
-"""Number of keys whose meaning is kept, because each line can have other ones."""
 
 _DECODER = msgspec.json.Decoder(dict[str, object])
 
@@ -34,21 +24,47 @@ _DECODER = msgspec.json.Decoder(dict[str, object])
 class AttributeKeys:
     """The keys of one file. They count as consent in listmonk's export, or if the caller corrects them.
 
-    Other keys that look like consent cause a warning.
+    Other keys that look like consent are doubts. `see` must get every cell before `read` gets the first.
     """
 
-    def __init__(self, table: Table, subject: Subject, corrections: Corrections) -> None:
-        self._table = table
+    def __init__(self, header: ColumnNames, subject: Subject, corrections: Corrections) -> None:
+        self._header = header
         self._subject = subject
-        self._reads_all = is_listmonk(table.header.cells)
-        self._corrected = {
-            column.removeprefix(ATTRIBUTE): meaning
-            for column, meaning in corrections.items()
-            if column.startswith(ATTRIBUTE) and column not in table.header.cells
-        }
+        self._reads_all = find_export(header.cells) is LISTMONK
+        self._corrected = self._select_keys(corrections.meanings)
+        self._empty_cells = self._select_keys(corrections.empty_cells)
         self._ignored = [key for key, meaning in self._corrected.items() if meaning == AS_NOTHING]
-        self._fields: dict[str, str | None] = {}
-        self._warned: set[str] = set()
+        self._watches = KeyWatches({key: self._watch_key(key) for key in self._corrected})
+        self._asking = [key for key, watch in self._watches.items() if watch.counts_answers]
+        self._first_line: int | None = None
+
+    def _select_keys(self, by_column: Mapping[str, str]) -> dict[str, str]:
+        return {
+            column.removeprefix(ATTRIBUTE): value
+            for column, value in by_column.items()
+            if column.startswith(ATTRIBUTE) and column not in self._header.cells
+        }
+
+    def see(self, line: int, cell: str) -> None:
+        """Take note of the keys in a cell. A key that it lacks counts as empty."""
+        try:
+            attributes = _DECODER.decode(cell or "{}")
+        except (msgspec.DecodeError, UnicodeError, RecursionError):
+            return  # the line is rejected later
+        for key in attributes:
+            if key not in self._watches and self._watches.admits(key):
+                watch = self._watches[key] = self._watch_key(key)
+                self._asking += [key] if watch.counts_answers else []
+                if self._first_line:
+                    watch.see(self._first_line, "")
+        for key, value in (dict.fromkeys(self._asking) | attributes).items():
+            if key in self._watches:
+                self._watches[key].see(line, cell_of(value))
+        self._first_line = self._first_line or line
+
+    def describe_doubts(self) -> Iterator[FieldFault]:
+        """The doubts about the keys that `see` has found."""
+        return self._watches.describe_doubts(is_nested=True)
 
     def read(self, cell: str) -> tuple[dict[str, object], list[tuple[str, str]]]:
         """The attributes in a cell, and those that are about consent, each with its field.
@@ -57,7 +73,7 @@ class AttributeKeys:
             msgspec.DecodeError: the cell is not a JSON object.
         """
         try:
-            attributes = _DECODER.decode(cell)
+            attributes = _DECODER.decode(cell or "{}")
         except msgspec.DecodeError as error:
             raise msgspec.DecodeError(self._describe_invalid_cell(cell)) from error
         for key in self._ignored:
@@ -65,7 +81,7 @@ class AttributeKeys:
         return attributes, list(self._read_choices(attributes))
 
     def _describe_invalid_cell(self, cell: str) -> str:
-        header = self._table.header
+        header = self._header
         column = header.cells[header.fields.index(ColumnPart.ATTRIBUTES)]
         return (
             f"{cell[:100]!r} in the column {column!r} is not a JSON object. Write one such as "
@@ -74,9 +90,8 @@ class AttributeKeys:
 
     def choices_among(self, cells: list[tuple[str, str]]) -> list[tuple[str, str]]:
         """The keys about consent in the cells of a rejected row."""
-        if cell := dict(cells).get(ColumnPart.ATTRIBUTES):
-            with suppress(msgspec.DecodeError, RecursionError):
-                return self.read(cell)[1]
+        with suppress(msgspec.DecodeError, RecursionError):
+            return self.read(dict(cells).get(ColumnPart.ATTRIBUTES, ""))[1]
         return []
 
     def replaced(
@@ -90,7 +105,7 @@ class AttributeKeys:
         ]
 
     def _describe_loss(self, key: str, value: object) -> FieldFault:
-        header = self._table.header
+        header = self._header
         column, fields = next(
             (name, fields.splitlines())
             for name, fields in zip(header.cells, header.fields, strict=True)
@@ -106,59 +121,23 @@ class AttributeKeys:
         return advise(message, remedy, field=f"$.{ATTRIBUTE}{key}")
 
     def _read_choices(self, attributes: Mapping[str, object]) -> Iterator[tuple[str, str]]:
-        for key, value in attributes.items():
-            field = self._fields[key] if key in self._fields else self._learn_field(key)
-            if field and value is not None:
-                is_status = field.endswith(ColumnPart.ANY_STATUS)  # it can have any word
-                if key in self._corrected or is_status or is_choice(field, str(value)):
-                    yield field, str(value)
-                else:
-                    self._warn_about_key(key, f"contains {str(value)[:100]!r}, which is not read as consent")
-            elif field is None and isinstance(value, str) and cell_warning(key, value):
-                self._warn_about_key(key, f"is not read as consent, but contains {value!r}")
+        for key, value in (dict.fromkeys(self._empty_cells) | dict(attributes)).items():
+            if (watch := self._watches.get(key)) and watch.consent:
+                cell = cell_of(value)
+                yield (
+                    watch.consent,
+                    self._empty_cells.get(key, "") if read_answer(cell) is Answer.EMPTY else cell,
+                )
 
-    def _learn_field(self, key: str) -> str | None:
-        """The consent field of a key; empty if it is certainly about something else, and None if unknown."""
-        field = self._field_of(key)
-        if len(self._fields) < MAX_REMEMBERED:
-            self._fields[key] = field
-        return field
-
-    def _field_of(self, key: str) -> str | None:
-        if meaning := self._corrected.get(key):
-            meant = meaning if meaning.startswith(AS_CATEGORY) else field_of(meaning) or ""
-            return meant if is_consent(meant) else ""
-        if self._reads_all and self._subject.names_category(key):
-            return f"{AS_CATEGORY}{self._subject.category}"
-        known = field_of(key)
-        if known and known not in CONSENT:
-            return ""
-        field = known if self._reads_all else None
-        if doubt := self._subject.doubt_about(key, ATTRIBUTE + key):
-            self._warn_once(key, doubt)
-        elif field is None and _looks_like_consent(key, known):
-            self._warn_about_key(key, "is not read as consent")
-        return field
-
-    def _warn_about_key(self, key: str, problem: str) -> None:
-        column = ATTRIBUTE + key[:100]
-        refuses = read_as(column, "unsubscribed")
-        agrees = read_as(column, "subscribed")
-        keep = read_as(column, AS_ATTRIBUTE)
-        message = (
-            f"The key {key[:100]!r} in attributes {problem}. If yes in it means that the user wants no "
-            f"messages, {refuses}. If it means that the user wants messages, {agrees}. Otherwise {keep}"
+    def _watch_key(self, key: str) -> Watch:
+        meaning = self._corrected.get(key)
+        if self._reads_all and not meaning and self._subject.names_category(key):
+            meaning = f"{AS_CATEGORY}{self._subject.category}"
+        if meaning:
+            known = meaning if meaning.startswith(AS_CATEGORY) else field_of(meaning)
+        else:
+            known = field_of(key) if self._reads_all else None
+        consent = known if known and is_consent(known) else None
+        return Watch(
+            key, consent, self._subject, is_stated=bool(meaning), knows_empty=key in self._empty_cells
         )
-        self._warn_once(key, advise(message, refuses, agrees, keep))
-
-    def _warn_once(self, key: str, warning: FieldFault) -> None:
-        if key not in self._warned and len(self._warned) < MAX_WARNINGS:
-            self._warned.add(key)
-            self._table.warn(warning)
-
-
-def _looks_like_consent(key: str, known: str | None) -> bool:
-    """Whether a key's name deserves a warning. Only its values show whether `status` is about consent."""
-    if known:
-        return not known.endswith(ColumnPart.ANY_STATUS)
-    return may_refuse(key) or resembles_consent(key)

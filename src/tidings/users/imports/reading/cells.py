@@ -1,116 +1,120 @@
-"""Reads the rows of CSV files, in RFC 4180 and with the usual deviations."""
+"""Reads the cells of a table, row by row and as often as needed."""
 
 import csv
 import re
-from collections import deque
-from collections.abc import AsyncIterator, Callable
-from typing import NamedTuple
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple, Protocol
 
-from tidings.users.imports.lines import MAX_LINE, TOO_LONG, Line
+from tidings.users.imports.lines import MAX_LINE, TOO_LONG, Line, TextFile, UnreadableImport, take_turns
 
-MAX_AGAIN = 100_000
-"""Number of lines that are read a second time if a quotation mark is never closed."""
-UNDECODED = "\ufffd"
-"""Stands for an invalid byte in the cells of a rejected row."""
+SEPARATORS = ",;\t|"
+MAX_ABOVE = 20
+"""Number of lines that can precede the header, such as a title, a date or an author."""
 
-_SURROGATE = re.compile(r"[\ud800-\udfff]")
-_QUOTED = r'"[^"]*+(?:""[^"]*+)*+'
-"""A quoted cell up to the closing quotation mark. Doubled ones belong to the cell."""
+_SEPARATOR_LINE = re.compile(r'"?sep=([^\s"]|\t)"?\s*', re.IGNORECASE)
+"""A first line that tells Excel the separator."""
+_BROKEN_QUOTES = (
+    "A quotation mark opens a cell of this row, but none closes it at the end of a cell. Remove the mark, or "
+    'put the whole cell in quotation marks and write each one inside it twice: "5"" pipe"'
+)
+_UNSEEN = "".join(map(chr, [*range(33), 0x85, 0xA0, 0x200B, 0x200E, 0x200F, *range(0x2028, 0x202F), 0xFEFF]))
+"""White space, and zero-width characters that are copied from web pages and emails."""
 
 
 class Cells(NamedTuple):
-    """The cells of a row, or the error. `line` is the row's first line.
+    """The cells of a row. `line` is the row's first line.
 
-    With an error, `refused` contains the cells as well as they can be read. If the row has several lines,
-    `apart` contains the number and the cells of each, as if its quotation marks were a mistake.
+    If the row has several lines of a CSV file, `quoted` contains its cells with all their line breaks.
     """
 
     line: int
     cells: list[str]
-    fault: str | None = None
-    refused: tuple[str, ...] = ()
-    apart: tuple[tuple[int, tuple[str, ...]], ...] = ()
+    quoted: Sequence[str] = ()
 
 
-class Quotes:
-    """Tracks whether a line ends inside a quoted cell.
+class Grid(Protocol):
+    """The rows of a CSV file, a sheet or a JSON list, without the empty ones."""
 
-    Only a quotation mark at the beginning of a cell opens one: the one in `5" pipe` is text.
-    """
+    async def read_beginning(self) -> dict[str, list[Cells]]:
+        """The rows that can be the header, for each separator that the file may have."""
 
-    def __init__(self, separator: str) -> None:
-        end = re.escape(separator)
-        self._whole = re.compile(rf'(?: *{_QUOTED}"[^{end}]*+{end}| *[^{end}" ][^{end}]*+{end}| *{end})*+')
-        self._open = re.compile(rf" *{_QUOTED}\Z")
-        self._closed = re.compile(rf'[^"]*+(?:""[^"]*+)*+"[^{end}]*+(?:{end}|\Z)')
-        self._cell = re.compile(rf'(?: *+({_QUOTED})" *|([^{end}]*+)){end}')
-        self._separator = separator
+    def read_rows(self, separator: str, first_line: int) -> AsyncIterator[Cells]:
+        """The rows from a line on.
 
-    def split_loosely(self, text: str) -> tuple[str, ...]:
-        """The cells of a damaged line. A quotation mark that does not enclose a whole cell is text."""
-        cells = self._cell.findall(_SURROGATE.sub(UNDECODED, text.rstrip("\r\n")) + self._separator)
-        return tuple(tidy(quoted[1:].replace('""', '"') or bare) for quoted, bare in cells)
-
-    def left_open(self, text: str, *, inside: bool = False) -> bool:
-        """Whether a cell is open at the end of `text`. `inside`: one was open at its beginning."""
-        if '"' not in text:
-            return inside
-        start = 0
-        if inside:
-            closed = self._closed.match(text)
-            if closed is None:
-                return True
-            start = closed.end()
-        whole = self._whole.match(text, start)
-        return self._open.match(text, whole.end() if whole else start) is not None
+        Raises:
+            UnreadableImport: a row is too long, or has a wrong encoding or broken quotation marks.
+        """
 
 
-async def read_rows(
-    lines: AsyncIterator[Line], separator: str, fits: Callable[[list[str]], bool]
-) -> AsyncIterator[Cells]:
-    """All rows that are not empty. Quoted cells can contain line breaks.
+class CsvGrid:
+    """The rows of a CSV file. Quoted cells can contain line breaks."""
 
-    A quotation mark that is never closed only invalidates its own line; the following lines are read again.
-    The same applies if a row of several lines is invalid.
-    """
-    quotes = Quotes(separator)
-    again = deque[Line]()
-    left = MAX_AGAIN
-    while (first := await _read_next_line(again, lines)) is not None:
-        taken = [first]
-        size = len(first.text)
-        inside = quotes.left_open(first.text)
-        while (
-            inside
-            and left > 0
-            and size <= MAX_LINE
-            and (more := await _read_next_line(again, lines)) is not None
-        ):
-            taken.append(more)
-            size += len(more.text)
-            inside = quotes.left_open(more.text, inside=True)
-        row = _parse_row(taken, separator, closed=not inside)
-        if len(taken) > 1 and (row.fault or not fits(row.cells)):
-            left -= len(taken)
-            again.extendleft(reversed(taken[1:]))
-            row = _parse_row(taken[:1], separator, closed=False)
-        if row.fault:
-            yield row._replace(refused=quotes.split_loosely(first.text))
-        elif len(taken) > 1 and any(row.cells):
-            yield row._replace(apart=tuple((one.number, quotes.split_loosely(one.text)) for one in taken))
-        elif any(row.cells):
-            yield row
+    def __init__(self, file: TextFile) -> None:
+        self._file = file
+
+    async def read_beginning(self) -> dict[str, list[Cells]]:
+        separators = SEPARATORS
+        lines = list[Line]()
+        async for line in take_turns(self._file.read_lines()):
+            self._file.check_encoding(line)
+            if chosen := _SEPARATOR_LINE.fullmatch(line.text):
+                separators = chosen[1]
+            elif line.text.strip(_UNSEEN + SEPARATORS):
+                lines.append(line)
+            if len(lines) > MAX_ABOVE:
+                break
+        return {one: _split_loosely(lines, one) for one in separators}
+
+    async def read_rows(self, separator: str, first_line: int) -> AsyncIterator[Cells]:
+        async for row in take_turns(self._parse_rows(separator, first_line)):
+            if any(row.cells):
+                yield row
+
+    def _parse_rows(self, separator: str, first_line: int) -> Iterator[Cells]:
+        taken = list[int]()  # the numbers of the lines of the row that is being read
+        size = 0
+
+        def read_texts() -> Iterator[str]:
+            nonlocal size
+            for line in self._file.read_lines():
+                self._file.check_encoding(line)
+                taken.append(line.number)
+                size += len(line.text)
+                if size > MAX_LINE:
+                    raise UnreadableImport(taken[0], TOO_LONG if line.is_too_long else _BROKEN_QUOTES)
+                # A title above the header need not be valid CSV.
+                yield line.text if line.number >= first_line else ""
+
+        try:
+            for cells in csv.reader(read_texts(), delimiter=separator, skipinitialspace=True, strict=True):
+                yield Cells(taken[0], list(map(tidy, cells)), cells if len(taken) > 1 else ())
+                taken.clear()
+                size = 0
+        except csv.Error as error:
+            raise UnreadableImport(taken[0], _BROKEN_QUOTES) from error
 
 
-def split(text: str, separator: str) -> list[str]:
-    """Split a row into its cells, without surrounding spaces.
+class ListedGrid:
+    """Rows that another reader has already split into cells. `list_rows` begins with the first each time."""
 
-    Raises:
-        csv.Error: there is text after a closing quotation mark.
-    """
-    line = text.rstrip("\r\n")
-    (cells,) = csv.reader([line], delimiter=separator, skipinitialspace=True, strict=True) if line else ([],)
-    return [tidy(cell) for cell in cells]
+    def __init__(self, list_rows: Callable[[], Iterable[Cells]]) -> None:
+        self._list_rows = list_rows
+
+    async def read_beginning(self) -> dict[str, list[Cells]]:
+        rows = list[Cells]()
+        async for row in self.read_rows(",", 1):
+            rows.append(row)
+            if len(rows) > MAX_ABOVE:
+                break
+        return {",": rows}
+
+    async def read_rows(self, separator: str, first_line: int) -> AsyncIterator[Cells]:  # noqa: ARG002 - it has none
+        async for line, written, _ in take_turns(iter(self._list_rows())):
+            if sum(map(len, written)) > MAX_LINE:
+                raise UnreadableImport(line, TOO_LONG)
+            if line >= first_line and any(cells := list(map(tidy, written))):
+                yield Cells(line, cells)
 
 
 def tidy(cell: str) -> str:
@@ -119,27 +123,13 @@ def tidy(cell: str) -> str:
     return text[2:-1].strip(_UNSEEN) if text.startswith('="') and text.endswith('"') else text
 
 
-_UNSEEN = "".join(map(chr, [*range(33), 0x85, 0xA0, 0x200B, 0x200E, 0x200F, *range(0x2028, 0x202F), 0xFEFF]))
-"""White space, and zero-width characters that are copied from web pages and emails."""
-
-
-def _parse_row(lines: list[Line], separator: str, *, closed: bool) -> Cells:
-    number = lines[0].number
-    if any(line.too_long for line in lines):
-        return Cells(number, [], TOO_LONG)
-    if not all(line.is_text for line in lines):
-        return Cells(number, [], "The line contains bytes that are not valid in the encoding of the file")
-    if not closed:
-        return Cells(number, [], "A quotation mark opens a cell of this line, but none closes it")
-    try:
-        return Cells(number, split("".join(line.text for line in lines), separator))
-    except csv.Error:
-        message = (
-            "There is text after a closing quotation mark. Inside quotes, write each quotation mark "
-            'twice: "5"" pipe"'
-        )
-        return Cells(number, [], message)
-
-
-async def _read_next_line(again: deque[Line], lines: AsyncIterator[Line]) -> Line | None:
-    return again.popleft() if again else await anext(lines, None)
+def _split_loosely(lines: Sequence[Line], separator: str) -> list[Cells]:
+    """The rows in some lines, although the separator may be wrong, and the last row may be cut off."""
+    reader = csv.reader((line.text for line in lines), delimiter=separator, skipinitialspace=True)
+    rows = []
+    first = 0
+    with suppress(csv.Error):
+        for cells in reader:
+            rows.append(Cells(lines[first].number, list(map(tidy, cells))))
+            first = reader.line_num
+    return [row for row in rows if any(row.cells)]

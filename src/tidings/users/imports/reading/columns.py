@@ -1,9 +1,9 @@
-"""Maps the columns in the header of a CSV file to fields."""
+"""Finds the header of a table, and maps its columns to fields."""
 
-import csv
+import dataclasses
 import re
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Collection, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import cached_property
@@ -12,8 +12,8 @@ from tidings.contracts.readings import FIRST_NAME, LAST_NAME
 from tidings.contracts.users.imports import ImportProblem
 from tidings.kit.errors import FieldFault, suggest
 from tidings.users.imports.advice import advise, join_faults, read_as, rename_to, rename_to_attribute
-from tidings.users.imports.lines import MAX_LINE, Line, UnreadableImport, chained
-from tidings.users.imports.reading.cells import split
+from tidings.users.imports.lines import UnreadableImport
+from tidings.users.imports.reading.cells import Cells, Grid
 from tidings.users.imports.reading.confirmations import CONFIRMED, may_state_confirmation
 from tidings.users.imports.reading.names import (
     ALSO_ATTRIBUTES,
@@ -23,35 +23,22 @@ from tidings.users.imports.reading.names import (
     PHONE_NAMES,
     TEXTS,
     ColumnPart,
-    ask_about_consent,
     attribute_named,
     field_of,
-    is_about_texts,
     is_consent,
+    looks_like_consent,
     may_be_address,
-    may_refuse,
     plain,
-    resembles_consent,
 )
 
-SEPARATORS = ",;\t|"
 MAX_NAMED = 50
-MAX_ABOVE = 20
-"""Number of lines that can precede the header, such as a title, a date or an author."""
 IDENTIFYING = frozenset({"external_id", "email", "phone", "token"})
 IGNORED = ""
 """The field of an ignored column."""
 
-_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
-"""A first line that tells Excel the separator."""
-_VALUE = re.compile(r"[-+\d ()./]+")
-"""A number, a date or a phone number. It suggests that its line has data, and is not the header."""
 _PHONE = re.compile(r"'?\+?(?:[- ()./]*+\d){7,15}")
 _ACCOUNT_ID = re.compile(r"(user|account|customer|member|u)?[ _-]?id", re.IGNORECASE)
-_LABEL_CELLS = 2
-"""A label above the header has a name and a value."""
-_ALSO_VALUES = {"email", "phone"}
-"""Fields whose names are also usual in data, such as `Mobile` below `Preferred contact`."""
+_NUMBERED = "Column {}"
 _PARTS: dict[str, str] = {ColumnPart.GIVEN_NAME: FIRST_NAME, ColumnPart.FAMILY_NAME: LAST_NAME}
 _GIVEN_BESIDE_FAMILY = {"name", "nombre"}
 """Columns with the given name if another has the family name. Alone, they contain the whole name."""
@@ -71,9 +58,12 @@ class OtherColumns(StrEnum):
 class ColumnNames:
     """The field of each column (None if it has no name), and the separator of the file.
 
-    A column can have two fields, which are separated by a line end. `unknown` lists the indexes of
-    unknown columns whose names do not look like consent. `phones` lists the indexes of all phone numbers, the
-    best first. `above` contains the lines before the header. `name` reads the names of a later header.
+    A column can have two fields, which are separated by a line end. `unknown` lists the indexes of unknown
+    columns, and `stated` of those whose meaning the caller has named. `empty_cells` has the cell that an
+    empty one stands for, where that is known. `phones` lists the indexes of phone numbers, the best first.
+
+    `above` contains the rows before the header. If the file has no header, `first_row` has the cells of its
+    `line`, and the columns are numbered. `name` reads the names of a later header.
     """
 
     cells: list[str]
@@ -83,7 +73,10 @@ class ColumnNames:
     warnings: Sequence[FieldFault] = ()
     unknown: Sequence[int] = ()
     phones: Sequence[int] = ()
-    above: Sequence[Line] = ()
+    stated: Collection[int] = ()
+    empty_cells: Mapping[int, str] = dataclasses.field(default_factory=dict)
+    above: Sequence[Cells] = ()
+    first_row: Sequence[str] = ()
     name: "Names" = field_of
 
     @cached_property
@@ -91,43 +84,36 @@ class ColumnNames:
         """The first field of each column; empty if it has none."""
         return [(one or "").partition("\n")[0] for one in self.fields]
 
-    @property
-    def skipped(self) -> list[Line]:
-        """The lines above the header that have any text."""
-        return [one for one in self.above if plain(one.text) and not _SEPARATOR_LINE.fullmatch(one.text)]
+    def read_as_subscription(self, place: int) -> None:
+        """Read a column `status` as the state of the subscription, not of the account."""
+        for fields in (self.fields, self.first_fields):
+            fields[place] = str(fields[place]).replace(ColumnPart.ANY_STATUS, ColumnPart.STATUS, 1)
 
 
 Names = Callable[[str], str | None]
 """The field of a column; None if it is unknown."""
 
 
-class NoHeader(UnreadableImport):
-    """None of the first lines has a known column. `seen` contains those lines."""
-
-    def __init__(self, seen: Sequence[Line], words: str) -> None:
-        super().__init__(seen[0].number, advise(words, code=ImportProblem.NO_HEADER))
-        self.seen = seen
-
-
 def with_fields(header: ColumnNames, others: OtherColumns) -> ColumnNames:
     """The header of a file with users, with the field of each column.
 
     Raises:
-        UnreadableImport: it has an unknown column, or the same one twice.
+        UnreadableImport: it has the same column twice, or an unknown one may contain the address.
     """
-    header = replace(header, fields=_map_columns(header.line, header.cells, others))
-    has_phone = "phone" in map(field_of, header.cells)
-    warnings = {
-        place: name_warning(cell, drops_phone=has_phone and _hides_refused_texts(cell))
-        for place, cell in enumerate(header.cells)
-        if cell and field_of(cell) is None
-    }
-    unknown = [place for place, warning in warnings.items() if not warning]
-    if "external_id" not in header.fields:
-        warnings |= {place: _id_warning(header.cells[place], others) for place in unknown}
-    uses_phone = any("phone" in (field or "").splitlines() for field in header.fields)
-    phones = phone_column_indexes(header.cells) if uses_phone else []
-    return replace(header, warnings=list(filter(None, warnings.values())), unknown=unknown, phones=phones)
+    cells = header.cells
+    known = with_one_phone(cells, _with_one_name(header.line, cells, list(map(field_of, cells))))
+    unknown = [place for place, cell in enumerate(cells) if cell and known[place] is None]
+    if "email" not in known:
+        _refuse_unread_address(header.line, [cells[place] for place in unknown])
+    refuse_twice(header.line, cells, known)
+    warnings = [] if "external_id" in known else [_id_warning(cells[place], others) for place in unknown]
+    return replace(
+        header,
+        fields=_add_attributes(cells, known, others),
+        warnings=list(filter(None, warnings)),
+        unknown=unknown,
+        phones=phone_column_indexes(cells),
+    )
 
 
 def is_address(cell: str) -> bool:
@@ -155,91 +141,52 @@ def suggestions(cells: Sequence[str], examples: Sequence[Collection[str]]) -> di
     return {}
 
 
-def name_warning(name: str, *, drops_phone: bool = False) -> FieldFault | None:
-    """The warning for an unknown column; None if its name does not look like consent."""
-    if not may_refuse(name) and not resembles_consent(name):
-        return None
-    effect = ", so phone numbers are not used" if drops_phone else ""
-    return ask_about_consent(name, f"The column {name!r} is not read as consent{effect}")
+async def find_header(grid: Grid, name: Names) -> ColumnNames | None:
+    """The header with its unchecked fields. An empty file has none.
 
-
-async def first_header(
-    lines: AsyncIterator[Line], name: Names, hint: str
-) -> tuple[ColumnNames | None, AsyncIterator[Line]]:
-    """The header with its unchecked fields, and the lines below it. An empty file has no header.
-
-    The header is the first line that clearly names an id or an address, or whose column for addresses has one
-    below it. Without such a line, it is the first with a known field. So a title can precede it, even one
-    such as `Name,Spring guests`, and a row such as `Ada,Email` does not replace it.
-
-    Raises:
-        NoHeader: there is no header.
+    The header is the first row that names a column for ids or addresses. Otherwise it is the first row with
+    several cells, unless that has an address. The separator is the one that gives the most known columns.
     """
-    seen = list[Line]()
-    separators = SEPARATORS
-    header: ColumnNames | None = None
-    latest: ColumnNames | None = None
-    async for line in lines:
-        if line.text.strip() or header or line.too_long:
-            seen.append(line)
-        if chosen := _SEPARATOR_LINE.fullmatch(line.text):
-            separators = chosen[1]
-            continue
-        if latest and any(map(is_address_for, latest.fields, _split_header_line(line, latest.separator))):
-            header = latest
-            break
-        if latest is None:
-            _join_wrapped(seen, separators, name)
-        cells, separator = best_split(seen[-1] if line.text.strip() else line, separators, name)
-        this = ColumnNames(cells, list(map(name, cells)), separator, line.number, above=seen[:-1])
-        fields = {field for field in this.fields if field and field not in CONSENT}
-        has_values = any(is_address(one) or _VALUE.fullmatch(one) for one in cells)
-        opens_table = len(seen) == 1 and sum(map(bool, cells)) > _LABEL_CELLS
-        if fields & IDENTIFYING and (fields - _ALSO_VALUES or opens_table) and not has_values:
-            header = this
-            break
-        is_data = any(map(is_contact, cells)) and fields <= _ALSO_VALUES and not this.fields[0]
-        latest = this if fields else latest
-        header = header or (this if fields and not is_data else None)
-        if seen and line.number - seen[0].number >= MAX_ABOVE:
-            break
-    if header is None and seen:
-        raise NoHeader(seen, f"The file has no header, such as {hint}")
-    return header, chained(seen[len(header.above) + 1 :] if header else [], lines)
+    beginnings = await grid.read_beginning()
+    headers = [_choose_header(rows, separator, name) for separator, rows in beginnings.items() if rows]
+    return max(headers, key=lambda one: (sum(map(bool, one.fields)), len(one.cells)), default=None)
 
 
-def _join_wrapped(seen: list[Line], separators: str, name: Names) -> None:
-    """Make one line of the last ones if they are a header with line breaks inside quoted names."""
-    odd = [place for place, line in enumerate(seen) if line.text.count('"') % 2]
-    if len(odd) > 1 and odd[-1] == len(seen) - 1:
-        joined = Line(seen[odd[-2]].number, "".join(line.text for line in seen[odd[-2] :]))
-        if len(joined.text) <= MAX_LINE and any(map(name, best_split(joined, separators, name)[0])):
-            seen[odd[-2] :] = [joined]
+def _choose_header(rows: Sequence[Cells], separator: str, name: Names) -> ColumnNames:
+    naming = (
+        row
+        for row in rows
+        if not any(map(is_contact, row.cells)) and IDENTIFYING.intersection(map(name, row.cells))
+    )
+    wide = (row for row in rows if sum(map(bool, row.cells)) > 1 or any(map(is_contact, row.cells)))
+    row = next(naming, None) or next(wide, rows[0])
+    above = rows[: rows.index(row)]
+    if not any(map(is_contact, row.cells)):
+        return ColumnNames(row.cells, list(map(name, row.cells)), separator, row.line, above=above)
+    numbered = [_NUMBERED.format(number) for number in range(1, len(row.cells) + 1)]
+    return ColumnNames(
+        numbered, [None] * len(numbered), separator, row.line, above=above, first_row=row.cells
+    )
 
 
-def best_split(line: Line, separators: str, name: Names) -> tuple[list[str], str]:
-    """The cells, split by the separator that results in the most known columns."""
-    found = [(_split_header_line(line, one), one) for one in separators]
-    return max(found, key=lambda split: sum(name(cell) is not None for cell in split[0]))
+def require_known_column(header: ColumnNames, example: str) -> None:
+    """Raise `UnreadableImport` if no column of a header has a known name."""
+    if not any(header.fields):
+        fault = advise(f"The file has no header, such as {example}", code=ImportProblem.NO_HEADER)
+        raise UnreadableImport(header.line, fault)
 
 
-def _split_header_line(line: Line, separator: str) -> list[str]:
-    try:
-        return split(line.text, separator)
-    except csv.Error:
-        # The open beginning of a name, as in `"Email`, is not a whole name.
-        return [] if line.text.count('"') == 1 else [line.text.strip()]
+async def read_below(grid: Grid, header: ColumnNames) -> AsyncIterator[Cells]:
+    """The rows below a header."""
+    rows = grid.read_rows(header.separator, header.line)
+    if not header.first_row:
+        await anext(rows, None)
+    async for row in rows:
+        yield row
 
 
-def _map_columns(line: int, cells: Sequence[str], others: OtherColumns) -> list[str | None]:
-    fields = with_one_phone(cells, _with_one_name(line, cells, [field_of(cell) for cell in cells]))
-    unknown = [cell for cell, field in zip(cells, fields, strict=True) if cell and field is None]
-    if others is not OtherColumns.REFUSE and any(map(_hides_refused_texts, unknown)):
-        # The file does not say clearly who refuses text messages, so its phone numbers are not used.
-        fields = [None if field == "phone" else field for field in fields]
-        unknown = [cell for cell in unknown if not _hides_refused_texts(cell)]
-    _refuse_unknown(line, unknown, others, has_address="email" in fields)
-    refuse_twice(line, cells, fields)
+def _add_attributes(cells: Sequence[str], fields: list[str | None], others: OtherColumns) -> list[str | None]:
+    """The fields, with an attribute for each column that is stored as one."""
     # Some known columns are also attributes, because templates and audiences use them.
     named = [
         f"{field}\n{ATTRIBUTE}{_PARTS[field]}"
@@ -266,11 +213,6 @@ def _is_also_attribute(cell: str, field: str, others: OtherColumns) -> bool:
         return True
     is_kept = field == "phone" or field.startswith(TEXTS) or plain(cell) in ALSO_ATTRIBUTES
     return is_kept and others is OtherColumns.ATTRIBUTES
-
-
-def _hides_refused_texts(cell: str) -> bool:
-    """Whether an unknown column may say who wants no text messages."""
-    return is_about_texts(cell) and may_refuse(cell)
 
 
 def with_one_phone(cells: Sequence[str], fields: list[str | None]) -> list[str | None]:
@@ -308,22 +250,19 @@ def _with_one_name(line: int, cells: Sequence[str], fields: list[str | None]) ->
     return fields
 
 
-def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, has_address: bool) -> None:
-    if refusing := [cell for cell in unknown if may_refuse(cell)]:
-        message = f"The column {refusing[0]!r} may contain opt-outs"
-        raise UnreadableImport(line, ask_about_consent(refusing[0], message))
-    if not has_address and (address := next(filter(may_be_address, unknown), None)):
+def _refuse_unread_address(line: int, unknown: Sequence[str]) -> None:
+    if address := next((one for one in unknown if may_be_address(one) and not looks_like_consent(one)), None):
         use = rename_to(address, "email")
         keep = rename_to_attribute(address, attribute_named(address))
         message = (
             f"The column {address!r} may contain the email address. If so, {use}. To store its text, {keep}"
         )
         raise UnreadableImport(line, advise(message, use, keep))
-    if unknown and others is OtherColumns.REFUSE:
-        raise UnreadableImport(line, _describe_unknown(unknown[:MAX_NAMED]))
 
 
-def _describe_unknown(columns: Sequence[str]) -> FieldFault:
+def describe_unknown(columns: Sequence[str]) -> FieldFault:
+    """The fault of a file with unknown columns."""
+    columns = columns[:MAX_NAMED]
     ignore = suggest("other_columns", OtherColumns.IGNORE, "add ?other_columns=ignore to the URL")
     keep = suggest("other_columns", OtherColumns.ATTRIBUTES, "add ?other_columns=attributes")
     message = (

@@ -8,17 +8,14 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from tidings.contracts.users.imports import AS_ATTRIBUTE
+from tidings.contracts.users.imports import AS_ATTRIBUTE, ImportProblem
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.advice import advise, read_as
 from tidings.users.imports.reading.consent import read_yes_or_no
 from tidings.users.imports.reading.names import field_of, plain
 
 CONFIRMED: Final = "confirmed"
-_UNREAD = (
-    "is not read as a confirmation, so an account with an unconfirmed address may get the data of the guest "
-    "at that address"
-)
+_UNREAD = "may say whose addresses are confirmed, but is not read as a confirmation"
 
 _YES = "confirmed verified bestätigt verifiziert confirmé vérifié confirmado verificado"
 _NO = (
@@ -62,12 +59,12 @@ def describe_unread_key(key: str) -> str:
     )
 
 
-def describe_unread_column(name: str) -> FieldFault:
+def describe_unread_column(name: str, code: ImportProblem | None = None) -> FieldFault:
     """The advice for a column that may be about confirmed addresses, but is one of the other columns."""
     confirm = read_as(name, CONFIRMED)
     keep = read_as(name, AS_ATTRIBUTE)
     advice = f"If the column covers all addresses in a line, {confirm}. Otherwise {keep}"
-    return advise(f"The column {name!r} {_UNREAD}. {advice}", confirm, keep)
+    return advise(f"The column {name!r} {_UNREAD}. {advice}", confirm, keep, code=code)
 
 
 def read_confirmation(cell: str) -> bool:

@@ -8,17 +8,13 @@ from enum import Enum, auto
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import SuppressionReason
-from tidings.contracts.users.imports import AS_CATEGORY, Adjustment
-from tidings.kit.errors import FieldFault
+from tidings.contracts.users.imports import AS_CATEGORY
 from tidings.users.imports.advice import rename_to_attribute
-from tidings.users.imports.batches import ReadRow, Report, note
 from tidings.users.imports.reading.names import (
     EVERYTHING,
     MAY_REFUSE,
     TEXTS,
     ColumnPart,
-    ask_about_consent,
-    is_about_other_things,
     plain,
 )
 from tidings.users.opt_outs.rules import Choice
@@ -31,8 +27,20 @@ _LONGEST_CHOICE = 60
 _REFUSING_CELL = re.compile(
     r"(?:dnc|werbesperre|keinewerbung|no(?:e?mails?|marketing|contact|consent)|nepascontacter|nocontactar|optin)"
 )
+_LETTERS = re.compile(r"[^\W\d_]{2}")
+_WORD = re.compile(r"[^\W\d_][^\W\d_A-Z]*")
 NOT_CONSENT = rename_to_attribute("<name>", "attributes.<name>")
 """The remedy in every error of `consent_in`."""
+
+
+class Answer(Enum):
+    """A cell in a column in which yes would be consent."""
+
+    YES = auto()
+    TICK = auto()
+    NO = auto()
+    EMPTY = auto()
+    OTHER = auto()
 
 
 class _Meaning(Enum):
@@ -59,9 +67,10 @@ _CLEAR = {
 }
 """Words that are about consent in any column."""
 _OF_ACCOUNTS = {
-    _Meaning.AGREED: "active enabled confirmed granted valid verified delivered cold aktiv actif activo",
+    _Meaning.AGREED: "active enabled confirmed granted valid verified delivered cold aktiv actif activo "
+    "marketingcontact",
     _Meaning.NEVER_AGREED: "unconfirmed unactivated pending validating needsattention needsapproval "
-    "transactional notset notspecified",
+    "transactional notset notspecified nonmarketingcontact",
     _Meaning.REFUSED: "denied revoked stop stopped inactive cancelled removed baja cancelado",
     _Meaning.BLOCKED: "blocked disabled redacted spammy",
     _Meaning.BOUNCED: "invalid",
@@ -72,7 +81,8 @@ _UNCLEAR = frozenset({"canceled", "paused"})
 """Words that often describe only a payment, as in Stripe and Buttondown. They are never an opt-out."""
 _ENDED = frozenset({"inactive", "cancelled", "removed"})
 """Below a column such as `do not email`, these words can describe the subscription or the opt-out."""
-_TICKS = {_Meaning.YES: "x on", _Meaning.NO: "off none never"}
+_SWITCHES = {_Meaning.YES: "on", _Meaning.NO: "off none never"}
+_TICKS = frozenset("xX✓✔☑✅")
 
 
 def _by_word(words: dict[_Meaning, str]) -> dict[str, _Meaning]:
@@ -81,7 +91,7 @@ def _by_word(words: dict[_Meaning, str]) -> dict[str, _Meaning]:
 
 _CLEAR_WORDS = _by_word(_CLEAR)
 _STATUS_WORDS = _CLEAR_WORDS | _by_word(_OF_ACCOUNTS)
-_WORDS = _STATUS_WORDS | _by_word(_TICKS)
+_WORDS = _STATUS_WORDS | _by_word(_SWITCHES)
 _UNSET = re.compile(r"\[\]|\{\}|(?:0001|1970)-01-01(?:[ T]00:00[0:.Z+ UTC]*)?")
 """Empty lists, and the dates that programs write for a time that was never set."""
 _DAY_NUMBER = re.compile(r"[345][0-9]{4}(?:[.,][0-9]+)?")
@@ -179,10 +189,14 @@ def _split_choices(field: str, cell: str) -> list[tuple[str, str]]:
     return [(field, one) for one in _REASON.findall(cell) or [cell]]
 
 
-def is_ticked(cell: str) -> bool | None:
-    """Whether a cell says yes; None if it has no value."""
+def read_answer(cell: str) -> Answer:
+    """What a cell says, if yes is consent."""
     meaning = _meaning_of(cell)
-    return None if meaning is _Meaning.NOTHING else meaning is _Meaning.YES
+    if meaning in {_Meaning.YES, _Meaning.AGREED}:
+        return Answer.TICK if _is_tick(cell) else Answer.YES
+    if meaning is _Meaning.NOTHING:
+        return Answer.EMPTY
+    return Answer.NO if meaning else Answer.OTHER
 
 
 def read_yes_or_no(cell: str) -> bool | None:
@@ -216,28 +230,27 @@ def may_be_refusal(cell: str) -> bool:
     return word not in _CLEAR_WORDS and _WORDS.get(word) not in {None, _Meaning.AGREED, _Meaning.YES}
 
 
-def cell_warning(column: str, cell: str) -> FieldFault | None:
-    """The warning for a cell of an unknown column; None if the cell does not look like consent."""
-    if not cell or len(cell) > _LONGEST_CHOICE or "@" in cell or "://" in cell:
-        return None
-    word = plain(cell)
-    is_consent = word in _CLEAR_WORDS or MAY_REFUSE.search(word) or _REFUSING_CELL.fullmatch(word)
-    if not is_consent or is_about_other_things(column):
-        return None
-    return ask_about_consent(column, f"The column {column!r} is not read as consent, but contains {cell!r}")
+def is_about_consent(cell: str) -> bool:
+    """Whether a cell in an unknown column has words such as `unsubscribed` or `do not contact`."""
+    if len(cell) > _LONGEST_CHOICE or "@" in cell or "://" in cell or not _LETTERS.search(cell):
+        return False
+    letters = plain(cell)
+    if letters in _CLEAR_WORDS or _REFUSING_CELL.fullmatch(letters):
+        return True
+    # The refusal has to begin with a word, so that `Gordon Otis` does not say `do not`.
+    starts = (word.start() for word in _WORD.finditer(cell))
+    return bool(MAY_REFUSE.search(letters)) and any(MAY_REFUSE.match(plain(cell[one:])) for one in starts)
 
 
-def count_reasons(report: Report, row: ReadRow, reasons: Sequence[str]) -> None:
-    """Count a line that has the reason for an opt-out, but not the opt-out itself."""
-    given = [cell for cell in reasons if _meaning_of(cell) not in {_Meaning.NOTHING, _Meaning.NO}]
-    if given and not {"opted_out", "suppressed"}.intersection(row.counted):
-        message = f"The reason {given[0][:100]!r} is not an opt-out. Add a column 'unsubscribed' with yes"
-        report.adjust(note(Adjustment.UNREAD_OPT_OUTS, row.line, message))
+def _is_tick(cell: str) -> bool:
+    return cell.removesuffix("\ufe0f") in _TICKS  # this selector turns a sign into an emoji
 
 
 def _meaning_of(cell: str) -> _Meaning | None:
     if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
         return _Meaning.YES if boolean else _Meaning.NO
+    if _is_tick(cell):
+        return _Meaning.YES
     if meaning := _WORDS.get(plain(cell)):
         return meaning
     if is_nothing(cell) or _UNSET.fullmatch(cell):
@@ -272,6 +285,7 @@ def _parse_consent(channel: Channel, part: ColumnPart, cell: str, category: str 
 
 _YES_MEANS = {
     ColumnPart.UNSUBSCRIBED: _Meaning.REFUSED,
+    ColumnPart.OPT_OUT_REASON: _Meaning.REFUSED,
     ColumnPart.BLOCKED: _Meaning.BLOCKED,
     ColumnPart.NO_MARKETING: _Meaning.NEVER_AGREED,
     ColumnPart.BOUNCED: _Meaning.BOUNCED,
@@ -304,7 +318,8 @@ def _interpret_cell(part: ColumnPart, cell: str) -> _Meaning | None:
         return _AS_ANSWER.get(meaning, meaning)
     if meaning is _Meaning.NO or says_subscribed(cell):
         return _Meaning.AGREED
-    if meaning is _Meaning.YES or part is ColumnPart.BOUNCE_REASON or _DAY_NUMBER.fullmatch(cell):
+    is_reason = part in {ColumnPart.BOUNCE_REASON, ColumnPart.OPT_OUT_REASON}
+    if meaning is _Meaning.YES or is_reason or _DAY_NUMBER.fullmatch(cell):
         return _YES_MEANS[part]
     if meaning in {_Meaning.REFUSED, _Meaning.BLOCKED} and word not in _ENDED:
         return _YES_MEANS[part] if part in {ColumnPart.NO_MARKETING, ColumnPart.BLOCKED} else meaning

@@ -1,36 +1,62 @@
-"""Recognises exports of other products whose columns do not say who has left."""
+"""Recognises the exports of other products by their headers, and knows what their columns mean."""
 
+import re
 from collections.abc import Collection, Iterable
+from typing import NamedTuple
 
 from tidings.contracts.users import ImportMeaning
-from tidings.contracts.users.imports import ADD_CATEGORY
+from tidings.contracts.users.imports import ADD_CATEGORY, AS_ATTRIBUTE, ImportProblem
 from tidings.kit.errors import FieldFault, Remedy, suggest
-from tidings.users.imports.advice import advise
+from tidings.users.imports.advice import advise, read_as
 from tidings.users.imports.reading.names import plain
 from tidings.users.imports.reading.subjects import Subject
 
-_LISTMONK = {"uuid", "email", "name", "attributes", "status"}
+
+class Export(NamedTuple):
+    """A product's export of its subscribers. It has no secrets, so its other columns become attributes.
+
+    `header` is a pattern for the plain names, joined by commas. With `has_status`, the column `status` is
+    about the subscription. The product also sends to users with an empty cell in the `optional` columns.
+    """
+
+    header: str
+    has_status: bool = False
+    optional: Collection[str] = ()
+
+
+LISTMONK = Export("^uuid,email,name,attributes,status", has_status=True)
 """The header that `ExportSubscribers` writes, in listmonk's cmd/subscribers.go."""
+_EXPORTS = {
+    "beehiiv": Export("subscriberid,apisubscriptionid", has_status=True),
+    "Brevo": Export("addedtime,modifiedtime", optional=("optin", "subscribed")),
+    "Kit": Export("^firstname,email(?:address)?,createdat,status", has_status=True),
+    "Klaviyo": Export("klaviyoid", optional=("acceptsmarketing",)),
+    "listmonk": LISTMONK,
+    "Mailchimp": Export("memberrating,optintime|leid,euid"),
+    "Substack": Export("activesubscription,expiry,(?:plan,)?emaildisabled"),
+}
+
 _SENDGRID = {"email", "created"}
 """All suppression lists of SendGrid have these. Bounces add a `reason`, and spam reports an `ip`."""
 _MANY_DETAILS = 7
 """More unread columns than the lists of SendGrid, Postmark and listmonk have."""
-_AS_USERS = "Its addresses are read as users who get your emails"
 _SUBSCRIBERS = suggest("means", ImportMeaning.SUBSCRIBERS)
 _UNSUBSCRIBES = suggest("means", ImportMeaning.UNSUBSCRIBES)
 _BOUNCES = suggest("means", ImportMeaning.BOUNCES)
 _COMPLAINTS = suggest("means", ImportMeaning.COMPLAINTS)
+_CONDITIONS = {_UNSUBSCRIBES: "have unsubscribed", _BOUNCES: "bounced", _COMPLAINTS: "have reported spam"}
 
 
-def is_listmonk(names: Iterable[str]) -> bool:
-    """Whether a header is that of listmonk's subscribers."""
-    return set(map(plain, names)) >= _LISTMONK
+def find_export(names: Iterable[str]) -> Export | None:
+    """The export that has this header; None for other files."""
+    header = ",".join(map(plain, names))
+    return next((one for one in _EXPORTS.values() if re.search(rf"\b(?:{one.header})\b", header)), None)
 
 
 def describe_export(names: Collection[str], subject: Subject) -> FieldFault | None:
-    """The warning for a known export that is read as subscribers; None for other files."""
-    letters = set(map(plain, names)) - {""}
-    if is_listmonk(names):
+    """The hint for an export of subscribers that is read as it says; None for other files."""
+    letters = set(map(plain, names))
+    if find_export(names) is LISTMONK:
         message = (
             "This looks like an export of listmonk, in which people who have unsubscribed from a list are "
             "still 'enabled'. Also export each list's unsubscribed subscribers, and import that file "
@@ -38,12 +64,6 @@ def describe_export(names: Collection[str], subject: Subject) -> FieldFault | No
         )
         # A remedy would lead to the control for this file, and so opt out all its subscribers.
         return advise(message)
-    if "suppressionreason" in letters:
-        message = (
-            f"This looks like Postmark's suppressions. {_AS_USERS}. To opt them out, {_UNSUBSCRIBES}. "
-            "Bounces and complaints in the file keep their own reason"
-        )
-        return advise(message, _UNSUBSCRIBES)
     if "unsubtime" in letters and subject.category is None:
         message = (
             "This looks like Mailchimp's unsubscribed contacts. They have left one audience, but are opted "
@@ -56,7 +76,31 @@ def describe_export(names: Collection[str], subject: Subject) -> FieldFault | No
             f"even password resets. To only suppress their addresses, {_BOUNCES}"
         )
         return advise(message, _BOUNCES)
-    return _describe_sendgrid(letters)
+    return None
+
+
+def doubt_provider_list(
+    names: Collection[str], stated: Collection[str] = (), *, is_table: bool = True
+) -> FieldFault | None:
+    """The doubt about a provider's list of people who left, in an import of users; None for other files.
+
+    It is settled if the column that gives the list away is among those whose meaning the caller has `stated`.
+    """
+    by_letters = {plain(name): name for name in names if name}
+    found = _find_provider_list(set(by_letters))
+    if found is None:
+        return None
+    content, meanings = found
+    telltale = by_letters.get("suppressionreason") or by_letters.get("groupid") or by_letters["created"]
+    if telltale in stated:
+        return None
+    sentences = [f"With its column {telltale!r}, this file looks like {content}"]
+    sentences += [f"If these people {_CONDITIONS[one]}, {one}" for one in meanings]
+    keep = [read_as(telltale, AS_ATTRIBUTE)] if is_table else []
+    sentences.append(
+        f"If they should get your emails, {keep[0] if keep else 'move that key into attributes'}"
+    )
+    return advise(". ".join(sentences), *meanings, *keep, code=ImportProblem.DOUBTFUL_COLUMN)
 
 
 def describe_contacts(unread: Collection[str], subject: Subject) -> FieldFault | None:
@@ -73,19 +117,16 @@ def describe_contacts(unread: Collection[str], subject: Subject) -> FieldFault |
     return advise(message, _SUBSCRIBERS)
 
 
-def _describe_sendgrid(letters: set[str]) -> FieldFault | None:
+def _find_provider_list(letters: set[str]) -> tuple[str, list[Remedy]] | None:
+    """The content of a list with these columns, and what it can mean."""
+    if "suppressionreason" in letters:
+        return "Postmark's suppressions", [_UNSUBSCRIBES]
     if letters == _SENDGRID:
-        return _advise_on_sendgrid("unsubscribes or spam reports", _UNSUBSCRIBES, _COMPLAINTS, joint=" or ")
+        return "SendGrid's unsubscribes or spam reports", [_UNSUBSCRIBES, _COMPLAINTS]
     if letters == _SENDGRID | {"ip"}:
-        return _advise_on_sendgrid("spam reports", _COMPLAINTS)
+        return "SendGrid's spam reports", [_COMPLAINTS]
     if letters - {"status"} == _SENDGRID | {"reason"}:
-        return _advise_on_sendgrid("bounces or invalid addresses", _BOUNCES)
+        return "SendGrid's bounces or invalid addresses", [_BOUNCES]
     if letters - _SENDGRID - {"createdat"} in ({"groupid"}, {"groupid", "groupname"}):
-        return _advise_on_sendgrid("group unsubscribes", _UNSUBSCRIBES, ADD_CATEGORY)
+        return "SendGrid's group unsubscribes", [_UNSUBSCRIBES]
     return None
-
-
-def _advise_on_sendgrid(content: str, *remedies: Remedy, joint: str = " and ") -> FieldFault:
-    advice = joint.join(map(str, remedies))
-    message = f"This looks like SendGrid's {content}. {_AS_USERS}. If they should not, {advice}"
-    return advise(message, *remedies)

@@ -1,26 +1,31 @@
-"""Finds the header of a file with users, even an unknown one, and applies the caller's corrections to it."""
+"""Reads the header of a file with users, with the caller's corrections."""
 
 import re
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 
 from tidings.contracts.users import ImportOutline, OutlinedColumn
-from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING
+from tidings.contracts.users.imports import (
+    AS_ACCOUNT_STATUS,
+    AS_ATTRIBUTE,
+    AS_CATEGORY,
+    AS_NOTHING,
+    EMPTY_MEANS_NO,
+    EMPTY_MEANS_NOTHING,
+    ImportProblem,
+)
 from tidings.kit.errors import FieldFault, invalid_field
-from tidings.users.imports.advice import advise, join_faults
-from tidings.users.imports.lines import Line, UnreadableImport, chained
-from tidings.users.imports.reading.cells import read_rows
+from tidings.users.imports.advice import advise
+from tidings.users.imports.lines import UnreadableImport
+from tidings.users.imports.reading.cells import Grid
 from tidings.users.imports.reading.columns import (
-    HINT,
     IDENTIFYING,
     IGNORED,
-    SEPARATORS,
     ColumnNames,
-    NoHeader,
     OtherColumns,
-    best_split,
-    first_header,
-    is_contact,
+    find_header,
+    read_below,
     refuse_twice,
     suggestions,
     with_fields,
@@ -31,7 +36,9 @@ from tidings.users.imports.reading.confirmations import (
     find_confirming_column,
     find_doubtful_column,
 )
-from tidings.users.imports.reading.exports import describe_export
+from tidings.users.imports.reading.consent import part_of
+from tidings.users.imports.reading.doubts import split_empty_meaning
+from tidings.users.imports.reading.exports import describe_export, find_export
 from tidings.users.imports.reading.names import (
     ATTRIBUTE,
     CONSENT,
@@ -39,18 +46,35 @@ from tidings.users.imports.reading.names import (
     attribute_named,
     field_of,
     is_added,
+    is_consent,
+    plain,
 )
 from tidings.users.imports.reading.subjects import Subject
 from tidings.users.imports.reading.surveys import LONGEST_EXAMPLE, MAX_EXAMPLES
 
 OUTLINED_LINES = 200
 
-_NUMBERED = "Column {}"
 _WORDS = re.compile(r"[^\d@]{2,}")
+_EMPTY_CELLS = {EMPTY_MEANS_NO: "no", EMPTY_MEANS_NOTHING: ""}
 
-Corrections = Mapping[str, str]
-"""How to read columns, by their name or by `#` and their number."""
-Lines = AsyncIterator[Line]
+
+@dataclass(frozen=True, slots=True)
+class Corrections:
+    """How to read columns, by their name or by `#` and their number.
+
+    `empty_cells` has the cell that an empty one stands for, if a correction says so.
+    """
+
+    meanings: Mapping[str, str] = field(default_factory=dict)
+    empty_cells: Mapping[str, str] = field(default_factory=dict)
+
+    def __bool__(self) -> bool:
+        return bool(self.meanings)
+
+    def find_field(self, name: str) -> str | None:
+        """The field for a column name, after its correction; None if it is unknown."""
+        meanings = (one for column, one in self.meanings.items() if column.casefold() == name.casefold())
+        return field_of(next(meanings, "")) or field_of(name)
 
 
 def read_corrections(written: Sequence[str]) -> Corrections:
@@ -59,53 +83,59 @@ def read_corrections(written: Sequence[str]) -> Corrections:
     Raises:
         Unprocessable: one is not valid.
     """
-    corrections = {}
+    meanings = {}
+    empty_cells = {}
     for one in written:
-        column, _, meaning = (part.strip() for part in one.rpartition("="))
-        is_special = meaning in {AS_ATTRIBUTE, AS_NOTHING, CONFIRMED} or meaning.startswith(AS_CATEGORY)
-        if not column or not (is_special or field_of(meaning)):
+        column, _, text = (part.strip() for part in one.rpartition("="))
+        meaning, ending = split_empty_meaning(text)
+        known = meaning if meaning.startswith(AS_CATEGORY) else field_of(meaning) or ""
+        if ending:
+            is_valid = is_consent(known) and part_of(known) is ColumnPart.SUBSCRIBED
+            empty_cells[column] = _EMPTY_CELLS[ending]
+        else:
+            is_valid = bool(known) or meaning in {AS_ACCOUNT_STATUS, AS_ATTRIBUTE, AS_NOTHING, CONFIRMED}
+        if not column or not is_valid:
             message = (
                 f"{one[:100]!r} does not say how to read a column. Write its name, =, and then "
                 f"{AS_NOTHING}, {AS_ATTRIBUTE}, {AS_CATEGORY}<id> or the name of a known column, such as "
                 "Number=external_id"
             )
+            if ending:
+                message = f"In {one[:100]!r}, {ending} can only follow subscribed or {AS_CATEGORY}<id>"
             raise invalid_field("$.column", message, code="unreadable_import")
-        corrections[column] = meaning
-    return corrections
+        meanings[column] = "status" if meaning == AS_ACCOUNT_STATUS else meaning
+    return Corrections(meanings, empty_cells)
 
 
-async def find_header(
-    lines: Lines, others: OtherColumns, corrections: Corrections, subject: Subject, *, confirms_all: bool
-) -> tuple[ColumnNames | None, Lines]:
-    """The header with the field of each column, and the lines below it. An empty file has no header.
+def read_header(
+    header: ColumnNames,
+    others: OtherColumns,
+    corrections: Corrections,
+    subject: Subject,
+    *,
+    confirms_all: bool,
+) -> ColumnNames:
+    """The header with the field of each column.
 
     Raises:
-        UnreadableImport: there is no header, or it has an unknown column or the same one twice. Or the
-            caller `confirms_all` addresses, and a column that is not read may contradict that.
+        UnreadableImport: it has the same column twice. Or the caller `confirms_all` addresses, and a column
+            that is not read may contradict that.
     """
-    header, below = await locate_header(lines, guess=bool(corrections))
-    if header is None:
-        return None, below
-    meant = meanings_by_index(header, corrections)
+    meant = by_index(header, corrections.meanings)
     for place, cell in enumerate(header.cells):
         if subject.names_category(cell):
             meant.setdefault(place, f"{AS_CATEGORY}{subject.category}")
-    advice = _warn_about_header(header, meant, subject)
-    try:
-        read = _read_columns(header, meant, others, confirms_all=confirms_all)
-    except UnreadableImport as error:
-        raise UnreadableImport(error.line, join_faults([*advice, error.fault])) from error
-    return replace(
-        read, warnings=[*advice, *read.warnings, *_warn_of_missing_header(read, corrections)]
-    ), below
-
-
-def _warn_about_header(header: ColumnNames, meant: Mapping[int, str], subject: Subject) -> list[FieldFault]:
-    """The warnings for a known export, and for columns that are named like a category."""
-    doubts = [
-        subject.doubt_about(cell, cell) for place, cell in enumerate(header.cells) if place not in meant
-    ]
-    return list(filter(None, [describe_export(header.cells, subject), *doubts]))
+    read = _read_columns(header, meant, others, confirms_all=confirms_all)
+    empty_cells = by_index(header, corrections.empty_cells)
+    if export := find_export(header.cells):
+        for place, letters in enumerate(map(plain, header.cells)):
+            if letters in export.optional:
+                empty_cells.setdefault(place, "")
+            if export.has_status and letters == "status" and place not in meant:
+                read.read_as_subscription(place)
+    hint = describe_export(header.cells, subject)
+    warnings = [*filter(None, [hint]), *read.warnings, *_warn_of_missing_header(read, corrections)]
+    return replace(read, warnings=warnings, stated=meant.keys(), empty_cells=empty_cells)
 
 
 def _read_columns(
@@ -121,12 +151,13 @@ def _read_columns(
         if is_strict:
             confirming.append(found)
         elif confirms_all:
-            raise UnreadableImport(header.line, describe_unread_column(header.cells[found]))
+            doubt = describe_unread_column(header.cells[found], ImportProblem.DOUBTFUL_COLUMN)
+            raise UnreadableImport(header.line, doubt)
         else:
             warnings.append(describe_unread_column(header.cells[found]))
     names = [None if place in confirming or place in categories else name for place, name in enumerate(names)]
     read = with_fields(replace(header, cells=[name or "" for name in names]), others)
-    fields = [IGNORED if name is None else field for name, field in zip(names, read.fields, strict=True)]
+    fields = [IGNORED if name is None else one for name, one in zip(names, read.fields, strict=True)]
     for place in confirming:
         fields[place] = CONFIRMED
         refuse_twice(header.line, header.cells, fields)
@@ -137,24 +168,25 @@ def _read_columns(
 
 def _warn_of_missing_header(header: ColumnNames, corrections: Corrections) -> Iterator[FieldFault]:
     """A warning if the header may be a row: a column for ids or addresses has no word as its name."""
-    for place, (cell, field) in enumerate(zip(header.cells, header.first_fields, strict=True), 1):
-        is_named = field_of(cell) or cell in corrections or cell == _NUMBERED.format(place)
-        if field in IDENTIFYING and not is_named and not _WORDS.fullmatch(cell):
+    for cell, known in zip(header.cells, header.first_fields, strict=True):
+        is_named = header.first_row or corrections.find_field(cell)
+        if known in IDENTIFYING and not is_named and not _WORDS.fullmatch(cell):
             yield advise(f"Line {header.line} is read as the header. If it is a user, add a header above it")
 
 
-async def outline(lines: Lines) -> ImportOutline:
+async def outline(grid: Grid) -> ImportOutline:
     """The columns of a file with their first cells, whether or not the file can be imported."""
-    header, below = await locate_header(lines, guess=True)
+    header = await find_header(grid, field_of)
     if header is None:
         return ImportOutline()
     examples: list[dict[str, None]] = [{} for _ in header.cells]
-    async for row in read_rows(below, header.separator, lambda _: True):
-        for some, cell in zip(examples, row.cells, strict=False):
-            if cell and len(some) < MAX_EXAMPLES:
-                some[cell[:LONGEST_EXAMPLE]] = None
-        if row.line > header.line + OUTLINED_LINES:
-            break
+    with suppress(UnreadableImport):  # the import names a broken row, and the file may be only a beginning
+        async for row in read_below(grid, header):
+            for some, cell in zip(examples, row.cells, strict=False):
+                if cell and len(some) < MAX_EXAMPLES:
+                    some[cell[:LONGEST_EXAMPLE]] = None
+            if row.line > header.line + OUTLINED_LINES:
+                break
     suggested = suggestions(header.cells, examples)
     return ImportOutline(
         columns=[
@@ -164,36 +196,7 @@ async def outline(lines: Lines) -> ImportOutline:
     )
 
 
-async def locate_header(lines: Lines, *, guess: bool) -> tuple[ColumnNames | None, Lines]:
-    """The header and the lines below it. With `guess`, the header needs no known column."""
-    try:
-        return await first_header(lines, field_of, HINT)
-    except NoHeader as error:
-        if not guess:
-            raise
-        header, first_row = _guess_header(error.seen)
-        return header, chained(error.seen[first_row:], lines)
-
-
-def _guess_header(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
-    """The header, and the place of the line below it. Without a header, the columns are numbered.
-
-    The header is above the first address, and unlike a title, it fills nearly all columns.
-    """
-    splits = [best_split(line, SEPARATORS, str) for line in lines]
-    first = next((place for place, (cells, _) in enumerate(splits) if any(map(is_contact, cells))), None)
-    filled = [sum(map(bool, cells)) for cells, _ in splits]
-    row = filled.index(max(filled)) if first is None else first
-    cells, separator = splits[row]
-    for place, line in enumerate(lines[:first]):
-        names, _ = best_split(line, separator, str)
-        if len(names) >= len(cells) and sum(map(bool, names)) >= max(filled[row] - 1, min(filled[row], 2)):
-            return ColumnNames(names, [], separator, line.number, above=lines[:place]), place + 1
-    numbered = [_NUMBERED.format(place + 1) for place in range(len(cells))]
-    return ColumnNames(numbered, [], separator, lines[row].number, above=lines[:row]), row
-
-
-def meanings_by_index(header: ColumnNames, corrections: Corrections) -> dict[int, str]:
+def by_index(header: ColumnNames, corrections: Mapping[str, str]) -> dict[int, str]:
     """The corrections by the index of their column. Those for keys in `attributes` are left out.
 
     Raises:
@@ -216,7 +219,7 @@ def meanings_by_index(header: ColumnNames, corrections: Corrections) -> dict[int
 def corrected_names(header: ColumnNames, meant: Mapping[int, str], others: OtherColumns) -> list[str | None]:
     """The name under which each column is read; None if it is left out."""
     # A corrected column takes its field from the one that would have had it.
-    taken = {field for field in map(field_of, meant.values()) if field and field not in CONSENT}
+    taken = {one for one in map(field_of, meant.values()) if one and one not in CONSENT}
     displaced = AS_NOTHING if others is OtherColumns.IGNORE else AS_ATTRIBUTE
     names: list[str | None] = []
     for place, cell in enumerate(header.cells):

@@ -11,18 +11,21 @@ from tidings.kit.errors import FieldFault, suggest
 from tidings.kit.formats.phone_numbers import is_phone
 from tidings.users.imports.advice import advise, at_line, read_as
 from tidings.users.imports.batches import Report
-from tidings.users.imports.lines import Line, UnreadableImport
+from tidings.users.imports.lines import TextFile, UnreadableImport
+from tidings.users.imports.reading.cells import Grid
 from tidings.users.imports.reading.columns import (
     IGNORED,
     ColumnNames,
     OtherColumns,
+    find_header,
     phone_column_indexes,
     refuse_twice,
 )
 from tidings.users.imports.reading.consent import Consent, clear_consent_in, states_consent
 from tidings.users.imports.reading.exports import describe_contacts
-from tidings.users.imports.reading.headers import corrected_names, locate_header, meanings_by_index
+from tidings.users.imports.reading.headers import by_index, corrected_names
 from tidings.users.imports.reading.json_lists import cell_of
+from tidings.users.imports.reading.misfits import check_rows
 from tidings.users.imports.reading.names import EVERYTHING, TEXTS, ColumnPart, field_of, is_consent, plain
 from tidings.users.imports.reading.provider_lists import (
     ORIGIN,
@@ -66,32 +69,33 @@ class LeaverReader:
         self._reason = _REASONS[options.subject.means]
         self._groups: set[str] = set()
 
-    def read_ndjson(self, lines: AsyncIterator[Line]) -> AsyncIterator[Row]:
+    def read_ndjson(self, file: TextFile) -> AsyncIterator[Row]:
         """Read a person from each line. The keys are read like columns.
 
         Raises:
             UnreadableImport: the file does not begin with a JSON object.
         """
-        return read_objects(lines, row_of=self._of_object, refuse=at_fault)
+        return read_objects(file, row_of=self._of_object, refuse=at_fault)
 
-    async def read_csv(self, lines: AsyncIterator[Line]) -> AsyncIterator[Row | None]:
+    async def read_table(self, grid: Grid) -> AsyncIterator[Row | None]:
         """Read a table. A list of addresses needs no header.
 
         Raises:
-            UnreadableImport: the encoding is unknown, or no column has addresses or ids.
+            UnreadableImport: a row is broken, or no column has addresses or ids.
         """
-        if self._options.corrections:
-            header, lines = await locate_header(lines, guess=True)
+        if corrections := self._options.corrections:
+            header = await find_header(grid, corrections.find_field)
         else:
-            header, lines = await find_list_header(lines, _field_of, "email")
+            header = await find_list_header(grid, _field_of, "email")
         if header:
-            table = Table(self._with_fields(header), self._report, category=self._category, surveys=False)
-            rows = read_table(lines, table, row_of=self._of_cells, refuse=at_fault, rescue=self._rescue_row)
+            table = Table(self._with_fields(header), self._report, category=self._category)
+            await check_rows(grid, table.header)
+            rows = read_table(grid, table, row_of=self._of_cells, refuse=at_fault, rescue=self._rescue_row)
             async for row in rows:
                 yield row
 
     def _with_fields(self, header: ColumnNames) -> ColumnNames:
-        meant = meanings_by_index(header, self._options.corrections)
+        meant = by_index(header, self._options.corrections.meanings)
         names = [name or "" for name in corrected_names(header, meant, OtherColumns.IGNORE)]
         fields: list[str | None] = [*_map_columns(header.line, names)]
         for place, meaning in meant.items():
@@ -158,7 +162,7 @@ class LeaverReader:
         )
 
     def _rescue_row(self, row: Row, cells: list[tuple[str, str]]) -> Row:
-        """A row that does not fit the header, with the effect of the cells whose column is certain."""
+        """A rejected row, with the effect of its valid cells."""
         read = self._of_cells(row.line, cells)
         if read.person is None:
             return row

@@ -1,94 +1,113 @@
-"""Finds rows that do not fit the header, and the cells in them whose column is certain anyway."""
+"""Finds rows that do not fit the header.
+
+If the cells of a row may stand in the wrong columns, the whole file is refused. Rejecting only that row could
+lose an opt-out, and a guess could store one that no import removes.
+"""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import zip_longest
 
-from tidings.users.imports.reading.cells import UNDECODED, Cells
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise
+from tidings.users.imports.batches import MAX_TABLE_ROWS
+from tidings.users.imports.lines import TooLargeImport, UnreadableImport, refuse_file
+from tidings.users.imports.reading.cells import Cells, Grid
 from tidings.users.imports.reading.columns import (
     IDENTIFYING,
     ColumnNames,
     is_address,
     is_address_for,
     is_contact,
+    read_below,
 )
 from tidings.users.imports.reading.consent import is_choice
-from tidings.users.imports.reading.names import is_consent, may_refuse, plain
+from tidings.users.imports.reading.names import is_consent, looks_like_consent, plain
+
+MAX_NAMED_LINES = 20
 
 _TOTAL = re.compile(r"(?:grand )?total:?|sum:?", re.IGNORECASE)
-_WITHOUT_SEPARATORS = IDENTIFYING | {"reason", "origin"}
-"""Like consent, these fields have no free text, so their cells do not explain a row of another length."""
+_ANOTHER_TABLE = "This line begins another table, which needs its own file"
 
 
-def misfit(cells: list[str], header: ColumnNames) -> str | None:
-    """The reason why a row does not fit the header; None if it does."""
+async def check_rows(grid: Grid, header: ColumnNames, see: Callable[[Cells], None] = lambda _: None) -> None:
+    """Check all rows that an import can store, and show each row of data to `see`.
+
+    Raises:
+        UnreadableImport: rows are broken, or the file has a second table.
+    """
+    faults = list[tuple[int, FieldFault]]()
+    later_header = _LaterHeader(header)
+    count = 0
+    try:
+        async for row in read_below(grid, header):
+            if line := later_header.find(row):
+                faults = [*(one for one in faults if one[0] < line), (line, advise(_ANOTHER_TABLE))]
+                break
+            if not describe_without_data(row.cells, header):
+                if damage := _describe_damage(row, header):
+                    faults.append((row.line, advise(damage)))
+                see(row)
+            count += 1
+            if count > MAX_TABLE_ROWS or len(faults) == MAX_NAMED_LINES:
+                break
+    except TooLargeImport:
+        raise
+    except UnreadableImport as error:
+        faults.append((error.line, error.fault))
+    refuse_file(faults)
+
+
+def describe_without_data(cells: list[str], header: ColumnNames) -> str | None:
+    """The error of a row that is a header or a total; None for a row of data."""
+    if any(map(is_contact, cells)):
+        return None
+    keys = (cell for cell, field in zip(cells, header.fields, strict=False) if field in IDENTIFYING)
+    if cells == header.cells or "email" in map(header.name, keys):
+        return "This line repeats the header"
+    return "This line is the total of the table" if _TOTAL.fullmatch(next(filter(None, cells), "")) else None
+
+
+def _describe_damage(row: Cells, header: ColumnNames) -> str | None:
+    cells = row.cells
     fields = header.fields
-    if reason := _without_data(cells, header):
-        return reason
-    keys = (header.name(cell) for cell, field in zip(cells, fields, strict=False) if field in IDENTIFYING)
-    if not any(map(is_contact, cells)) and "email" in keys:
-        return "This line looks like the header of another table, which needs its own file"
+    if row.quoted:
+        lines = list(_split_into_lines(row.quoted, header.separator))
+        if sum(_is_row(line, header) for line in lines) > 1:
+            return (
+                f"Quotation marks join lines {row.line} to {row.line + len(lines) - 1} into one row, but "
+                "they look like separate rows. If they are, remove the quotation marks. Otherwise remove the "
+                "line breaks"
+            )
     # Excel leaves out the separators before empty last cells. A line that was broken looks the same, but has
     # no address where one should be.
     ends_early = "email" in fields[: len(cells)] and "@" in cells[fields.index("email")]
     if any(cells[len(fields) :]) or (len(cells) < len(fields) and not ends_early):
-        return f"This line has {len(cells)} cells, and the header has {len(fields)}"
-    nameless = next(
-        (cell for cell, field in zip(cells, fields, strict=False) if cell and field is None), None
-    )
-    return nameless and f"The column with {nameless!r} has no name in the header"
+        return (
+            f"This line has {len(cells)} {'cells' if len(cells) > 1 else 'cell'}, and the header has "
+            f"{len(fields)}. Correct or remove the line. A cell that contains {header.separator!r} needs "
+            "quotation marks around it"
+        )
+    return None
 
 
-def certain_cells(refused: Sequence[str], header: ColumnNames) -> list[str]:
-    """The cells of a rejected row by column. A cell is empty if it may belong to another column.
-
-    In a row of another length, each cell after a text may have moved. It is certain if only one of its two
-    places has a suitable value. A guess would be worse than the error, because no import removes an opt-out.
-    """
-    cells = _clean_cells(refused)
-    if _without_data(cells, header):
-        return []
-    certain = []
-    shifts = {0}
-    surplus = len(cells) - len(header.fields)
-    for place, field in enumerate(header.first_fields[: len(cells)]):
-        options = {shift: cells[max(0, place + shift)] for shift in shifts}
-        suitable = {
-            shift: one for shift, one in options.items() if len(shifts) == 1 or _suits_field(field, one)
-        }
-        values = set(suitable.values())
-        certain.append(values.pop() if len(values) == 1 else "")
-        if field == "email" and suitable:
-            shifts = set(suitable)
-        elif field not in _WITHOUT_SEPARATORS and not is_consent(field):
-            shifts.add(surplus)
-    return certain
-
-
-def other_fields(cells: list[str], header: ColumnNames) -> list[str | None]:
-    """The fields of a row that may be a header that moves or adds a known column, or changes consent."""
-    fields = [] if any(map(is_contact, cells)) else list(map(header.name, cells))
-    if not IDENTIFYING.intersection(fields):
-        return []
-    columns = list(zip_longest(cells, fields, header.cells, header.first_fields, fillvalue=""))
-    # A row with an id or a phone number in its place is data, even if it has a cell such as `Email`.
-    keys = "".join(new for new, field, _, own in columns if own in IDENTIFYING and not field)
-    changes = (
-        (not is_choice(own, new) if is_consent(own) else may_refuse(new)) if field is None else field != own
-        for new, field, old, own in columns
-        if plain(new) not in {"", plain(old)}
-    )
-    return fields if any(changes) and not any(map(str.isdecimal, keys)) else []
-
-
-def joins_rows(row: Cells, header: ColumnNames) -> bool:
-    """Whether several lines of a row look like rows of their own, which two stray quotation marks join."""
-    return sum(_is_row(_clean_cells(cells), header) for _, cells in row.apart) > 1
+def _split_into_lines(cells: Sequence[str], separator: str) -> Iterator[list[str]]:
+    """The cells in each line of a row, as if the quotation marks around its line breaks were a mistake."""
+    line = list[str]()
+    for cell in cells:
+        first, *later = re.split(r"\r\n?|\n", cell)
+        line += first.split(separator) if later else [cell]
+        for text in later:
+            yield line
+            line = text.split(separator)
+    yield line
 
 
 def _is_row(cells: list[str], header: ColumnNames) -> bool:
-    named = list(zip(header.first_fields, cells, strict=False))
-    if len(cells) > 1 and any(field == "email" and is_address(cell) for field, cell in named):
+    named = [(field, cell.strip('" ')) for field, cell in zip(header.first_fields, cells, strict=False)]
+    if (len(cells) > 1 or len(header.fields) == 1) and any(
+        field == "email" and is_address(cell) for field, cell in named
+    ):
         return True
     known = [(field, cell) for field, cell in named if cell and (field in IDENTIFYING or is_consent(field))]
     return len(cells) == len(header.fields) and bool(known) and all(_suits_field(*one) for one in known)
@@ -100,13 +119,43 @@ def _suits_field(field: str, cell: str) -> bool:
     return is_address_for(field, cell) if field in {"email", "phone"} else True
 
 
-def _clean_cells(cells: Sequence[str]) -> list[str]:
-    return ["" if UNDECODED in cell else cell.strip('" ') for cell in cells]
+class _LaterHeader:
+    """Finds a header below the first that moves or adds a known column, or changes one about consent."""
 
+    def __init__(self, header: ColumnNames) -> None:
+        self._header = header
+        self._line = 0
+        self._fields = list[str | None]()
 
-def _without_data(cells: list[str], header: ColumnNames) -> str | None:
-    if cells == header.cells:
-        return "This line repeats the header"
-    if _TOTAL.fullmatch(next(filter(None, cells), "")) and not any(map(is_address, cells)):
-        return "This line is the total of the table"
-    return None
+    def find(self, row: Cells) -> int | None:
+        """The line of such a header, as soon as this row proves it."""
+        has_contact = any(map(is_contact, row.cells))
+        if not has_contact and (fields := self._read_as_header(row.cells)):
+            self._line = row.line
+            self._fields = fields
+        # `Email` can also be data, so it only begins a table if the next address stands below it.
+        if "external_id" in self._fields or any(map(is_address_for, self._fields, row.cells)):
+            return self._line
+        if has_contact:
+            self._fields = []
+        return None
+
+    def _read_as_header(self, cells: list[str]) -> list[str | None]:
+        header = self._header
+        # A row with an id or a phone number in its place is data, even if it has a cell such as `Email`.
+        keys = "".join(
+            cell for cell, own in zip(cells, header.first_fields, strict=False) if own in IDENTIFYING
+        )
+        fields = [] if any(map(str.isdecimal, keys)) else list(map(header.name, cells))
+        if not IDENTIFYING.intersection(fields):
+            return []
+        changes = (
+            (not is_choice(own, new) if is_consent(own) else looks_like_consent(new))
+            if field is None
+            else field != own
+            for new, field, old, own in zip_longest(
+                cells, fields, header.cells, header.first_fields, fillvalue=""
+            )
+            if plain(new) not in {"", plain(old)}
+        )
+        return fields if any(changes) else []

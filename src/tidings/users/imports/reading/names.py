@@ -10,8 +10,6 @@ from enum import StrEnum
 from unicodedata import normalize
 
 from tidings.contracts.users.imports import ADDED_COLUMNS, AS_CATEGORY
-from tidings.kit.errors import FieldFault
-from tidings.users.imports.advice import advise, rename_to, rename_to_attribute
 
 ATTRIBUTE = "attributes."
 
@@ -25,6 +23,8 @@ class ColumnPart(StrEnum):
     UNSUBSCRIBED = "unsubscribed"
     BLOCKED = "blocklisted"
     """Like `UNSUBSCRIBED`, but never about only one category."""
+    OPT_OUT_REASON = "reason of an opt-out"
+    """Like `UNSUBSCRIBED`, but any text means yes."""
     NO_MARKETING = "opted out of marketing"
     SUBSCRIBED = "subscribed"
     STATUS = "subscription status"
@@ -72,16 +72,18 @@ FIELDS: Mapping[str, str] = {
     ColumnPart.BLOCKED: "unsubscribed from all email; portal unsubscribe; global unsubscribe; blacklisted; "
     "blocklisted; email blacklist; email blacklisted; email blocklist; email blocklisted; do not email; "
     "email suppressions",
+    ColumnPart.OPT_OUT_REASON: "reason of an opt-out",
     ColumnPart.NO_MARKETING: "opted out of marketing; do not market; marketing opt out; newsletter opt out",
     ColumnPart.SUBSCRIBED: "subscribed; accepts email marketing; accepts marketing; email marketing; "
     "email marketing consent; marketing consent; email consent; opt in; email opt in; opted in; newsletter; "
     "is subscribed; subscribed to emails; subscribed to email; subscribed to newsletter; email subscribed; "
     "newsletter subscribed; marketing opt in; email marketing opt in; newsletter opt in; "
-    "newsletter consent; "
+    "newsletter consent; subscribed at; "
     "akzeptiert E-Mail-Marketing; abonniert; accepte le marketing par e-mail; abonné; "
     "acepta marketing por correo electrónico; suscrito",
     ColumnPart.STATUS: "subscription status; subscriber status; subscribe status; email status; "
-    "email marketing status; email subscriber status; newsletter status",
+    "email marketing status; email subscriber status; newsletter status; "
+    "email subscription status; marketing contact status",
     ColumnPart.ANY_STATUS: "status; statut; estado",
     ColumnPart.SUBSCRIBER_TYPE: "subscriber type",
     ColumnPart.BOUNCED: "bounced; hard bounced; clean time; portal bounce; global bounce; "
@@ -89,7 +91,16 @@ FIELDS: Mapping[str, str] = {
     ColumnPart.BOUNCE_REASON: "email hard bounce reason",
     ColumnPart.COMPLAINED: "complained; spam report; reported spam; portal spam report",
 }
-ALSO_ATTRIBUTES = frozenset({"emaildisabled", "unsubscriptiondate", "subscribertype"})
+ALSO_ATTRIBUTES = frozenset(
+    {
+        "emaildisabled",
+        "unsubscriptiondate",
+        "subscribertype",
+        "subscribedat",
+        "marketingcontactstatus",
+        "emailsubscriptionstatus",
+    }
+)
 """Columns about consent that `other_columns=attributes` stores too, because stored filters may use them."""
 
 _OPTED_OUT_OF = re.compile(r"(?:optedoutofemail|unsubscribedfrom)(?!.*(?:time|date|campaign|reason))")
@@ -99,28 +110,23 @@ MAY_REFUSE = re.compile(
 )
 _OTHER_CHANNEL = re.compile(r"whatsapp|phone|push|fax|call")
 _OTHER_TOPIC = re.compile(r"cookie|terms|tracking|privacy|analytics|location|enrichment")
-_TIME = re.compile(r"(?:timestamp|time|date|(?<=ed)at|(?<=ed)on)$")
-_ASKS_CONSENT = re.compile(
-    r"(?:consent|consented|optin|optedin|subscribed?|newsletters?|einwilligung|consentement|consentimiento)$"
-    r"|^(?:is|has)?(?:subscribed|consent|consented|optin|optedin)to"
-    r"|(?:accepts?|allows?|wants?|receives?|can|may|okto)(?:e?mails?|marketing|news)$"
-)
 _NEAR_CONSENT = re.compile(
-    r"consent|optin|optedin|subscri(?!ption(?:plan|id|tier|type)|ber(?:id|uuid|key|hash|number)$)|"
-    r"newsletter|marketing|mailing|permission|gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|"
+    r"consent|optin|optedin|subscribe(?!r)|subscri(?:ber|ption)s?(?:status|state|active|cancell?ed)?$|"
+    r"newsletter|marketing|mailing(?!address|street|city|state|zip|postal|country)|"
+    r"permission|gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|"
     r"(?<!alternatee)mail(?:s|ok|able|sallowed|senabled|disabled)$|"
+    r"(?:accepts?|allows?|wants?|receives?|can|may|okto)(?:e?mail|news)$|"
     r"sperr|widerspr|werbe(?:verbot|frei|erlaub)|zustimm|einwillig|robinson|kontaktverbot|kontaktier|contactable|"
     r"^(?:no|non|dont|never|stop|kein|keine|nepas|pasde)(?:bulk)?(?:e?mail|contact|kontakt|sms|text|promo|pub|ads$)"
 )
-_PAYS = "activesubscription"
-"""Substack's column for paying readers. Readers without it still get the newsletter."""
+_HARMLESS = frozenset({"activesubscription", "emailsuppressionstimestamp"})
+"""Substack's column for paying readers, and the time of what Klaviyo lists in `Email Suppressions`."""
 _SHORT_REFUSAL = re.compile(r"(?<![a-z])(?:dnc|dnd|dne|dnm)(?![a-z])", re.IGNORECASE)
 """Abbreviations of "do not contact", "disturb", "email" and "mail"."""
 _EMAILS = re.compile(r"mail|correo|courriel")
 _TEXTS = re.compile(r"sms|textmessag(?:es?|ing)|text(?=marketing|opt)|(?<=donot)text")
-_MAY_CONSENT = re.compile(r"consent|optin|optedin|permission|subscri|accept|marketing")
 _DETAIL_OF_CONSENT = re.compile(
-    r"transactional|(?:timestamp|time|date|at|updated|ip|method|source|level|from|doubleoptin)$"
+    r"transactional|(?:timestamp|time|date|(?<!ed)at|updated(?:at)?|ip|method|source|level|from|doubleoptin)$"
 )
 _DETAIL_OF_REFUSAL = re.compile(r"(?:reason|reasonother|campaign|campaignid|campaigntitle|ip|method|source)$")
 
@@ -170,17 +176,19 @@ def is_about_texts(header: str) -> bool:
     return bool(_TEXTS.search(plain(header)))
 
 
-def may_refuse(header: str) -> bool:
-    """Whether an unknown column may contain opt-outs, which must not end up in the attributes."""
+def looks_like_consent(header: str) -> bool:
+    """Whether a column that is not read as consent may say who wants no messages, by its name."""
     letters = plain(header)
-    if is_about_texts(header):
-        # This consent has many names, and a "no" that is overlooked leads to unwanted text messages.
-        if MAY_REFUSE.search(letters):
-            return not _DETAIL_OF_REFUSAL.search(letters)
-        return bool(_MAY_CONSENT.search(letters)) and not _DETAIL_OF_CONSENT.search(letters)
-    if is_about_other_things(header) or _TIME.search(letters):
+    if letters in _HARMLESS or _DETAIL_OF_REFUSAL.search(letters):
         return False
-    return bool(MAY_REFUSE.search(letters) or _ASKS_CONSENT.search(letters)) and "doubleoptin" not in letters
+    if is_about_other_things(header) and not is_about_texts(header):
+        return False
+    if MAY_REFUSE.search(letters) or _SHORT_REFUSAL.search(header):
+        return True
+    if (field := field_of(header)) in CONSENT:
+        return not field.endswith(ColumnPart.ANY_STATUS)  # only its cells show what a status is about
+    is_near = _NEAR_CONSENT.search(letters) or (is_about_texts(header) and "accept" in letters)
+    return bool(is_near) and not _DETAIL_OF_CONSENT.search(letters)
 
 
 def is_about_other_things(header: str) -> bool:
@@ -192,33 +200,6 @@ def is_about_other_things(header: str) -> bool:
 def is_reason(header: str) -> bool:
     """Whether a column gives the reason for an opt-out, or another detail of it."""
     return all(one.search(plain(header)) for one in (MAY_REFUSE, _DETAIL_OF_REFUSAL))
-
-
-def resembles_consent(header: str) -> bool:
-    """Whether an unknown column deserves a warning, although it is probably about something else."""
-    letters = plain(header)
-    if is_about_other_things(header) or letters == _PAYS:
-        return False
-    if MAY_REFUSE.search(letters) or _SHORT_REFUSAL.search(header):
-        return True
-    is_detail = _DETAIL_OF_CONSENT.search(letters) and not letters.endswith("edat")
-    return bool(_NEAR_CONSENT.search(letters)) and not is_detail
-
-
-def ask_about_consent(header: str, problem: str) -> FieldFault:
-    """The fault of an unknown column that looks like consent. Its name does not show what yes means."""
-    sms = "sms " if is_about_texts(header) else ""
-    refuses = rename_to(header, f"{sms}unsubscribed")
-    no_marketing = rename_to(header, f"{sms}marketing opt out")
-    agrees = rename_to(header, f"{sms}subscribed")
-    status = rename_to(header, f"{sms}subscription status")
-    keep = rename_to_attribute(header, attribute_named(header))
-    message = (
-        f"{problem}. If yes in it means that the user wants no messages, {refuses}, or {no_marketing} if "
-        f"they only refuse marketing. If yes means that the user wants messages, {agrees}. If its cells are "
-        f"words such as subscribed and unsubscribed, {status}. To store its text, {keep}"
-    )
-    return advise(message, refuses, no_marketing, agrees, status, keep)
 
 
 def may_be_address(header: str) -> bool:

@@ -1,25 +1,24 @@
 """The columns and reasons in providers' lists of unsubscribes, bounces and complaints."""
 
-import re
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 
 from tidings.contracts.users import ImportFault, SuppressionReason
 from tidings.contracts.users.imports import Adjustment
 from tidings.users.imports.batches import note
-from tidings.users.imports.lines import Line, chained
+from tidings.users.imports.reading.cells import Grid
 from tidings.users.imports.reading.columns import (
     IGNORED,
-    MAX_ABOVE,
-    SEPARATORS,
     ColumnNames,
     Names,
-    best_split,
-    first_header,
+    find_header,
+    is_address,
+    is_contact,
     refuse_twice,
+    require_known_column,
     with_one_phone,
 )
 from tidings.users.imports.reading.names import FIELDS, PHONE_NAMES, plain
-from tidings.users.imports.reading.user_fields import bare_address
 
 REASON = "reason"
 ORIGIN = "origin"
@@ -49,19 +48,20 @@ _REASONS = {
     SuppressionReason.STOPPED: "stopped stop",
 }
 _REASON_OF = {word: reason for reason, words in _REASONS.items() for word in words.split()}
-_ADDRESS = re.compile(r"[^@\s,;|]+@[^@\s,;|]+")
-_PHONE = re.compile(r"\+[0-9 ()./-]{7,}")
 
 
-async def find_list_header(
-    lines: AsyncIterator[Line], name: Names, hint: str
-) -> tuple[ColumnNames | None, AsyncIterator[Line]]:
-    """The header and the lines below it, as `first_header` finds them. A list of addresses needs none.
+async def find_list_header(grid: Grid, name: Names, example: str) -> ColumnNames | None:
+    """The header, as `find_header` finds it. Without one, the columns are named after their first cells.
 
     Raises:
-        NoHeader: there is no header, and the first line has no address.
+        UnreadableImport: there is no header, and the first row has no address.
     """
-    return await first_header(_with_header(lines, name), name, hint)
+    header = await find_header(grid, name)
+    if header and header.first_row:
+        return replace(header, cells=list(map(_name_after, header.first_row)))
+    if header:
+        require_known_column(header, example)
+    return header
 
 
 def reason_in(cells: Sequence[tuple[str, str]]) -> SuppressionReason | None:
@@ -87,28 +87,10 @@ def describe_other_reason(line: int, reason: SuppressionReason, default: str) ->
     return note(Adjustment.OTHER_REASONS, line, message, f"$.{REASON}")
 
 
-async def _with_header(lines: AsyncIterator[Line], name: Names) -> AsyncIterator[Line]:
-    """The same lines. A list that has no header gets one, from the cells of its first line."""
-    first = list[Line]()
-    has_header = False
-    while not has_header and len(first) <= MAX_ABOVE and (line := await anext(lines, None)):
-        if line.text.strip():
-            first.append(line)
-            cells, _ = best_split(line, SEPARATORS, name)
-            has_header = "@" not in line.text and any(map(name, cells))
-    if first and not has_header:
-        cells, separator = best_split(first[0], SEPARATORS, _field_with)
-        names = [_field_with(cell) or "other" for cell in cells]
-        if {"email", "phone"} & {*names}:
-            yield Line(first[0].number, separator.join(names))
-    async for line in chained(first, lines):
-        yield line
-
-
-def _field_with(cell: str) -> str | None:
-    if _ADDRESS.fullmatch(bare_address(cell)):
-        return "email"
-    return "phone" if _PHONE.fullmatch(cell) else REASON if plain(cell) in _REASON_OF else None
+def _name_after(cell: str) -> str:
+    if is_contact(cell):
+        return "email" if is_address(cell) else "phone"
+    return REASON if plain(cell) in _REASON_OF else "other"
 
 
 def list_field_of(header: str) -> str | None:

@@ -56,10 +56,11 @@ class Options:
     """How the caller wants a file to be read."""
 
     phones: ImportedPhones
-    others: OtherColumns = OtherColumns.REFUSE
+    others: OtherColumns | None = None
+    """None refuses unknown columns, except in a known export."""
     date_order: DateOrder | None = None
     decimal_mark: DecimalMark | None = None
-    corrections: Corrections = field(default_factory=dict)
+    corrections: Corrections = field(default_factory=Corrections)
     confirmed: bool | None = None
     """Whether addresses are confirmed, for lines that do not say so themselves."""
     subject: Subject = field(default_factory=Subject)

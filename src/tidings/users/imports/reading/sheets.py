@@ -1,15 +1,10 @@
-"""Reads the facts in the XML of a sheet that calamine leaves out: errors, hidden cells and formats."""
+"""Reads the facts in the XML of a sheet that calamine leaves out: formulas, hidden rows and formats."""
 
 import posixpath
 import re
 from xml.etree.ElementTree import Element, fromstring
 from zipfile import ZipFile
 
-from tidings.users.imports.lines import UNCALCULATED
-
-_ERROR_CELL = re.compile(
-    rb'<c (?=[^<>]*\bt="e")(?=[^<>]*\br="([A-Z]+)(\d+)")[^<>]*(?<!/)>(?:<f[^<]*(?:</f>)?)?<v>(#[^<]*)</v>'
-)
 _FORMULA_CELL = re.compile(
     rb'<c (?=[^<>]*\br="([A-Z]+)(\d+)")([^<>]*)(?<!/)>\s*<f\b[^<]*(?:</f>)?\s*(<v ?/>|<v>0?</v>)?\s*</c>'
 )
@@ -17,9 +12,6 @@ _FORMULA_CELL = re.compile(
 _NEVER_CALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
 """Libraries mark their workbooks like this. Some write zero as the result of every formula."""
 _HIDDEN_ROW = re.compile(rb'<row (?=[^<>]*\bhidden="(?:1|true)")(?=[^<>]*\br="(\d{1,9})")')
-_HIDDEN_COLUMNS = re.compile(
-    rb'<col (?=[^<>]*\bhidden="(?:1|true)")(?=[^<>]*\bmin="(\d{1,5})")(?=[^<>]*\bmax="(\d{1,5})")'
-)
 _VALUE = re.compile(rb"<(?:\w+:)?(?:v|t)(?: [^<>/]*)?>[^<]")
 _STYLED_NUMBER = re.compile(
     rb'<c (?![^<>]*\bt="[^n])(?=[^<>]*\br="([A-Z]{1,3})(\d{1,9})")'
@@ -59,31 +51,21 @@ class Sheet:
         if prefix := re.search(rb"<(\w+:)worksheet\b", self._xml[:1000]):
             self._xml = self._xml.replace(b"<" + prefix[1], b"<").replace(b"</" + prefix[1], b"</")
 
-    def errors(self) -> list[tuple[int, int, str]]:
-        """The row, column and text of cells such as `#N/A`, and of formulas without a result.
-
-        Calamine returns them as empty cells.
-        """
-        found = _ERROR_CELL.findall(self._xml) if b't="e"' in self._xml else []
+    def uncalculated(self) -> list[tuple[int, int]]:
+        """The row and column of each formula without a result, from 0. Calamine returns no error for them."""
+        found = []
         for letters, row, marks, result in _FORMULA_CELL.findall(self._xml) if b"<f" in self._xml else []:
             if result == b"<v>0</v>":
                 has_result = self._is_calculated or b't="b"' in marks
             else:
                 has_result = bool(result) and b't="str"' in marks  # an empty text
             if not has_result:
-                found.append((letters, row, UNCALCULATED.encode()))
-        return [(int(row) - 1, _parse_column_letters(letters), text.decode()) for letters, row, text in found]
+                found.append((int(row) - 1, _parse_column_letters(letters)))
+        return found
 
     def hidden_rows(self) -> set[int]:
         """The numbers of the rows that a person or a filter has hidden, from 1."""
         return set(map(int, _HIDDEN_ROW.findall(self._xml))) if b"hidden=" in self._xml else set()
-
-    def hidden_columns(self) -> list[int]:
-        """The indexes of the hidden columns, from 0."""
-        places: list[int] = []
-        for first, last in sorted((int(a), int(b)) for a, b in _HIDDEN_COLUMNS.findall(self._xml)):
-            places += range(max(first - 1, places[-1] + 1 if places else 0), last)
-        return places
 
     def others_with_data(self) -> list[str]:
         """The names of the workbook's other sheets that have a value, even hidden ones."""

@@ -5,9 +5,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from tidings.contracts.users import Category, ImportMeaning
-from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY
-from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, suggest
-from tidings.users.imports.advice import advise, read_as
+from tidings.contracts.users.imports import AS_CATEGORY
+from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.users.imports.reading.names import CONSENT, ColumnPart, field_of, plain
 
 MAX_LISTED = 20
@@ -15,11 +14,15 @@ MAX_LISTED = 20
 
 @dataclass(frozen=True)
 class Subject:
-    """What the caller says about a file. `categories` contains all stored ones."""
+    """What the caller says about a file. `categories` contains all stored ones.
+
+    `implied` is the own category of the file's list, which an opt-out from marketing stops too.
+    """
 
     means: ImportMeaning = ImportMeaning.SUBSCRIBERS
     category: str | None = None
     categories: Mapping[str, Category] = field(default_factory=dict)
+    implied: str | None = None
 
     @property
     def adds_users(self) -> bool:
@@ -79,30 +82,16 @@ class Subject:
             one.id == self.category for one in self._find_categories(column)
         )
 
-    def doubt_about(self, name: str, column: str | None) -> FieldFault | None:
-        """The warning for a column or key that is named like a category, but is not read as one.
-
-        `column` is its name in a correction; None if the format has no corrections.
-        """
+    def find_unread_category(self, name: str) -> Category | None:
+        """The category after which a column or key is named, unless a "no" in it stops that category."""
         known = field_of(name)
         named = self._find_categories(name)
         if not named or (known and known not in CONSENT):
             return None
-        asks_consent = bool(known and known.endswith(f" {ColumnPart.SUBSCRIBED}"))
-        meant = self.category or ("marketing" if asks_consent else None)
-        if known and any(one.id == meant for one in named):
+        if known and not known.endswith(f" {ColumnPart.SUBSCRIBED}"):
             return None
-        category = named[0]
-        doubt = (
-            f"{name[:100]!r} is not read as consent to the category {category.name}. If it says who wants "
-            "that category"
-        )
-        if not column:
-            remedy = suggest("category", category.id)
-            return advise(f"{doubt}, name it subscribed and {remedy}", remedy)
-        as_consent = read_as(column, AS_CATEGORY + category.id)
-        keep = read_as(column, AS_ATTRIBUTE)
-        return advise(f"{doubt}, {as_consent}. Otherwise {keep}", as_consent, keep)
+        stopped = {self.category or "marketing", self.implied} if known else set()
+        return None if any(one.id in stopped for one in named) else named[0]
 
     def _find_categories(self, name: str) -> list[Category]:
         return self._by_name.get(plain(name), [])

@@ -16,9 +16,11 @@ from tidings.kit.formats.phone_numbers import is_phone
 from tidings.kit.http.spellings import normalize_input
 from tidings.users.addresses import IMPORT_SOURCE
 from tidings.users.imports.batches import Report, note
-from tidings.users.imports.lines import Line
+from tidings.users.imports.lines import TextFile
+from tidings.users.imports.reading.cells import Grid
 from tidings.users.imports.reading.columns import IDENTIFYING, IGNORED, phone_column_indexes
 from tidings.users.imports.reading.json_lists import cell_of
+from tidings.users.imports.reading.misfits import check_rows
 from tidings.users.imports.reading.names import plain
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.provider_lists import (
@@ -60,7 +62,7 @@ class SuppressionRow:
 
 
 def read_ndjson(
-    lines: AsyncIterator[Line], phones: ImportedPhones, reason: SuppressionReason | None
+    file: TextFile, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> AsyncIterator[SuppressionRow]:
     """Read an entry from each line, in the format of `POST /suppressions`. `reason` is the default.
 
@@ -69,27 +71,28 @@ def read_ndjson(
     Raises:
         UnreadableImport: the file does not begin with a JSON object.
     """
-    return read_objects(lines, row_of=partial(_of_object, phones=phones, reason=reason), refuse=_at_fault)
+    return read_objects(file, row_of=partial(_of_object, phones=phones, reason=reason), refuse=_at_fault)
 
 
-async def read_csv(
-    lines: AsyncIterator[Line], phones: ImportedPhones, reason: SuppressionReason | None, report: Report
+async def read_entries(
+    grid: Grid, phones: ImportedPhones, reason: SuppressionReason | None, report: Report
 ) -> AsyncIterator[SuppressionRow | None]:
-    """Read CSV with a column for addresses, phone numbers or tokens. `reason` is the default.
+    """Read a table with a column for addresses, phone numbers or tokens. `reason` is the default.
 
     Raises:
-        UnreadableImport: the header or the encoding is unknown.
+        UnreadableImport: the header is unknown, or a row is broken.
     """
-    header, lines = await find_list_header(lines, list_field_of, "email,reason")
+    header = await find_list_header(grid, list_field_of, "email,reason")
     if header:
         header = replace(
             header, fields=list_fields(header.line, header.cells), phones=phone_column_indexes(header.cells)
         )
         header = replace(header, name=lambda cell: list_field_of(cell) or IGNORED)
         row_of = partial(_of_cells, phones=phones, reason=reason)
+        await check_rows(grid, header)
         table = Table(header, report)
         rescue = partial(_with_opt_out, row_of=row_of)
-        async for row in read_table(lines, table, row_of=row_of, refuse=_at_fault, rescue=rescue):
+        async for row in read_table(grid, table, row_of=row_of, refuse=_at_fault, rescue=rescue):
             yield row
 
 
@@ -174,7 +177,11 @@ def _build_row(
 ) -> SuppressionRow:
     if isinstance(given, dict):
         given = {"source": IMPORT_SOURCE, **({"reason": reason} if reason else {}), **given}
-    written = msgspec.convert(normalize_input(given, NewSuppression), NewSuppression)
+    given = normalize_input(given, NewSuppression)
+    if isinstance(given, dict) and (named := given.get(REASON)) and named not in list(SuppressionReason):
+        message = f"{str(named)[:100]!r} is not a reason. Write one of these: {', '.join(SuppressionReason)}"
+        return _at_fault(line, [FieldFault(field=f"$.{REASON}", message=message)])
+    written = msgspec.convert(given, NewSuppression)
     try:
         entry = checked_suppression(written, phones)
     except Unprocessable as error:

@@ -1,4 +1,4 @@
-"""Reads an upload of NDJSON or CSV line by line, in limited memory."""
+"""Turns the lines of NDJSON, or the rows of a table, into the rows of an import."""
 
 import re
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -6,18 +6,17 @@ from typing import TypeVar
 
 import msgspec
 
-from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.formats.spreadsheets import unescape_cell
 from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.kit.http.patterns import in_words
-from tidings.users.imports.batches import ReadRow, note
-from tidings.users.imports.lines import NOT_STORED, TOO_LONG, UNCALCULATED, Line, Unreadable, UnreadableImport
-from tidings.users.imports.reading.cells import Cells, read_rows
-from tidings.users.imports.reading.columns import ColumnNames, is_address_for, is_contact
-from tidings.users.imports.reading.consent import count_reasons
-from tidings.users.imports.reading.misfits import certain_cells, joins_rows, misfit, other_fields
-from tidings.users.imports.reading.names import ColumnPart, is_added, is_consent, is_reason
+from tidings.users.imports.batches import ReadRow
+from tidings.users.imports.lines import TOO_LONG, UNCALCULATED, TextFile, UnreadableImport, take_turns
+from tidings.users.imports.reading.cells import Cells, Grid
+from tidings.users.imports.reading.columns import ColumnNames, read_below
+from tidings.users.imports.reading.consent import Answer, read_answer
+from tidings.users.imports.reading.misfits import describe_without_data
+from tidings.users.imports.reading.names import ColumnPart, is_added, is_consent
 from tidings.users.imports.reading.surveys import Table
 from tidings.users.readings.words import is_always_nothing
 
@@ -26,6 +25,7 @@ RowOf = Callable[[int, list[tuple[str, str]]], Row]
 Refuse = Callable[[int, list[FieldFault]], Row]
 """Creates the row for an invalid line."""
 
+_NOT_STORED = "Nothing of this line is stored, not even an opt-out"
 _NEVER_TEXT = {"email", "phone", "token", "locale", "time_zone", "expires_at", ColumnPart.ATTRIBUTES}
 """Fields in which `NULL` cannot be a value."""
 _NAMING = {"external_id", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
@@ -37,7 +37,7 @@ _MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
 
 
 async def read_objects(
-    lines: AsyncIterator[Line], *, row_of: Callable[[int, object], Row], refuse: Refuse[Row]
+    file: TextFile, *, row_of: Callable[[int, object], Row], refuse: Refuse[Row]
 ) -> AsyncIterator[Row]:
     """Read a JSON object from each line. Empty lines are skipped.
 
@@ -45,9 +45,9 @@ async def read_objects(
         UnreadableImport: the file does not begin with a JSON object.
     """
     begun = False
-    async for line in lines:
-        if line.too_long:
-            yield refuse(line.number, [FieldFault(field="$", message=TOO_LONG)])
+    async for line in take_turns(file.read_lines()):
+        if line.is_too_long:
+            yield refuse(line.number, [FieldFault(field="$", message=f"{TOO_LONG}. {_NOT_STORED}")])
             continue
         if not line.text.strip():
             continue
@@ -58,42 +58,36 @@ async def read_objects(
             yield row_of(line.number, msgspec.json.decode(replace_lone_surrogates(line.text.encode())))
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
             why = shape_fault(error)
-            yield refuse(line.number, [FieldFault(field=why.field, message=f"{why.message}. {NOT_STORED}")])
+            yield refuse(line.number, [FieldFault(field=why.field, message=f"{why.message}. {_NOT_STORED}")])
 
 
 async def read_table(
-    lines: AsyncIterator[Line],
+    grid: Grid,
     table: Table,
     *,
     row_of: RowOf[Row],
     refuse: Refuse[Row],
     rescue: Callable[[Row, list[tuple[str, str]]], Row],
 ) -> AsyncIterator[Row | None]:
-    """Read the rows below a header. `row_of` gets the cells that are not empty, each with its field.
+    """Read the rows below a header, after `check_rows`.
 
-    `rescue` gets each rejected row with those cells, and adds the part that is stored anyway.
+    `row_of` gets the cells that are not empty, each with its field. `rescue` gets each rejected row with
+    those cells, and adds the part that is stored anyway.
     """
-
-    def kept_of(row: Cells) -> Row:
-        return rescue(refuse(0, []), _list_filled_cells(row, table.header))
-
-    reasons = [place for place in table.header.unknown if is_reason(table.header.cells[place])]
-    async for whole in table.rows(_fit_rows_to_header(lines, table.header)):
-        if whole is None:
+    header = table.header
+    async for row in table.rows(lambda: _read_clean_rows(grid, header)):
+        if row is None:
             yield None
             continue
-        for row in _keep_or_split_row(whole, table, kept_of) if whole.apart else [whole]:
-            result = _parse_row(row, table.header, row_of, refuse)
-            table.keep(row)
-            if result.faults:
-                result = rescue(result, _list_filled_cells(row, table.header))
-            count_reasons(table.report, result, [row.cells[one] for one in reasons if one < len(row.cells)])
-            yield result
+        table.keep(row)
+        if reason := describe_without_data(row.cells, header):
+            yield refuse(row.line, [FieldFault(field="$", message=reason)])
+            continue
+        result = _parse_row(row, header, row_of, refuse)
+        yield rescue(result, _list_filled_cells(row, header)) if result.faults else result
 
 
 def _parse_row(row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refuse[Row]) -> Row:
-    if row.fault:
-        return refuse(row.line, [FieldFault(field="$", message=row.fault)])
     if faults := list(_cell_faults(row, header)):
         return refuse(row.line, faults)
     try:
@@ -102,42 +96,18 @@ def _parse_row(row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refu
         return refuse(row.line, [shape_fault(error)])
 
 
-def _keep_or_split_row(row: Cells, table: Table, kept_of: Callable[[Cells], ReadRow]) -> list[Cells]:
-    """A row that seems to join others, with a warning. If that would lose an opt-out, its lines as errors.
-
-    The lines are never accepted on their own: the file is valid CSV, and they may be the text of a note.
-    """
-    message = (
-        f"Quotation marks join lines {row.line} to {row.apart[-1][0]} into one row, but they look like "
-        "separate rows. If they are, remove the quotation marks"
-    )
-    lines = [Cells(number, [], message, cells) for number, cells in row.apart if any(cells)]
-    kept = kept_of(row)
-    if any(one.notes and one != kept for one in map(kept_of, lines)):
-        return lines
-    table.report.adjust(note(Adjustment.JOINED_LINES, row.line, message), len(lines) - 1)
-    return [row]
-
-
-async def _fit_rows_to_header(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIterator[Cells]:
+async def _read_clean_rows(grid: Grid, header: ColumnNames) -> AsyncIterator[Cells]:
+    """The rows with exactly one cell for each column."""
     is_marked = any(map(is_added, header.cells))
-    other = 0
-    fields = list[str | None]()
-    async for row in read_rows(lines, header.separator, lambda cells: misfit(cells, header) is None):
-        if named := other_fields(row.cells, header):
-            other = row.line
-            fields = named
-        # `Email` can also be data, so it only begins a table if the next address stands below it.
-        if "external_id" in named or any(map(is_address_for, fields, row.cells)):
-            raise Unreadable(row.line, f"Line {other} begins another table, which needs its own file")
-        fields = [] if any(map(is_contact, row.cells)) else fields
-        fault = row.fault or misfit(row.cells, header)
-        cells = list(map(unescape_cell, row.cells)) if is_marked else row.cells
-        if fault:
-            yield Cells(row.line, [], fault, row.refused or tuple(cells))
-        else:
-            apart = row.apart if joins_rows(row, header) else ()
-            yield Cells(row.line, list(map(_clean_cell, header.first_fields, cells)), apart=apart)
+    async for line, written, _ in read_below(grid, header):
+        cells = list(
+            map(_clean_cell, header.first_fields, map(unescape_cell, written) if is_marked else written)
+        )
+        cells += [""] * (len(header.cells) - len(cells))
+        for place, default in header.empty_cells.items():
+            if default and read_answer(cells[place]) is Answer.EMPTY and not cells[place].startswith("#"):
+                cells[place] = default
+        yield Cells(line, cells)
 
 
 def _clean_cell(field: str, cell: str) -> str:
@@ -149,8 +119,10 @@ def _clean_cell(field: str, cell: str) -> str:
 
 
 def _cell_faults(row: Cells, header: ColumnNames) -> Iterator[FieldFault]:
-    """One error for each cell that is read, and contains a spreadsheet error or a formula without result."""
-    for name, fields, cell in zip(header.cells, header.fields, row.cells, strict=False):
+    """One error for each cell without a column, and for each spreadsheet error or formula without result."""
+    for name, fields, cell in zip(header.cells, header.fields, row.cells, strict=True):
+        if cell and fields is None:
+            yield FieldFault(field="$", message=f"The column with {cell!r} has no name in the header")
         if not fields or not cell.startswith("#"):
             continue
         if cell == UNCALCULATED:
@@ -169,12 +141,9 @@ def _cell_faults(row: Cells, header: ColumnNames) -> Iterator[FieldFault]:
 
 def _list_filled_cells(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:
     """The cells with a value, each with its field. Without a mobile number, the next phone column counts."""
-    found = (
-        map(_clean_cell, header.first_fields, certain_cells(row.refused, header)) if row.fault else row.cells
-    )
     cells = {
         place: cell
-        for place, cell in enumerate(found)
+        for place, cell in enumerate(row.cells)
         if cell and not (cell[0] == "#" and (cell == UNCALCULATED or _ERROR_VALUE.fullmatch(cell)))
     }
     filled = [

@@ -13,7 +13,7 @@ from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.formats.phone_numbers import LONGEST
 from tidings.kit.http.spellings import normalize_input
-from tidings.users.imports.advice import at_line
+from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.batches import note
 from tidings.users.imports.reading.columns import IDENTIFYING
 from tidings.users.imports.reading.confirmations import CONFIRMED, read_confirmation
@@ -37,6 +37,7 @@ _IN_LIST = " ::: "
 """Google Contacts separates several addresses in a cell like this."""
 _ZONE_SIGNS = {"_slash_": "/", "_hyphen_": "-", "_plus_": "+"}
 """HubSpot spells them out, as in `america_slash_new_york`."""
+_NEEDS_IDENTITY = "This line needs an external_id, an email address or a mobile phone number"
 WITHOUT_PHONE = "The line is accepted without the phone number"
 
 
@@ -151,6 +152,17 @@ def shorten(line: int, given: dict[str, str]) -> list[ImportFault]:
         note(Adjustment.SHORTENED_CELLS, line, f"{written[name]!r} is read as {one!r}", f"$.{name}")
         for name, one in read.items()
     ]
+
+
+def require_identity(row: Row) -> Row:
+    """The row, or its error if it names no one. Such a user would be unreachable, and new in every import."""
+    if row.person is None or row.person.external_id is not None or row.person.addresses:
+        return row
+    lost = [one for one in row.notes if one.kind == Adjustment.DROPPED_PHONES]
+    if lost:
+        message = f"{lost[0].message.removesuffix(f'. {WITHOUT_PHONE}')}. {_NEEDS_IDENTITY}"
+        return at_fault(row.line, [advise(message, *lost[0].remedies, field="$.phone")])
+    return at_fault(row.line, [advise(_NEEDS_IDENTITY)])
 
 
 def with_confirmation(row: Row, cell: str | None, options: Options) -> Row:

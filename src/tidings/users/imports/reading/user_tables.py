@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 
 import msgspec
 
@@ -11,13 +12,18 @@ from tidings.contracts.users import ImportFault
 from tidings.contracts.users.imports import Adjustment
 from tidings.users.imports.advice import advise, at_line
 from tidings.users.imports.batches import Report, note
-from tidings.users.imports.lines import Line
+from tidings.users.imports.lines import refuse_file
 from tidings.users.imports.reading.attribute_keys import AttributeKeys
-from tidings.users.imports.reading.columns import IDENTIFYING, OtherColumns
+from tidings.users.imports.reading.cells import Grid
+from tidings.users.imports.reading.column_doubts import ColumnDoubts
+from tidings.users.imports.reading.columns import HINT, OtherColumns, find_header, require_known_column
 from tidings.users.imports.reading.confirmations import CONFIRMED
 from tidings.users.imports.reading.consent import NOT_CONSENT, Consent, clear_consent_in, consent_in
+from tidings.users.imports.reading.doubts import MAX_DOUBTS
 from tidings.users.imports.reading.empty_cells import DetailColumns
-from tidings.users.imports.reading.headers import find_header
+from tidings.users.imports.reading.exports import find_export
+from tidings.users.imports.reading.headers import read_header
+from tidings.users.imports.reading.misfits import check_rows
 from tidings.users.imports.reading.names import ATTRIBUTE, TEXTS, ColumnPart, is_consent
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options, Row, at_fault
@@ -27,6 +33,7 @@ from tidings.users.imports.reading.user_fields import (
     WITHOUT_PHONE,
     find_id_faults,
     read_user,
+    require_identity,
     shorten,
     to_fields,
     with_confirmation,
@@ -36,31 +43,41 @@ from tidings.users.readings.columns import readings_of
 from tidings.users.readings.words import is_always_nothing
 
 _DETAILS = {"locale": "language", "time_zone": "time zone"}
-_NAMING = IDENTIFYING | {"name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
 _NO_CHOICES = Consent()
 
 
-async def read_csv(lines: AsyncIterator[Line], options: Options, report: Report) -> AsyncIterator[Row | None]:
-    """Read CSV with a header: Tidings' fields, those of common exports, and `attributes.<name>`.
+async def read_users(grid: Grid, options: Options, report: Report) -> AsyncIterator[Row | None]:
+    """Read a table with a header: Tidings' fields, those of common exports, and `attributes.<name>`.
 
     Empty cells are left out, and empty rows are skipped.
 
     Raises:
-        UnreadableImport: the header or the encoding is unknown.
+        UnreadableImport: before the first row, for an unknown header, a broken row or a doubt.
     """
-    header, lines = await find_header(
-        lines, options.others, options.corrections, options.subject, confirms_all=bool(options.confirmed)
-    )
-    if header:
-        table = Table(header, report, options.date_order, options.decimal_mark, options.subject.category)
-        keys = AttributeKeys(table, options.subject, options.corrections)
-        row_of = partial(_of_cells, options=options, table=table, keys=keys, columns=DetailColumns(header))
+    header = await find_header(grid, options.corrections.find_field)
+    if header is None:
+        return
+    if not options.corrections:
+        require_known_column(header, HINT)
+    others = options.others or (OtherColumns.ATTRIBUTES if find_export(header.cells) else OtherColumns.REFUSE)
+    options = replace(options, others=others)
+    subject = options.subject
+    header = read_header(header, others, options.corrections, subject, confirms_all=bool(options.confirmed))
+    keys = AttributeKeys(header, subject, options.corrections)
 
-        def rescue(row: Row, cells: list[tuple[str, str]]) -> Row:
-            return with_opt_out(row, [*cells, *keys.choices_among(cells)], options)
+    doubts = ColumnDoubts(header, subject, keys)
+    await check_rows(grid, header, doubts.see)
+    doubts.settle_statuses()
+    refuse_file([(header.line, fault) for fault in islice(doubts.list_faults(others), MAX_DOUBTS)])
 
-        async for row in read_table(lines, table, row_of=row_of, refuse=at_fault, rescue=rescue):
-            yield row
+    table = Table(header, report, options.date_order, options.decimal_mark, subject.category)
+    row_of = partial(_of_cells, options=options, table=table, keys=keys, columns=DetailColumns(header))
+
+    def rescue(row: Row, cells: list[tuple[str, str]]) -> Row:
+        return with_opt_out(row, [*cells, *keys.choices_among(cells)], options)
+
+    async for row in read_table(grid, table, row_of=row_of, refuse=at_fault, rescue=rescue):
+        yield row
 
 
 def _of_cells(
@@ -92,9 +109,6 @@ def _of_cells(
         kind = Adjustment.DROPPED_PHONES if drops_phone else Adjustment.DROPPED_CELLS
         warning = advise(f"{unclear}. {effect}", NOT_CONSENT, field="$.phone")
         notes.append(at_line(line, warning, kind))
-    if not faults and not given.keys() & _NAMING:
-        message = "This line needs an external_id, an email address, a phone number or a name"
-        faults.append(advise(unclear, NOT_CONSENT) if unclear else advise(message))
     if faults:
         return at_fault(line, faults)
     if keeps_others:
@@ -107,13 +121,9 @@ def _of_cells(
     row = with_confirmation(row, stated, options)
     if row.person is None:
         return row
-    if row.person.external_id is None and not row.person.addresses:
-        message = (
-            "This line has no external_id, email address or mobile number, so each import adds its user again"
-        )
-        notes.append(note(Adjustment.UNIDENTIFIED_LINES, line, message, "$.external_id"))
     readings = readings_of(table.readers, texts)
-    return replace(row, notes=[*row.notes, *notes], readings=readings, emptied=columns.find_empty(cells))
+    emptied = columns.find_empty(cells)
+    return require_identity(replace(row, notes=[*row.notes, *notes], readings=readings, emptied=emptied))
 
 
 def _sort_cells(
@@ -127,9 +137,7 @@ def _sort_cells(
             choices.append((name, cell))
         else:
             given[name] = cell
-    if ColumnPart.ATTRIBUTES not in given:
-        return given, {}, choices
-    attributes, among_keys = keys.read(given.pop(ColumnPart.ATTRIBUTES))
+    attributes, among_keys = keys.read(given.pop(ColumnPart.ATTRIBUTES, ""))
     return given, attributes, choices + among_keys
 
 

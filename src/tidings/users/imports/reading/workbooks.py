@@ -1,14 +1,15 @@
-"""Turns a sheet of an .xlsx file into the lines of a CSV file, in a separate process and within limits."""
+"""Reads the cells of a sheet in an .xlsx file, in a separate process and within limits."""
 
-import csv
 import zlib
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from datetime import datetime
-from io import BytesIO, StringIO
+from io import BytesIO
 from typing import TYPE_CHECKING
 from xml.etree.ElementTree import ParseError
 from zipfile import BadZipFile, ZipFile
+
+import msgspec
 
 from tidings.contracts.users.imports import Adjustment, ImportFault
 from tidings.kit.errors import suggest
@@ -16,7 +17,8 @@ from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
-from tidings.users.imports.lines import MAX_BYTES, MAX_LINE, Chunks, Line, TooLargeImport, UnreadableImport
+from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport, UnreadableImport
+from tidings.users.imports.reading.cells import Cells, ListedGrid
 from tidings.users.imports.reading.sheets import Sheet
 
 if TYPE_CHECKING:
@@ -27,9 +29,15 @@ MAX_UNPACKED = 128 * 1024 * 1024
 LIMITS = ProcessLimits(seconds=8, memory=768 * 1024 * 1024)
 """The gateway waits ten seconds for the columns of a sheet."""
 
+_ROWS = msgspec.json.Decoder(Cells)
 _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
 _TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
+_HIDDEN = (
+    "This row is hidden or filtered out, so it is not clear whether to import it. Hidden rows with data: "
+    "{:,}. To leave them out, copy the visible rows to a new workbook. To import them, show all rows and "
+    "save the file"
+)
 _DAMAGED = (
     "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel workbook, or "
     "as “CSV UTF-8”"
@@ -42,6 +50,10 @@ _OTHER_FORMATS = {"mimetype": "an OpenDocument file (.ods)", "xl/workbook.bin": 
 
 class RefusedWorkbook(Exception):
     """The workbook cannot be read. The text says why."""
+
+
+class HiddenRows(Exception):
+    """The sheet has hidden rows with data. The arguments are the number of the first, and their count."""
 
 
 class _TooLarge(RefusedWorkbook):
@@ -68,32 +80,28 @@ class Workbooks:
     def __init__(self, pool: ProcessPool) -> None:
         self._pool = pool
 
-    async def lines(self, chunks: Chunks, sheet: str | None, report: Report) -> AsyncIterator[Line]:
-        """The rows of a sheet, each as one line of CSV with the number of its row.
+    async def read(self, content: bytes, sheet: str | None, report: Report) -> ListedGrid:
+        """The rows of a sheet.
 
         Raises:
             TooLargeImport: the workbook exceeds a limit.
-            UnreadableImport: it is not a workbook, or it is not clear which sheet to read.
+            UnreadableImport: it is not a workbook, it is not clear which sheet to read, or rows are hidden.
         """
-        content = bytearray()
-        async for chunk in chunks:
-            content += chunk
-            if len(content) > MAX_PACKED:
-                raise TooLargeImport(1, f"An .xlsx file can have up to {MAX_PACKED // 1024**2} MiB")
         try:
-            rows, notes = await self._pool.run(read_sheet, bytes(content), sheet)
+            rows, notes = await self._pool.run(read_sheet, content, sheet)
         except LimitExceeded as error:
             raise TooLargeImport(1, _TOO_MANY_CELLS) from error
         except _TooLarge as error:
             raise TooLargeImport(1, str(error)) from error
         except UnclearSheet as error:
             raise SheetNeeded(list(error.args)) from error
+        except HiddenRows as error:
+            raise UnreadableImport(error.args[0], _HIDDEN.format(error.args[1])) from error
         except RefusedWorkbook as error:
             raise UnreadableImport(1, str(error)) from error
         for warning, count in notes:
             report.adjust(warning, count)
-        for number, text in rows:
-            yield Line(number, text) if len(text) <= MAX_LINE else Line(number, "\n", too_long=True)
+        return ListedGrid(lambda: map(_ROWS.decode, BytesIO(rows)))
 
 
 @asynccontextmanager
@@ -102,11 +110,12 @@ async def open_workbooks() -> AsyncIterator[Workbooks]:
         yield Workbooks(pool)
 
 
-def read_sheet(
-    content: bytes, sheet: str | None
-) -> tuple[list[tuple[int, str]], list[tuple[ImportFault, int]]]:
-    """The numbered lines of a sheet, and its adjustments with their counts."""
-    from python_calamine import CalamineError, CalamineWorkbook  # noqa: PLC0415 - only this process needs it
+def read_sheet(content: bytes, sheet: str | None) -> tuple[bytes, list[tuple[ImportFault, int]]]:
+    """The rows of a sheet, and its adjustments with their counts.
+
+    Each row is a line of JSON, because receiving millions of separate cells would block the service.
+    """
+    from python_calamine import CalamineError, CalamineWorkbook, CellError  # noqa: PLC0415 - only this process needs it
 
     try:
         with ZipFile(BytesIO(content)) as archive:
@@ -118,10 +127,14 @@ def read_sheet(
             name = _choose_sheet(workbook, sheet)
             source = Sheet(archive, name)
             cells = workbook.get_sheet_by_name(name, load_merged_cells=True)
-            rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
-            _fill_errors(rows, source.errors())
+            written = cells.to_python(skip_empty_area=False, preserve_errors=True)
+            rows: list[list[object]] = [
+                [cell.value if isinstance(cell, CellError) else cell for cell in row] for row in written
+            ]
+            _mark_uncalculated(rows, source.uncalculated())
             _fill_merged(rows, cells.merged_cell_ranges or [])
-            return list(_as_csv(rows)), list(_find_adjustments(source, rows))
+            _refuse_hidden(rows, source.hidden_rows())
+            return _encode_rows(rows), list(_find_adjustments(source, rows))
     except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
@@ -133,20 +146,6 @@ def _find_adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple
     for name in source.others_with_data():
         message = f"The sheet {name!r} has data too, and is not imported. If you do not see it, it is hidden"
         yield note(Adjustment.SKIPPED_SHEETS, 1, message), 1
-    numbers = source.hidden_rows()
-    if hidden := [one for one, row in enumerate(rows, 1) if one in numbers and row.count("") < len(row)]:
-        message = (
-            "The sheet has rows that are hidden or filtered out, and they are imported too. To leave "
-            "them out, copy the visible rows to a new sheet"
-        )
-        yield note(Adjustment.HIDDEN_ROWS, hidden[0], message), len(hidden)
-    unseen = set(source.hidden_columns())
-    for number, row in enumerate(rows if unseen else (), 1):
-        for place, cell in enumerate(row):
-            if place in unseen and cell != "":
-                unseen.remove(place)
-                message = f"The column {_format_cell(cell)[:100]!r} is hidden, but it is read like the others"
-                yield note(Adjustment.HIDDEN_COLUMNS, number, message), 1
     for column, (number, count) in source.padded().items():
         message = (
             f"The format of column {column} shows zeros before its numbers, but they are imported "
@@ -165,12 +164,17 @@ def _is_rounded(cell: object) -> bool:
     return isinstance(cell, (int, float)) and abs(cell) >= _EXACT
 
 
-def _fill_errors(rows: list[list[object]], errors: list[tuple[int, int, str]]) -> None:
+def _refuse_hidden(rows: list[list[object]], numbers: set[int]) -> None:
+    if hidden := [one for one, row in enumerate(rows, 1) if one in numbers and row.count("") < len(row)]:
+        raise HiddenRows(hidden[0], len(hidden))
+
+
+def _mark_uncalculated(rows: list[list[object]], places: list[tuple[int, int]]) -> None:
     width = len(rows[0]) if rows else 0
-    for row, column, text in errors:
+    for row, column in places:
         rows += ([] for _ in range(row + 1 - len(rows)))
         rows[row] += [""] * (max(width, column + 1) - len(rows[row]))
-        rows[row][column] = text
+        rows[row][column] = UNCALCULATED
 
 
 def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], tuple[int, int]]]) -> None:
@@ -213,18 +217,15 @@ def _choose_sheet(workbook: "CalamineWorkbook", sheet: str | None) -> str:
     raise UnclearSheet(*names)
 
 
-def _as_csv(rows: list[list[object]]) -> Iterator[tuple[int, str]]:
-    line = StringIO(newline="")
-    size = 0
-    writer = csv.writer(line)
+def _encode_rows(rows: list[list[object]]) -> bytes:
+    lines = bytearray()
+    width = max(map(len, rows), default=0)
     for number, row in enumerate(rows, 1):
         if any(cells := [cell if isinstance(cell, str) else _format_cell(cell) for cell in row]):
-            line.seek(0)
-            line.truncate()
-            size += writer.writerow(cells)
-            if size > MAX_BYTES:
+            lines += msgspec.json.encode(Cells(number, cells + [""] * (width - len(cells)))) + b"\n"
+            if len(lines) > MAX_BYTES:
                 raise _TooLarge(f"The cells of a sheet can have up to {MAX_BYTES // 1024**2} MiB")
-            yield number, line.getvalue()
+    return bytes(lines)
 
 
 def _format_cell(cell: object) -> str:

@@ -1,0 +1,70 @@
+"""Watches all columns of a table of users for doubts about consent."""
+
+from collections.abc import Iterator
+
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.reading.attribute_keys import AttributeKeys
+from tidings.users.imports.reading.cells import Cells
+from tidings.users.imports.reading.columns import ColumnNames, OtherColumns, describe_unknown
+from tidings.users.imports.reading.doubts import Watch
+from tidings.users.imports.reading.exports import doubt_provider_list
+from tidings.users.imports.reading.names import TEXTS, ColumnPart, is_consent
+from tidings.users.imports.reading.subjects import Subject
+
+
+class ColumnDoubts:
+    """Sees every row before the first one is stored."""
+
+    def __init__(self, header: ColumnNames, subject: Subject, keys: AttributeKeys) -> None:
+        self._header = header
+        self._keys = keys
+        self._choices = [(place, one) for place, one in enumerate(header.first_fields) if is_consent(one)]
+        fields: dict[int, str | None] = dict.fromkeys(header.unknown) | dict(self._choices)
+        self._watches = {
+            place: Watch(
+                header.cells[place],
+                fields[place],
+                subject,
+                is_stated=place in header.stated,
+                knows_empty=place in header.empty_cells,
+            )
+            for place in sorted(fields)
+        }
+        self._about_texts = {place for place, one in self._choices if one.startswith(TEXTS)}
+        self._attributes = [place for place, one in enumerate(header.fields) if one == ColumnPart.ATTRIBUTES]
+
+    def see(self, row: Cells) -> None:
+        """Take note of a row's cells."""
+        cells = row.cells + [""] * (len(self._header.cells) - len(row.cells))
+        has_phone = any(cells[place] for place in self._header.phones)
+        for place, watch in self._watches.items():
+            # A line without a phone number needs no answer about text messages.
+            if cells[place] or has_phone or place not in self._about_texts:
+                watch.see(row.line, cells[place])
+            if watch.gives_reasons and cells[place]:
+                watch.see_reason(row.line, cells[place], ((one, cells[at]) for at, one in self._choices))
+        for place in self._attributes:
+            self._keys.see(row.line, cells[place])
+
+    def settle_statuses(self) -> None:
+        """Read a column `status` as the subscription's if one of its cells says `subscribed`."""
+        for place, watch in list(self._watches.items()):
+            if watch.consent and watch.has_subscribers:
+                self._header.read_as_subscription(place)
+                del self._watches[place]
+
+    def list_faults(self, others: OtherColumns | None) -> Iterator[FieldFault]:
+        """All doubts. If `others` refuses unknown columns, the last fault names the remaining ones."""
+        names = self._header.cells
+        if doubt := doubt_provider_list(names, [names[place] for place in self._header.stated]):
+            yield doubt
+            return
+        unknown = []
+        for place, watch in self._watches.items():
+            if doubt := watch.describe_doubt(names[place]):
+                yield doubt
+            elif watch.consent is None:
+                unknown.append(names[place])
+        yield from self._keys.describe_doubts()
+        if unknown and others is OtherColumns.REFUSE:
+            yield describe_unknown(unknown)

@@ -1,0 +1,238 @@
+"""Finds columns and keys that may mark who wants no messages, in a way that Tidings cannot be sure of.
+
+A file with such a doubt is refused. The fault lists each choice that settles it.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+
+from tidings.contracts.users.imports import (
+    AS_ACCOUNT_STATUS,
+    AS_ATTRIBUTE,
+    AS_CATEGORY,
+    EMPTY_MEANS_NO,
+    EMPTY_MEANS_NOTHING,
+    ImportProblem,
+)
+from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise, read_as
+from tidings.users.imports.reading.consent import (
+    Answer,
+    Consent,
+    clear_consent_in,
+    is_about_consent,
+    may_be_refusal,
+    part_of,
+    read_answer,
+    says_subscribed,
+)
+from tidings.users.imports.reading.names import (
+    ATTRIBUTE,
+    EVERYTHING,
+    TEXTS,
+    ColumnPart,
+    attribute_named,
+    is_about_other_things,
+    is_about_texts,
+    is_reason,
+    looks_like_consent,
+    plain,
+)
+from tidings.users.imports.reading.subjects import Subject
+
+MAX_DOUBTS = 50
+MAX_KEYS = 1_000
+"""Number of keys that are watched by their values, because each line can have other ones."""
+MAX_REMEMBERED = 100
+"""Number of different cells of a column that are only judged once."""
+
+_STATUS = re.compile(r"(?:member|contact|list|reader)?(?:state|status)")
+"""Names of unknown columns in which a word such as `cancelled` may be about the subscription."""
+_NOT_CONSENT = ("it is not about consent", AS_ATTRIBUTE)
+
+_Choice = tuple[str, str]
+"""A condition, and the meaning that the column has under it."""
+_Doubt = tuple[str, Sequence[_Choice]]
+"""A finding about a column, and the choices that settle it."""
+
+
+@dataclass(slots=True)
+class Watch:
+    """Collects what the cells of one column or key show.
+
+    `consent` is the field with which it is read as consent. `is_stated` says that the caller has named its
+    meaning, and `knows_empty` that the meaning of its empty cells is known too.
+    """
+
+    name: str
+    consent: str | None
+    subject: Subject
+    is_stated: bool = False
+    knows_empty: bool = False
+    has_subscribers: bool = False
+    """Whether a cell shows that a column `status` is about subscriptions."""
+    _answers: dict[Answer, int] = field(default_factory=dict)
+    _suspect: tuple[int, str] | None = None
+    _seen: set[str] = field(default_factory=set)
+    _is_doubted: bool = field(init=False)
+    _is_open_status: bool = field(init=False)
+    _reads_words: bool = field(init=False)
+    counts_answers: bool = field(init=False)
+    gives_reasons: bool = field(init=False)
+
+    def __post_init__(self) -> None:
+        is_unread = self.consent is None and not self.is_stated
+        part = self.consent and part_of(self.consent)
+        self._is_doubted = is_unread and looks_like_consent(self.name)
+        self._is_open_status = not self.is_stated and (
+            part is ColumnPart.ANY_STATUS or (is_unread and bool(_STATUS.fullmatch(plain(self.name))))
+        )
+        self._reads_words = is_unread and not self._is_doubted and not is_about_other_things(self.name)
+        self.gives_reasons = is_unread and is_reason(self.name)
+        self.counts_answers = (
+            self._is_doubted
+            or part is ColumnPart.SUBSCRIBED
+            or (not self.is_stated and self.subject.find_unread_category(self.name) is not None)
+        )
+
+    def see(self, line: int, cell: str) -> None:
+        """Take note of a cell, also an empty one."""
+        if cell in self._seen:
+            return
+        if len(self._seen) < MAX_REMEMBERED:
+            self._seen.add(cell)
+        if self.counts_answers:
+            self._answers.setdefault(read_answer(cell), line)
+        if self._is_open_status and says_subscribed(cell):
+            self.has_subscribers = True
+        if self._suspect is None and (
+            (self._is_open_status and may_be_refusal(cell)) or (self._reads_words and is_about_consent(cell))
+        ):
+            self._suspect = line, cell
+
+    def see_reason(self, line: int, cell: str, choices: Iterable[tuple[str, str]]) -> None:
+        """Take note of the reason for an opt-out, if the `choices` of its line do not contain one."""
+        is_given = self._suspect is None and read_answer(cell) not in {Answer.EMPTY, Answer.NO}
+        if is_given and clear_consent_in(list(choices), has_phone=False) == Consent():
+            self._suspect = line, cell
+
+    def describe_doubt(self, column: str | None, noun: str = "column") -> FieldFault | None:
+        """The doubt, once all cells are seen. `column` is the name in a correction; None in NDJSON."""
+        found = self._find_doubt()
+        if found is None:
+            return None
+        finding, choices = found
+        sentences = [f"The {noun} {self.name[:100]!r} {finding}"]
+        remedies = []
+        for condition, meaning in choices:
+            if column:
+                remedies.append(read_as(column, meaning))
+                sentences.append(f"If {condition}, {remedies[-1]}")
+            else:
+                sentences.append(f"If {condition}, {self._describe_change(meaning)}")
+        if column and self._has_ticks():
+            sentences.append("You can also write no in the empty cells")
+        return advise(". ".join(sentences), *remedies, code=ImportProblem.DOUBTFUL_COLUMN)
+
+    def _find_doubt(self) -> _Doubt | None:
+        category = None if self.is_stated else self.subject.find_unread_category(self.name)
+        if category and (Answer.NO in self._answers or self._has_ticks()):
+            finding = f"has the name of the category {category.name}, but is not read as consent to it"
+            choices = self._agree("it says who wants that category", AS_CATEGORY + category.id)
+            if self.consent:
+                choices += self._agree("it is about other messages", self._own_meaning())
+            return finding, [*choices, _NOT_CONSENT]
+        if self._is_doubted:
+            return "may say who wants no messages, but its meaning is unknown", self._list_meanings()
+        if self._suspect:
+            return self._doubt_cell(*self._suspect)
+        if self.consent and self._has_ticks():
+            finding = f"has yes in some lines, and an empty cell in line {self._answers[Answer.EMPTY]}"
+            choices = self._agree("yes means that the user agrees", self._own_meaning())
+            return finding, [*choices, _NOT_CONSENT]
+        return None
+
+    def _doubt_cell(self, line: int, cell: str) -> _Doubt:
+        evidence = f"has {cell[:100]!r} in line {line}"
+        if self.gives_reasons:
+            choice = ("any text in it means an opt-out", self._channel + ColumnPart.OPT_OUT_REASON)
+            return f"{evidence}, but that line has no opt-out", [choice, _NOT_CONSENT]
+        if self.consent:
+            return f"{evidence}, which can describe a subscription or an account", [
+                ("these users want no messages", ColumnPart.STATUS),
+                ("it describes accounts, which still get messages", AS_ACCOUNT_STATUS),
+            ]
+        return f"{evidence}, but is not read as consent", self._list_meanings()
+
+    @property
+    def _channel(self) -> str:
+        """The beginning of the meanings that an unknown column can have."""
+        return "sms " if is_about_texts(self.name) else ""
+
+    def _has_ticks(self) -> bool:
+        """Whether an empty cell may be the way to say no. Beside a tick it may, even if a line says no."""
+        answers = self._answers.keys()
+        is_only_yes = Answer.YES in answers and Answer.NO not in answers
+        return not self.knows_empty and Answer.EMPTY in answers and (is_only_yes or Answer.TICK in answers)
+
+    def _list_meanings(self) -> list[_Choice]:
+        sms = self._channel
+        return [
+            ("yes means that the user wants no messages", f"{sms}unsubscribed"),
+            ("yes means that the user only refuses marketing", f"{sms}marketing opt out"),
+            *self._agree("yes means that the user wants messages", f"{sms}subscribed"),
+            ("it has words such as subscribed and unsubscribed", f"{sms}subscription status"),
+            _NOT_CONSENT,
+        ]
+
+    def _agree(self, condition: str, meaning: str) -> list[_Choice]:
+        """The choices for a meaning in which yes is consent."""
+        if not self._has_ticks():
+            return [(condition, meaning)]
+        return [
+            (f"{condition}, and an empty cell means no", meaning + EMPTY_MEANS_NO),
+            (f"{condition}, and users with an empty cell get messages too", meaning + EMPTY_MEANS_NOTHING),
+        ]
+
+    def _own_meaning(self) -> str:
+        """The correction with which a column is read as it is now."""
+        consent = str(self.consent)
+        if consent.startswith(AS_CATEGORY):
+            return consent
+        if consent.startswith(EVERYTHING):
+            return part_of(consent)
+        return f"sms {part_of(consent)}" if consent.startswith(TEXTS) else f"email {part_of(consent)}"
+
+    def _describe_change(self, meaning: str) -> str:
+        """The words for a choice in NDJSON, whose keys can only be corrected in the file."""
+        meaning, empty = split_empty_meaning(meaning)
+        if meaning in {AS_ATTRIBUTE, AS_ACCOUNT_STATUS}:
+            return f"rename it to {attribute_named(self.name)}"
+        rename = f"rename it to {meaning!r}"
+        if meaning.startswith(AS_CATEGORY):
+            rename = f"rename it to 'subscribed' and add category={meaning.removeprefix(AS_CATEGORY)}"
+        fill = {EMPTY_MEANS_NO: " and write false there", EMPTY_MEANS_NOTHING: " and leave the key out there"}
+        return rename + fill.get(empty, "")
+
+
+def split_empty_meaning(meaning: str) -> tuple[str, str]:
+    """The meaning in a correction, and its ending about empty cells, which can be empty."""
+    ending = next((one for one in (EMPTY_MEANS_NO, EMPTY_MEANS_NOTHING) if meaning.endswith(one)), "")
+    return meaning.removesuffix(ending), ending
+
+
+class KeyWatches(dict[str, Watch]):
+    """A watch for each key of a file's JSON objects."""
+
+    def admits(self, key: str) -> bool:
+        """Whether a new key gets a watch. Beyond the limit, only one with a suspicious name does."""
+        if len(self) < MAX_KEYS:
+            return True
+        return len(self) < MAX_KEYS + MAX_DOUBTS and looks_like_consent(key)
+
+    def describe_doubts(self, *, is_nested: bool) -> Iterator[FieldFault]:
+        """The doubts about all keys. `is_nested` says that they are in the column `attributes` of a table."""
+        for key, watch in self.items():
+            if doubt := watch.describe_doubt(ATTRIBUTE + key if is_nested else None, "key"):
+                yield doubt
