@@ -149,9 +149,9 @@ async def test_caller_leaves_during_an_import(stack):
     reader, writer = await asyncio.open_connection("127.0.0.1", stack.port_base)
     key = stack.ready["api_key"]
     head = f"POST /v1/users/import HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {key}"
-    lines = "".join(f'{{"external_id": "leaving-{number}"}}\n' for number in range(600))
+    lines = "".join(f'{{"external_id": "leaving-{number}"}}\n' for number in range(4_000))
     form = "Content-Type: application/x-ndjson\r\nTransfer-Encoding: chunked"
-    writer.write(f"{head}\r\n{form}\r\n\r\n{len(lines):x}\r\n{lines}\r\n".encode())
+    writer.write(f"{head}\r\n{form}\r\n\r\n{len(lines):x}\r\n{lines}\r\n0\r\n\r\n".encode())
     await reader.readuntil(b'"progress"')
     writer.close()
     await eventually(lambda: stack.output[logged:].count('/users/import"') == 2)

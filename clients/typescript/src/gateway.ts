@@ -104,9 +104,12 @@ function withWrittenAt(call: Call, at: Date): Call {
   return { ...call, body: JSON.stringify(body) };
 }
 
-/** Extra time for a large request, such as a batch with attachments, on a slow connection. */
+/**
+ * Extra time for a large request, such as a batch with attachments, on a slow connection. An import needs more, because
+ * the gateway checks the whole file before it responds.
+ */
 function uploadSeconds({ body = "" }: Call): number {
-  return (typeof body === "string" ? body.length : body.size) / 250_000;
+  return typeof body === "string" ? body.length / 250_000 : 60 + body.size / 25_000;
 }
 
 function isOtherContent(response: Response): boolean {

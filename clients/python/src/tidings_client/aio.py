@@ -43,7 +43,7 @@ from tidings_client.answers import (
     Withdrawal,
 )
 from tidings_client.batches import BatchRequest
-from tidings_client.calls import make_call, read_answer
+from tidings_client.calls import UPLOAD_SECONDS, Upload, make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Problem, Refused, Unavailable, invalid
 from tidings_client.operations import build_request
@@ -675,9 +675,10 @@ class AsyncTidings:
     ) -> T:
         call = make_call(self._target, method, path, body, once=once, own_headers=headers)
         attempts = Attempts(self._outage)
+        extra_seconds = UPLOAD_SECONDS if isinstance(body, Upload) else 0
         while True:
             try:
-                answer = await self._connections.ask(call, attempts.seconds())
+                answer = await self._connections.ask(call, attempts.seconds() + extra_seconds)
                 found = read_answer(self._target, answer, kind)
             except Unavailable as trouble:
                 pause = attempts.pause_after(trouble)

@@ -17,6 +17,8 @@ T = TypeVar("T")
 PASSING = {408, 429}
 STILL_RUNNING = "idempotency_in_progress"
 """The one 409 that goes away by itself: an earlier attempt is still being worked on."""
+UPLOAD_SECONDS = 60
+"""Extra time for the response to an import, because the gateway first checks the whole file."""
 
 _SENDING = {"/v1/notifications", "/v1/notifications/batch"}
 
