@@ -1,10 +1,12 @@
 """The links of an erased user can opt their address out, and never in: it may be someone else's by then."""
 
+import asyncio
 from uuid import UUID, uuid4
 
 import msgspec
 import pytest
 
+from support.locks import until_waiting
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import mute_path, preferences_path, unsubscribe_path
 from tidings.contracts.codes import Channel
@@ -98,3 +100,21 @@ async def test_muting_leads_to_the_preference_centre(users, add_user, address, e
         assert (answer.status_code, page.buttons) == (status, 0)
         assert page_of(await users.get(page.links[0].removeprefix(".."))).switches
     assert await wanted(users, other)
+
+
+@pytest.mark.parametrize("way", ["link", "list"])
+async def test_opt_out_during_the_erasure_counts_for_the_address(users, add_user, connection, address, way):
+    """The request has found the user, who is erased before the choice is stored."""
+    user_id = UUID(await add_user(email=address))
+    await users.put("/audiences/offers", json={"name": "Offers", "category": "marketing"})
+    if way == "link":
+        path = unsubscribe_path(SERVICE_SECRET, user_id, "marketing", address=address)
+        request = users.post(path, data=ONE_CLICK)
+    else:
+        request = users.post("/audiences/offers/unsubscribe", json={"to": address})
+    async with connection.transaction():
+        await connection.execute("update users set email = null, erased_at = now() where id = $1", user_id)
+        leaving = asyncio.create_task(request)
+        await until_waiting(connection, "with locked as")
+    assert (await leaving).status_code == 200
+    assert not await wanted(users, await add_user(email=address))

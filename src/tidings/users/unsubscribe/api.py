@@ -92,6 +92,14 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
 
     The page that says so has a button to undo it, which comes here too.
     """
+    try:
+        return await _apply_link(token, request, preference_centre)
+    except Gone:
+        # The user may have been erased during this request. The link then acts for its address.
+        return await _apply_link(token, request, preference_centre)
+
+
+async def _apply_link(token: str, request: PageRequest, preference_centre: PreferenceCentre) -> Response[str]:
     form = await request.form()
     visit = await preference_centre.open(UNSUBSCRIBE, token)
     if visit.offered:
