@@ -24,7 +24,6 @@ FILL = """
     select id, 'gone-' || email, case when n % 4 = 0 then 'complaint' else 'hard_bounce' end, 'api', now()
     from new;
     insert into erased_addresses select digest from new;
-    insert into left_guests select id, guest_id, false from new;
     insert into moves (user_id) select id from new;
     insert into replies (id, phone, provider, received_at, sharer_ids)
     select id, '+' || n, 'twilio', now(), array[guest_id] from new;
@@ -32,7 +31,7 @@ FILL = """
 """Stores an account for each even number, with a row in each table that grows, and a guest after it."""
 ANALYSE = """
     analyze users, push_tokens, followers, mutes, audiences, audience_members, opt_outs, suppressions,
-        erased_addresses, left_guests, moves, replies
+        erased_addresses, moves, replies
 """
 
 AUDIENCES = {
@@ -64,6 +63,7 @@ def calls_about(numbers: Sequence[int]) -> dict[str, Call]:
     page = {"channel": "email", "limit": 100}
     recipients = [{"to": to, "actor": "test"} for to in [*({"external_id": name} for name in names), *new]]
     account = {"external_id": "account", "email": "typo@example.com", "confirmed": False}
+    opt_out = {"marketing": {"email": False}}
     moved = [f"{name},{address},yes" for name, address in zip(names[:10], new, strict=False)]
     leaving = [f"left-{address},yes" for address in new]
     return {
@@ -96,7 +96,10 @@ def calls_about(numbers: Sequence[int]) -> dict[str, Call]:
         "unsubscribe": Call("POST", "/audiences/few/unsubscribe", {"to": new[0]}),
         "subscribe": Call("POST", "/audiences/few/subscribe", {"to": new[0]}),
         "sign up": Call("POST", "/users/identify", account),
+        "switch off": Call("PATCH", "/users/account/preferences", {"email": False}),
+        "opt out": Call("PATCH", "/users/account/preferences?by=recipient", {"categories": opt_out}),
         "correct": Call("POST", "/users/identify", account | {"email": "right@example.com"}),
+        "switch on": Call("PATCH", "/users/account/preferences", {"email": True}),
         "confirm": Call("POST", "/users/identify", account | {"email": new[0], "confirmed": True}),
         "merge": Call("POST", f"{user}/merge", {"from": account["external_id"]}),
         "confirm all": Call("POST", "/users/confirm", {"limit": 100}),

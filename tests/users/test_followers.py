@@ -109,7 +109,7 @@ async def test_participants(users: httpx.AsyncClient, add_user: AddUser) -> None
     await users.post(f"/users/{ada}/mutes", json={"add": [{"topic": topic}]})
     known = await users.post("/participants", json={"actor": external, "topic": topic})
     unknown = await users.post("/participants", json={"actor": "no\0one", "topic": fresh()})
-    unused = {"named": {}, "paired_with_actor": []}
+    unused = {"named": {}, "merged_actor_ids": []}
     assert known.json() == {"actor_id": ada, "followers": [ada], "muting": [ada], **unused}
     assert unknown.json() == {"actor_id": None, "followers": [], "muting": [], **unused}
 
@@ -145,20 +145,3 @@ async def test_export_and_erasure(users: httpx.AsyncClient, add_user: AddUser) -
     after = (await users.get(f"/users/{user_id}/export")).json()
     assert (after["topics"], after["mutes"]) == ([], [])
     assert (await users.get(f"/users/{user_id}/topics")).status_code == 410
-
-
-@pytest.mark.parametrize("use", ["topics", "mutes"])
-async def test_placeholder_keeps_topics(users: httpx.AsyncClient, add_user: AddUser, use: str) -> None:
-    """A user who was only stored for the bell keeps topics and mutes when a request adds a known address."""
-    external, email = fresh("customer"), f"{uuid4().hex}@example.com"
-    await add_user(email=email)
-    wanted = {"to": {"external_id": external}, "actor": "test", "id_is_enough": True}
-    first = await users.post("/recipients", params={"for_token": True}, json={"recipients": [wanted]})
-    assert first.json()["recipients"][0]["placeholder"]
-    if use == "topics":
-        await change(users, fresh(), add=[external])
-    else:
-        await users.post(f"/users/{external}/mutes", json={"add": [{"topic": fresh()}]})
-    named = {**wanted, "to": {"external_id": external, "email": email}}
-    (found,) = (await users.post("/recipients", json={"recipients": [named]})).json()["recipients"]
-    assert len((await users.get(f"/users/{found['user_id']}/{use}")).json()[use]) == 1

@@ -114,9 +114,9 @@ async def test_each_kind_of_refusal_follows_the_list(users, add_user, news, betw
     borrowing = await add_user(email=addresses[1])
     await choose(users, await identify(users, uuid4().hex, email=addresses[1]), categories=NO_MARKETING)
     account = await add_user(email=addresses[2], external_id=uuid4().hex)
-    paired = await add_user(email=addresses[2])
+    guest = await add_user(email=addresses[2])
     await choose(users, account, by="caller", categories=NO_MARKETING)
-    leavers = [by_link, by_caller, at_address, borrowing, paired]
+    leavers = [by_link, by_caller, at_address, borrowing, guest]
     await add_members(users, news, stays, *leavers)
     assert await find_stopped(users, "marketing", stays, *leavers) == leavers
     (await users.get(f"/users/{by_link}/contact")).raise_for_status()

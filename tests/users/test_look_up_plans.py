@@ -9,9 +9,10 @@ from support.migrated import create_migrated_database
 from support.servers import drop_database, open_schema, provision
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import NewUser
-from tidings.kit.postgres.planner import PLAN_EACH_TIME, PLAN_ONCE, planner_sql
+from tidings.kit.postgres.planner import BY_KEY, PLAN_EACH_TIME, PLAN_ONCE, planner_sql
 from tidings.users.erased_addresses import find_erased_addresses
 from tidings.users.opt_outs.from_suppressions import converting_suppressions
+from tidings.users.opt_outs.separate_guests import copy_refusals, delete_switches, store_refusals
 from tidings.users.opt_outs.store import Choice, OptOuts
 from users.plan_cases import ANALYSE, FILL
 
@@ -69,6 +70,21 @@ async def test_suppressions_before_a_change_of_address(transaction):
         converting_suppressions(transaction, IDS),
     ):
         pass
+
+
+@pytest.mark.parametrize("table", ["users", "opt_outs"])
+async def test_guests_of_accounts(transaction, table):
+    """Accounts that stop and release their guests read only their own rows, and those at their addresses."""
+    await transaction.execute(planner_sql(BY_KEY))
+    unconfirm = (
+        """update users set confirmations = '{}', preferences = '{"email": false}' where id = any($1)"""
+    )
+    await transaction.execute(unconfirm, IDS)
+    refused = [(one, Choice(channel=Channel.EMAIL, category="marketing")) for one in IDS]
+    async with reads_fewer_than(ACCOUNTS, table, transaction):
+        await store_refusals(transaction, refused, OPT_OUTS.keys)
+        await copy_refusals(transaction, IDS, OPT_OUTS.keys)
+        assert len(await delete_switches(transaction, IDS, [])) == len(IDS)
 
 
 async def test_opt_outs_at_addresses(transaction):

@@ -156,7 +156,7 @@ async def test_unconfirmed_account_shares_no_opt_outs(users, ada, address, then)
         await identify(users, name, email=new_address())
         assert await obstacles_of(users, bob) == {"general": OFF}
     else:
-        (await users.delete(f"/users/{bob}")).raise_for_status()
+        (await users.delete(f"/users/{bob}?include_paired=false")).raise_for_status()
     assert await obstacles_of(users, ada) == {"marketing": OFF, "general": OFF}
 
 
@@ -165,10 +165,22 @@ async def test_link_acts_for_an_unconfirmed_address(users, ada, address):
     bob = await identify(users, uuid4().hex, email=address)
     link = unsubscribe_path(SERVICE_SECRET, UUID(bob), "marketing", address=address)
     await users.post(link, data=ONE_CLICK)
-    await choose(users, bob, categories=NEWS_ON)
     assert [await obstacles_of(users, one) for one in (ada, bob)] == [{"marketing": OFF}] * 2
     await users.post(link, data={"resume": "1"})
     assert [await obstacles_of(users, one) for one in (ada, bob)] == [{}, {}]
+
+
+@pytest.mark.parametrize("has_guest_left", [False, True])
+async def test_account_can_undo_the_opt_out_of_its_own_link(users, ada, address, has_guest_left):
+    """Its address need not be confirmed. The opt-out stays if the guest there has made it too."""
+    bob = await identify(users, uuid4().hex, email=address)
+    for user_id in [bob, ada] if has_guest_left else [bob]:
+        link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", address=address)
+        (await users.post(link, data=ONE_CLICK)).raise_for_status()
+    warned = await choose(users, bob, categories=NEWS_ON)
+    assert warned == ([NEWS_FIELD] if has_guest_left else [])
+    left = {"marketing": OFF} if has_guest_left else {}
+    assert [await obstacles_of(users, one) for one in (ada, bob)] == [left, left]
 
 
 async def test_confirmation_shares_the_opt_outs(users, add_user, address):

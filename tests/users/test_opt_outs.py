@@ -138,7 +138,7 @@ async def test_opt_out_after_changed_address(
 ) -> None:
     """It stays with the user and applies to both addresses."""
     old, new, names = {field: fresh()}, {field: fresh()}, (uuid4().hex, uuid4().hex)
-    person, twin = [await add_user(**old, external_id=name) for name in names]
+    person, twin = [await add_user(**old, external_id=name, confirmed=True) for name in names]
     await choose(users, person, channel, wants=False)
     bystander = await add_user(**new)
     assert await wanted(users, bystander, channel) is True
@@ -149,7 +149,7 @@ async def test_opt_out_after_changed_address(
             case "put":
                 answer = await users.put(f"/users/external/{name}", json=new)
             case _:
-                line = json.dumps({"external_id": name, **new})
+                line = json.dumps({"external_id": name, "confirmed": True, "merge": False, **new})
                 headers = {"Content-Type": "application/x-ndjson"}
                 answer = await users.post("/users/import", content=line, headers=headers)
         assert answer.status_code == 200, answer.text

@@ -9,7 +9,7 @@ import pytest
 from support.migrated import create_migrated_database
 from support.servers import client_of, provision
 from tidings.kit.postgres.database import Database
-from tidings.kit.postgres.planner import BY_KEY, PLAN_ONCE, planner_sql
+from tidings.kit.postgres.planner import PLAN_ONCE, planner_sql
 from tidings.users.app import open_app
 from users.plan_cases import ANALYSE, AUDIENCES, FILL, Call, calls_about
 
@@ -91,22 +91,15 @@ async def test_requests_read_no_whole_table(statistics, users_settings, service_
 
 
 @pytest.mark.parametrize(
-    ("change", "table", "settings"),
-    [
-        ("time_zone = 'Asia/Tokyo'", "moves", {}),
-        ("email = 'new@example.com'", "users", {}),
-        ("erased_at = now()", "left_guests", {}),
-        ("erased_at = now()", "left_guests", BY_KEY),
-    ],
-    ids=["move", "left guests", "erasure", "merge"],
+    ("change", "table"), [("time_zone = 'Asia/Tokyo'", "moves"), ("email = 'new@example.com'", "users")]
 )
-async def test_triggers_keep_no_plan_that_reads_a_whole_table(connection, change, table, settings):
+async def test_triggers_keep_no_plan_that_reads_a_whole_table(connection, change, table):
     """A session keeps the plans of a trigger, so they use an index even while the table is tiny."""
     scanned = "select seq_tup_read from pg_stat_xact_user_tables where relname = $1"
     await connection.execute(f"begin; {FILL.format(first=2, last=4)}; analyze {table}")
     await connection.execute("update users set confirmations = '{}'")
     await connection.execute("declare account cursor for select from users for update; move account")
-    await connection.execute(f"set constraints all immediate; {planner_sql(settings)}")
+    await connection.execute("set constraints all immediate")
     before = await connection.fetchval(scanned, table)
     await connection.execute(f"update users set {change} where current of account")  # noqa: S608 - our text
     assert await connection.fetchval(scanned, table) == before

@@ -8,11 +8,9 @@ from support.world import fresh_address
 from users.conftest import fresh_phone
 from users.obstacles import choose, identify, suppress
 from users.stored_rows import changed_since, read_rows
-from users.test_erasing_people import erase
+from users.test_erasing_people import channels_off, erase
 from users.test_merges import add_audience, add_device, merge, post
-from users.test_opt_outs import ONE_CLICK, wanted
-from users.test_opting_in import link
-from users.test_separate_guests import import_subscriber
+from users.test_opt_outs import wanted
 from users.test_subscriptions import change, lists_of
 
 NEAR_MISSES = {("sms", "marketing", None), ("email", "general", None)}
@@ -197,8 +195,8 @@ async def test_new_category_of_a_list_spares_other_users(users, add_user, add_ca
     phone, email = fresh_phone(), fresh_address()
     account = await add_user(external_id=uuid4().hex, phone=phone)
     await choose(users, account, "caller", categories={old: {"email": False}, "general": {"sms": False}})
-    await add("paired by phone", email=None, phone=phone)
-    await add("account of a pair", external_id=uuid4().hex, email=email)
+    await add("guest at an account's number", email=None, phone=phone)
+    await add("account at a guest's address", external_id=uuid4().hex, email=email)
     await choose(users, await add_user(email=email), "caller", categories={old: {"email": False}})
     address = fresh_address()
     await change(users, "unsubscribe", address, other, category="general")
@@ -255,8 +253,8 @@ async def test_only_a_lasting_opt_out_follows_a_left_list(users, add_user, conne
     await users.delete(f"/categories/{news}")
 
 
-async def test_opt_out_stops_no_other_user_at_an_accounts_addresses(users, add_user, connection):
-    """Only a guest who is still at an unconfirmed address of this account gets a copy, on that channel."""
+async def test_opt_out_stops_no_other_user_at_an_accounts_addresses(users, add_user):
+    """Only a guest who is still at an unconfirmed address of this account is stopped, on that channel."""
     name, phone = uuid4().hex, fresh_phone()
     addresses = {
         one: fresh_address() for one in ("guest", "signed up", "moved", "confirmed", "of another account")
@@ -274,11 +272,62 @@ async def test_opt_out_stops_no_other_user_at_an_accounts_addresses(users, add_u
         await identify(users, name, email=addresses[one], phone=fresh_phone())
     await users.patch(f"/users/{ids['signed up']}", json={"external_id": uuid4().hex})
     await users.patch(f"/users/{ids['moved']}", json={"email": fresh_address()})
+
+    await choose(users, ada, email=False, sms=False)
+
+    off = {one: await channels_off(users, user_id) for one, user_id in ids.items()}
+    assert {one: channels for one, channels in off.items() if channels} == {"guest": ["email"]}
+
+
+async def test_unsubscribing_erasure_spares_other_users(users, add_user, connection):
+    """It stops neither the guest of another account, nor another account at the address."""
+    ids = {}
+    for whose in ("other", "own"):
+        name, email = uuid4().hex, fresh_address()
+        ids[f"{whose} account"] = await identify(users, name, email=email)
+        ids[f"{whose} guest"] = await add_user(email=email)
+    ids["stranger"] = await identify(users, uuid4().hex, email=email)
     before = await read_rows(connection)
 
-    await choose(users, ada, email=False)
+    await erase(users, external_id=name, unsubscribe=True)
 
-    assert await changed_since(connection, before, ids) == {"guest"}
+    assert await changed_since(connection, before, ids) == {"own account", "own guest"}
+
+
+@pytest.mark.parametrize("end", ["switch", "confirmation", "erasure"])
+async def test_end_of_a_switch_spares_other_rows(users, connection, end):
+    """The account's opt-outs stay, also one that only an address has. So do another account's switches."""
+    name = uuid4().hex
+    ada, bob = [await identify(users, one, email=fresh_address()) for one in (name, uuid4().hex)]
+    await choose(users, ada, categories={"general": {"email": False}})
+    await choose(users, bob, "caller", email=False)
+    await connection.execute(
+        "insert into opt_outs values (sha256($1), 'email', 'a', now(), $2)", name.encode(), ada
+    )
+    query = "select subject, channel, category from opt_outs where subject <> uuid_send($1)"
+    before = set(await connection.fetch(query, ada))
+    await choose(users, ada, "caller", email=False)
+
+    if end == "switch":
+        await choose(users, ada, "caller", email=True)
+    elif end == "confirmation":
+        await identify(users, name, email=fresh_address(), confirmed=True)
+    else:
+        await erase(users, external_id=name)
+
+    changed = before ^ set(await connection.fetch(query, ada))
+    assert [row["category"] for row in changed] == (["general"] if end == "confirmation" else [])
+
+
+async def test_opt_in_spares_the_switch_of_another_account_at_the_address(users):
+    """Both have confirmed the address, but they only share its opt-outs."""
+    email = fresh_address()
+    ada, bob = [await identify(users, uuid4().hex, email=email, confirmed=True) for _ in range(2)]
+    await choose(users, bob, "caller", email=False)
+
+    await choose(users, ada, email=True)
+
+    assert await channels_off(users, bob) == ["email"]
 
 
 async def test_opt_out_reaches_only_own_devices_and_only_for_push(users, add_user, connection):
@@ -294,19 +343,6 @@ async def test_opt_out_reaches_only_own_devices_and_only_for_push(users, add_use
     ]
 
 
-async def test_account_cannot_end_the_opt_out_at_an_address_that_it_never_confirmed(users, add_user):
-    """It has left another confirmed address, and another account has left this one."""
-    ada, bob, address = uuid4().hex, uuid4().hex, fresh_address()
-    for name, first in ((bob, address), (ada, fresh_address())):
-        await identify(users, name, email=first, confirmed=True)
-        user_id = await identify(users, name, email=fresh_address(), confirmed=True)
-    (await users.post(link(user_id, address), data=ONE_CLICK)).raise_for_status()
-
-    await choose(users, user_id, categories={"marketing": {"email": True}})
-
-    assert not await wanted(users, await add_user(email=address))
-
-
 async def test_move_takes_no_suppression_of_another_address(users, connection):
     """An expired entry of the account's own number does not count either."""
     name, phone = uuid4().hex, fresh_phone()
@@ -319,43 +355,6 @@ async def test_move_takes_no_suppression_of_another_address(users, connection):
     await identify(users, name, email=fresh_address(), phone=fresh_phone(), confirmed=True)
 
     assert await opt_outs_of(connection, ada) == set()
-
-
-async def test_import_stops_no_other_account_at_the_address(users, connection):
-    """Only the guest gets the opt-out of an unconfirmed account."""
-    email = fresh_address()
-    ada, bob = [await identify(users, uuid4().hex, email=email) for _ in range(2)]
-    await choose(users, ada, email=False)
-
-    guest = await import_subscriber(users, await add_audience(users), email)
-
-    assert [await opt_outs_of(connection, one) for one in (guest, bob)] == [{("email", "", None)}, set()]
-
-
-@pytest.mark.parametrize("end", ["unsubscribing erasure", "erased guest", "merged guest"])
-async def test_end_of_a_pair_spares_other_users(users, add_user, connection, end):
-    """Only its other half gets an opt-out or mutes: no other pair, and no other account at the address."""
-    ids = {}
-    for pair in ("other", "own"):
-        name, email = uuid4().hex, fresh_address()
-        ids[f"{pair} account"] = await add_user(external_id=name, email=email)
-        ids[f"{pair} guest"] = await add_user(email=email)
-        await post(users, f"/users/{ids[f'{pair} guest']}/mutes", {"add": [{"topic": pair}]})
-    ids["stranger"] = await identify(users, uuid4().hex, email=email)
-    before = await read_rows(connection)
-
-    if end == "unsubscribing erasure":
-        await erase(users, external_id=name, unsubscribe=True)
-    elif end == "erased guest":
-        await erase(users, addresses=[email])
-    else:
-        await merge(users, await add_user(), ids["own guest"])
-
-    assert await changed_since(connection, before, ids) == {"own account", "own guest"}
-    mutes = await connection.fetchval(
-        "select array_agg(topic) from mutes where user_id = $1", ids["own account"]
-    )
-    assert mutes == (None if end == "unsubscribing erasure" else ["own"])
 
 
 async def test_choice_in_the_first_release_becomes_an_opt_out_of_its_user_alone(users, add_user, connection):

@@ -27,16 +27,7 @@ JOBS = ("deleted_audiences", "opt_outs", "removed_devices", "old_replies", "old_
 SIGNED_OUT = "token-of-all"
 CSV = {"Content-Type": "text/csv"}
 FILLED = {
-    *(
-        "users",
-        "merges",
-        "moves",
-        "placeholders",
-        "erasures",
-        "pending_erasures",
-        "left_addresses",
-        "left_guests",
-    ),
+    *("users", "merges", "moves", "erasures", "pending_erasures", "left_addresses"),
     *("push_tokens", "removed_push_tokens", "destinations", "removed_destinations", "destination_news"),
     *("opt_outs", "mutes", "followers", "audience_members", "left_lists", "replies"),
     *("suppressions", "suppressed_phones", "erased_addresses", "audiences"),
@@ -48,14 +39,6 @@ async def send(users, method, path, body=None):
     return (await users.request(method, path, json=body)).raise_for_status()
 
 
-async def add_placeholder(users):
-    """The id and the external id of a user who is only stored for a token."""
-    name = uuid4().hex
-    wanted = {"to": {"external_id": name}, "actor": "test", "id_is_enough": True}
-    (found,) = (await post(users, "/recipients?for_token=true", {"recipients": [wanted]}))["recipients"]
-    return found["user_id"], name
-
-
 async def store_account(users, add_user, lists):
     """An account with rows in each table. All such accounts use the same lists, topics and categories."""
     one = SimpleNamespace(
@@ -64,7 +47,7 @@ async def store_account(users, add_user, lists):
     one.guest = await add_user(email=one.former)
     one.id = await identify(users, one.name, email=one.former)
     await identify(users, one.name, email=one.email, phone=one.phone, time_zone="Asia/Tokyo", confirmed=True)
-    one.merged = await add_user(external_id=uuid4().hex)
+    one.merged = await add_user(external_id=uuid4().hex, confirmed=True)
     await merge(users, one.id, one.merged)
     await choose(users, one.id, email=False)
     for action, audience in (("subscribe", lists[0]), ("subscribe", lists[1]), ("unsubscribe", lists[1])):
@@ -84,7 +67,7 @@ async def store_account(users, add_user, lists):
 
 async def store_guests(users, connection):
     """Users and addresses in the states that an account cannot have. Returns the ids of the users."""
-    erased, used, unused, waiting, corrected, inherited = addresses = [fresh_address() for _ in range(6)]
+    erased, used, unused, waiting = addresses = [fresh_address() for _ in range(4)]
     guests = await ids_of(users, *({"email": one, "locale": "de"} for one in addresses))
     await erase(users, addresses=[erased])
     age = "update users set origin = 'test_send', used_at = now() - interval '60 days' where email = $1"
@@ -92,10 +75,6 @@ async def store_guests(users, connection):
     await send(users, "GET", f"/users/{(await ids_of(users, used))[0]}/contact")
     await connection.execute(age, unused)
     await erase(users, addresses=[waiting], after=GOODBYE)
-    await send(users, "PUT", f"/users/external/{guests[4]}", {"email": corrected})
-    await send(users, "PATCH", f"/users/{guests[4]}", {"email": fresh_address()})
-    await send(users, "PUT", f"/users/external/{guests[5]}", {"email": inherited})
-    await ids_of(users, {"external_id": (await add_placeholder(users))[1], "email": used})
     unsubscribed, bounced = fresh_address(), fresh_address()
     await suppress(users, unsubscribed, "unsubscribe")
     await report(users, bounced, "hard_bounce")
@@ -106,7 +85,7 @@ async def store_guests(users, connection):
     await post(users, "/suppressions", {"phone": phone, "reason": "invalid"})
     await connection.execute("update suppressed_phones set expires_at = now() where phone = $1", phone)
     await receive(users, phone, "Who is this?")
-    return [*guests, (await add_placeholder(users))[0]]
+    return guests
 
 
 async def change_own_data(users, _add_user, ada, lists):
@@ -141,7 +120,7 @@ async def change_own_data(users, _add_user, ada, lists):
 async def merge_and_erase(users, add_user, ada, _lists):
     into = await add_user(external_id=uuid4().hex)
     await merge(users, into, ada.id)
-    await send(users, "DELETE", f"/users/{into}")
+    await send(users, "DELETE", f"/users/{into}?include_paired=false")
     await erase(users, addresses=[ada.former, ada.phone])
 
 
@@ -328,22 +307,6 @@ async def test_removing_a_follower_keeps_their_other_topics(users, add_user):
     assert ([one["topic"] for one in export["topics"]], export["mutes"]) == (["b"], others)
 
 
-@pytest.mark.parametrize("use", ["device", "list", "no guest", "phone", "none"])
-async def test_placeholder_only_gives_way_if_it_is_unused(users, use):
-    """It is deleted for the guest at an email address or a number, and only if there is such a guest."""
-    address = {"phone": fresh_phone()} if use == "phone" else {"email": fresh_address()}
-    placeholder, name = await add_placeholder(users)
-    (guest,) = await ids_of(users, fresh_address() if use == "no guest" else address)
-    if use == "device":
-        await add_device(users, placeholder)
-    elif use == "list":
-        await post(users, f"/audiences/{await add_audience(users)}/members", {"add": [placeholder]})
-
-    found = await ids_of(users, {"external_id": name, **address})
-
-    assert found == [guest if use in {"phone", "none"} else placeholder]
-
-
 async def test_bounce_ends_without_the_other_entries_of_its_address(users, connection):
     """A new bounce keeps an expired entry with another reason. A confirmation keeps a tried complaint."""
     address = fresh_address()
@@ -392,19 +355,6 @@ async def test_former_addresses_outlast_the_changes_of_other_users(users, add_us
 
     query = "select address, user_id::text from left_addresses where address = any($1)"
     assert dict(await connection.fetch(query, list(left))) == left
-
-
-async def test_only_its_own_confirmation_keeps_inherited_details(users):
-    """Neither that of the account's number counts, nor that of the address by another account."""
-    name, email = uuid4().hex, fresh_address()
-    await ids_of(users, {"email": email, "locale": "de"})
-    await send(users, "PUT", f"/users/external/{name}", {"email": email})
-    await identify(users, name, phone=fresh_phone(), confirmed=True)
-    await identify(users, uuid4().hex, email=email, confirmed=True)
-
-    corrected = await send(users, "PATCH", f"/users/{name}", {"email": fresh_address()})
-
-    assert corrected.json()["locale"] is None
 
 
 async def test_opt_out_that_another_process_spreads_stays_due(users_app, connection):

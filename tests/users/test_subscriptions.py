@@ -6,7 +6,7 @@ from uuid import uuid4
 
 import pytest
 
-from users.conftest import fresh_phone
+from users.conftest import fresh_phone, keep_addresses
 from users.obstacles import choose, identify, obstacles_of, suppress
 from users.test_opt_outs import new_address
 
@@ -213,10 +213,11 @@ async def test_first_address_ends_no_opt_out(users, account):
     assert await obstacles_of(users, guest) == {"marketing": OFF}
 
 
-async def test_stored_address_keeps_its_state(users):
-    """An account that was stored with its address, and without `confirmed`, can subscribe again."""
+async def test_account_subscribes_again_at_its_kept_address(users, connection):
+    """An address that was stored before the upgrade, without `confirmed`, still means its account."""
     account = {"external_id": uuid4().hex, "email": new_address()}
     (await users.post("/users", json=account)).raise_for_status()
+    await keep_addresses(connection, account["external_id"])
     await change(users, "unsubscribe", account["email"])
     assert (await change(users, "subscribe", account))["obstacle"] is None
 
@@ -306,14 +307,26 @@ async def test_shared_category_warns(users):
 
 
 async def test_subscribe_explains_addresses(users):
-    """An unconfirmed address with an opt-out gets a remedy, and an ignored address gets a warning."""
+    """An unconfirmed address with an opt-out gets a remedy."""
     account = {"external_id": uuid4().hex, "email": new_address()}
     await change(users, "unsubscribe", account["email"])
     ada = await identify(users, **account)
     assert "Confirm the address" in (await change(users, "subscribe", ada))["obstacle"]["message"]
-    await identify(users, **account, confirmed=True)
-    other = await users.post("/audiences/weekly/subscribe", json={"to": account | {"email": new_address()}})
-    assert warning_codes(other) == ["address_not_stored"]
+
+
+@pytest.mark.parametrize(("kind", "fresh"), [("email", new_address), ("phone", fresh_phone)])
+async def test_subscription_at_another_address_is_refused(users, kind, fresh):
+    """The list would go to the account's confirmed address. With `confirmed`, it gets the new one."""
+    name = uuid4().hex
+    ada = await identify(users, name, **{kind: fresh()}, confirmed=True)
+    to = {"external_id": name, kind: fresh()}
+    refused = await users.post("/audiences/weekly/subscribe", json={"to": to})
+    assert (refused.status_code, refused.json()["code"]) == (422, "address_not_stored")
+    assert refused.json()["errors"][0]["field"] == f"$.to.{kind}"
+    assert await lists_of(users, ada) == []
+    await change(users, "subscribe", to | {"confirmed": True})
+    assert await lists_of(users, ada) == ["weekly"]
+    assert (await users.get(f"/users/{ada}")).json()[kind] == to[kind]
 
 
 async def test_obstacles_only_on_request(users, add_user):
@@ -389,13 +402,3 @@ async def test_national_number_gets_a_hint(users):
     """An unknown id that looks like a phone number is answered with advice."""
     response = await users.post("/audiences/weekly/subscribe", json={"to": "0170 123456"})
     assert "country code" in response.json()["detail"]
-
-
-@pytest.mark.parametrize("path", ["/users", "/users/external"])
-async def test_deleting_an_account_warns_of_its_subscriber(users, path):
-    """The guest at the account's unconfirmed address remains, and the response says so."""
-    name = uuid4().hex
-    address = new_address()
-    await identify(users, name, email=address)
-    await change(users, "subscribe", address)
-    assert warning_codes(await users.delete(f"{path}/{name}")) == ["guest_not_erased"]

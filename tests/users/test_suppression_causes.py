@@ -3,18 +3,15 @@
 import asyncio
 import json
 from datetime import timedelta
-from functools import partial
 from uuid import uuid4
 
 import asyncpg
 import msgspec
 import pytest
 
-from support.servers import client_of
 from support.world import fresh_address
 from tidings.kit.ids import now
-from tidings.users.app import open_app
-from users.conftest import fresh_phone
+from users.conftest import fresh_phone, keep_addresses
 
 OPTIONAL = {"category": "marketing"}
 REQUIRED = {"category": "transactional"}
@@ -214,21 +211,6 @@ async def test_cause_is_exported_and_outlasts_the_user(users, address, add_user)
     assert await stopped(users, address) == ["marketing"]
 
 
-@pytest.mark.parametrize("reason", ["complaint", "hard_bounce"])
-async def test_setting_stops_security_emails(users, users_settings, service_token, address, reason):
-    """It also applies to stored entries, which keep their cause."""
-    await report(users, address, reason, **OPTIONAL)
-    settings = msgspec.structs.replace(users_settings, suppressions_stop_security=True)
-    async with (
-        open_app(settings, background=False) as app,
-        client_of(app, partial(service_token, "users")) as strict,
-    ):
-        assert await stopped(strict, address) == list(CATEGORIES)
-        assert "allows" not in (await entries(strict, address))[0]
-        assert "email_suppressions" not in (await strict.get(f"/users/{address}/contact")).json()
-    assert await stopped(users, address) == STOPPED_BY[reason]
-
-
 async def test_check_with_category_follows_the_rule_for_phones(users):
     """An unsubscribed number gets required categories, and a dead one gets nothing."""
     unsubscribed, dead = fresh_phone(), fresh_phone()
@@ -286,9 +268,10 @@ async def test_confirmation_without_proof_leaves_the_bounce_and_warns(users, add
 
 
 @pytest.mark.parametrize("way", ["repeat", "import", "all"])
-async def test_old_confirmation_does_not_end_a_tried_bounce(users, address, add_user, way):
+async def test_old_confirmation_does_not_end_a_tried_bounce(users, address, add_user, connection, way):
     """It says nothing about the email that was tried."""
     await add_user(external_id=address, email=address)
+    await keep_addresses(connection, address)
     if way == "repeat":
         await confirm(users, address)
     await report(users, address, "hard_bounce")
@@ -345,35 +328,6 @@ async def test_test_key_does_not_end_a_tried_bounce(users, address):
     assert len(await entries(users, address)) == 1
 
 
-async def test_setting_keeps_a_tried_bounce_after_a_confirmation(
-    users, users_settings, service_token, address
-):
-    """The email was tried before the setting was turned on. The confirmation warns."""
-    await report(users, address, "hard_bounce")
-    assert await try_email(users, address) is None
-    settings = msgspec.structs.replace(users_settings, suppressions_stop_security=True)
-    async with (
-        open_app(settings, background=False) as app,
-        client_of(app, partial(service_token, "users")) as strict,
-    ):
-        assert list(await confirm(strict, address)) == ["address_suppressed"]
-    assert len(await entries(users, address)) == 1
-
-
-async def test_import_promises_no_security_email_with_the_setting(
-    users, users_settings, service_token, address
-):
-    """Every entry then stops all emails, so an earlier one is not stricter."""
-    await report(users, address, "hard_bounce")
-    settings = msgspec.structs.replace(users_settings, suppressions_stop_security=True)
-    async with (
-        open_app(settings, background=False) as app,
-        client_of(app, partial(service_token, "users")) as strict,
-    ):
-        assert "stricter_suppressions" not in await import_bounce(strict, address)
-    assert "stricter_suppressions" in await import_bounce(users, address)
-
-
 async def test_imported_bounce_allows_required_emails_until_one_bounces(users, address):
     """Neither a provider's drop nor another import changes what the entry stops."""
     await import_bounce(users, address)
@@ -400,12 +354,13 @@ async def test_confirmation_after_sign_up_ends_an_imported_bounce(users, address
     assert await stopped(users, address) == ["marketing"]
 
 
-@pytest.mark.parametrize("way", ["unknown account", "unstated", "repeat", "import"])
-async def test_old_confirmation_does_not_end_an_imported_bounce(users, address, add_user, way):
+@pytest.mark.parametrize("way", ["unknown account", "kept", "repeat", "import"])
+async def test_old_confirmation_does_not_end_an_imported_bounce(users, address, add_user, connection, way):
     """The user may have confirmed the address before it bounced. Receipts are sent, so nothing warns."""
     account = {"external_id": address, "email": address}
-    if way == "unstated":
+    if way == "kept":
         await add_user(**account)
+        await keep_addresses(connection, address)
     elif way == "repeat":
         await confirm(users, address)
     await import_bounce(users, address)
