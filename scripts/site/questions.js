@@ -21,6 +21,7 @@ const QUESTIONS = {
   "how do I send an email later": "scheduling/",
   "use amazon ses": ["email/", "first-email/#connect", "reference/email/"],
   "import contacts from csv": "importing/",
+  "import refused": "reference/importing/#doubts",
   "rotate api key": ["reference/api-keys/#rotating", "administration/#api-keys"],
   "429 too many requests": ["reference/rate-limits/", "errors/", "administration/#limits"],
   "mock tidings in pytest": "testing/",
