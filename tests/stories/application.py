@@ -83,10 +83,11 @@ class Application:
         self.places[address] = place
         return address
 
-    def details(self, places: Iterable[Place]) -> dict:
+    def details(self, places: Iterable[Place], *, confirmed: bool = False) -> dict:
         """The fields of a user for these mailboxes and phone numbers."""
         fields = {"email": "email", "sms": "phone"}
-        return {fields[place.channel]: self.address(place) for place in places if place.channel in fields}
+        details = {fields[one.channel]: self.address(one) for one in places if one.channel in fields}
+        return details | {"confirmed": True} if details and confirmed else details
 
     def recipient(self, person: str, places: set[Place], by: str) -> str | dict:
         """The `to` that names a person. Other spellings of an address mean the same user."""

@@ -17,6 +17,7 @@ MONDAY = START.replace(hour=0)
 SETTINGS = {
     "TIDINGS_RETRY_DELAYS": str(RETRY_DELAY * 3600),
     "TIDINGS_MAX_ATTEMPTS": str(MAX_ATTEMPTS),
+    "TIDINGS_DEFAULT_TIME_ZONE": "UTC",  # Guests have no time zone.
 }
 FOR_HICCUPS = SETTINGS | {"TIDINGS_RETRY_DELAYS": "5", "resend": True}
 """A retry comes within its act, so a `Trouble` that defers needs a long `retry_after`.

@@ -22,8 +22,11 @@ class Refusal:
     """Whether it only passes on a switch that the application has turned off."""
 
     def binds(self, user: User) -> bool:
-        stops_guest = user.is_guest and bool(self.guests_at & user.places)
-        return stops_guest or user.number in self.users or bool(self.addresses & user.own_places)
+        return user.number in self.users or bool(self.addresses & user.own_places)
+
+    def stops(self, user: User) -> bool:
+        """An account's opt-out stops a guest, but does not become the guest's own."""
+        return self.binds(user) or (user.is_guest and bool(self.guests_at & user.places))
 
     def spread(self, user: User) -> None:
         """Let the opt-out hold for a user, and at the user's present addresses."""
@@ -43,7 +46,7 @@ class Consent:
     def has_refused(self, places: set[Place], channel: str, category: str, user: User | None = None) -> bool:
         return any(
             refusal.switch.covers(channel, category)
-            and (refusal.addresses & places or (user and refusal.binds(user)))
+            and (refusal.addresses & places or (user and refusal.stops(user)))
             for refusal in self.refusals
         )
 

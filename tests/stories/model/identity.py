@@ -1,6 +1,6 @@
 """Who an address means, and how users are merged and erased (docs/users.md)."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from stories.model import digests
 from stories.model.people import Place, Switch, User, mailbox_of
@@ -48,6 +48,7 @@ def change_places(world: World, user: User, channel: str, places: set[Place]) ->
         for place in old - places:
             if user.confirmed.pop(place, None):
                 user.former.add(place)
+        user.had |= old
         user.former -= places
         user.places = user.places - old | places
     _convert_suppressions(world, user, confirmed - user.places)
@@ -110,6 +111,7 @@ def _merge_places(world: World, user: User, other: User) -> None:
     """A merge confirms the address of a guest."""
     for place in user.unconfirmed:
         if (other.places_on(place.channel) - {place}) & other.confirmed.keys():
+            user.had.add(place)
             user.places.discard(place)
     gaps = [channel for channel in ("email", "sms") if not user.places_on(channel)]
     user.places |= other.places_on("push", "chat", *gaps)
@@ -117,6 +119,7 @@ def _merge_places(world: World, user: User, other: User) -> None:
     for address in set() if user.is_guest else proven & user.places:
         world.confirmations += 1
         user.confirmed.setdefault(address, other.confirmed.get(address, world.confirmations))
+    user.had |= other.had | other.places_on("email", "sms")
     user.former |= (other.former | proven) - user.places
     other.places -= other.places_on("push", "chat")
 
@@ -168,10 +171,18 @@ def erase(world: World, user: User) -> None:
     world.cancel(world.of(user))
 
 
-def find_guests_of(world: World, account: User) -> list[User]:
-    """The guests at an account's addresses, about whom an erasure must decide."""
-    addresses = set() if account.is_guest else account.places_on("email")
+def find_guests(world: World, addresses: Iterable[Place]) -> list[User]:
     return [guest for address in addresses if (guest := find_guest(world, address))]
+
+
+def would_leave_guest(world: World, user: User) -> bool:
+    """Whether an erasure must decide about a guest at a present or former address of an account."""
+    return not user.is_guest and bool(find_guests(world, user.places | user.had))
+
+
+def is_shared(world: World, address: Place) -> bool:
+    """Whether the address alone could choose the wrong account for another channel."""
+    return sum(address in user.confirmed for user in world.stored_users) > 1
 
 
 def is_awaited(world: World, goodbye: int) -> bool:

@@ -81,6 +81,9 @@ class User:
     confirmed: dict[Place, int] = field(default_factory=dict)
     """The confirmed addresses, each with its position among the story's confirmations."""
     former: set[Place] = field(default_factory=set)
+    """The confirmed addresses that the user has left, and that still lead to the user."""
+    had: set[Place] = field(default_factory=set)
+    """All places that the user has left."""
     merged_into: "User | None" = None
     is_subscriber: bool = False
     left_with: set[Switch] = field(default_factory=set)

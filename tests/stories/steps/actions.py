@@ -111,10 +111,9 @@ class Erase(Action):
 
     def _users(self, world: World) -> list[User]:
         user = world.last_user(self.who)
-        guests = identity.find_guests_of(world, user)
-        if user.merged_into or (guests and self.include_paired is None):
+        if user.merged_into or (self.include_paired is None and identity.would_leave_guest(world, user)):
             return []
-        return [user, *guests] if self.include_paired else [user]
+        return [user, *identity.find_guests(world, user.places)] if self.include_paired else [user]
 
     async def perform(self, app, world):
         users = self._users(world)

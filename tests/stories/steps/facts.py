@@ -20,8 +20,7 @@ def _confirm(world, user, places: set[Place]) -> None:
 
 def _has_leaving_guest(world, places: set[Place]) -> bool:
     """Whether the erasure of a guest at one of these places waits."""
-    guests = [identity.find_guest(world, place) for place in places]
-    return any(guest.goodbye is not None for guest in guests if guest)
+    return any(guest.goodbye is not None for guest in identity.find_guests(world, places))
 
 
 class Store(Step):
@@ -39,8 +38,8 @@ class Store(Step):
         return erased.places if erased else {Place(channel, self.person) for channel in CHANNELS}
 
     async def perform(self, app, world):
-        user = app.details(self._places(world)) | {"time_zone": f"Etc/GMT{-self.zone:+}"}
-        user |= given(confirmed=(self.confirmed and ("email" in user or "phone" in user)) or None)
+        user = app.details(self._places(world), confirmed=self.confirmed)
+        user["time_zone"] = f"Etc/GMT{-self.zone:+}"
         stored = await app.call("PUT", f"/v1/users/external/{app.own(self.person)}", user)
         app.user_ids[self.person] = stored["id"]
         for place in self._places(world):
@@ -75,9 +74,7 @@ class Move(Step):
         user = world.user(self.who)
         if self.channel in ("email", "sms"):
             cleared = {"email" if self.channel == "email" else "phone": None}
-            details = app.details(self._places()) | given(
-                confirmed=(self.confirmed and bool(self.to)) or None
-            )
+            details = app.details(self._places(), confirmed=self.confirmed)
             await app.call("PATCH", app.user_path(self.who), cleared | details)
         elif self.channel in app.channels:
             for place in user.places_on(self.channel) - self._places():

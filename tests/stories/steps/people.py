@@ -30,11 +30,9 @@ class Identify(Step):
         return all(user.goodbye is None for user in users if user)
 
     async def perform(self, app, world):
-        body = app.details(self._places()) | given(
+        body = app.details(self._places(), confirmed=self.confirmed) | given(
             external_id=app.own(self.person),
             name=self.person.title(),
-            time_zone=None if world.user(self.person) else "UTC",
-            confirmed=self.confirmed or None,
             merge=None if self.merge else False,
         )
         stored = await app.call("POST", "/v1/users/identify", body)
@@ -186,7 +184,7 @@ class Forget(Step):
         user = world.user(self.person)
         if user is None:
             return False
-        is_undecided = self.addresses is None and identity.find_guests_of(world, user)
+        is_undecided = self.addresses is None and identity.would_leave_guest(world, user)
         return bool(is_undecided or world.last_user(self.person).merged_into)
 
     def _users(self, world: World) -> list[User]:

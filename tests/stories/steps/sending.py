@@ -56,7 +56,13 @@ class Send(Step):
 
     def is_possible(self, world):
         users = [world.user(person) for person in self.to if not mailbox_of(person)]
-        return all(user and self._can_name(world, user) for user in users)
+        if not all(user and self._can_name(world, user) for user in users):
+            return False
+        bare = [
+            places for one, places in self.addresses(world).items() if self.by == "address" or mailbox_of(one)
+        ]
+        is_shared = any(identity.is_shared(world, place) for places in bare for place in places)
+        return not is_shared or self.channels == ["email"]
 
     def _can_name(self, world: World, user: User) -> bool:
         if self.by == "address":
