@@ -38,6 +38,16 @@ RELEASE_1_3 = "ef7f289df"
 """Release 1.3.0, with a later correction of its manual. It also has the seventh format."""
 PREVIOUS = "931a8d05e"
 """Release 1.4.0, with the commit that names it. It also has the seventh format."""
+FORMATS = {
+    1: RELEASE,
+    2: SECOND_FORMAT,
+    3: THIRD_FORMAT,
+    4: FOURTH_FORMAT,
+    5: FIFTH_FORMAT,
+    6: SIXTH_FORMAT,
+    7: PREVIOUS,
+}
+"""The last release of each earlier data format."""
 NEED_OLD_CSS_INLINE = {RELEASE, SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT, SIXTH_FORMAT}
 """scripts/setup.sh installs a version for them."""
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
