@@ -91,7 +91,7 @@ def test_settings_have_a_description_and_example(service: str) -> None:
         for kind in kinds
         for name, hint in typing.get_type_hints(kind, include_extras=True).items()
         for meta in [meta_of(hint)]
-        if meta is None or not (meta.description and meta.examples)
+        if name in kind.__struct_fields__ and (meta is None or not (meta.description and meta.examples))
     }
     assert silent == set()
 

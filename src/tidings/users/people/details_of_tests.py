@@ -50,7 +50,7 @@ async def clear_test_details(
 ) -> None:
     """Empty the users among `people` and `user_ids` whom only test sends have named.
 
-    Guests keep the addresses in `people`. Preferences and opt-outs stay. Call this before you lock users.
+    Guests keep the addresses in `people`. Preferences and opt-outs stay. Lock the addresses before any user.
     """
     names = [one.external_id for one in people if one.external_id is not None]
     emails = [one.email.lower() for one in people if one.email]
