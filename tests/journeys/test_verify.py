@@ -331,6 +331,16 @@ async def test_stored_user_is_found_by_any_form_of_the_address(world):
     assert await call(world, "audit-log", action="user.erased", service="users", limit=1) == erasures
 
 
+async def test_no_guest_is_left_at_an_unconfirmed_address(world):
+    """The address does not name the account, so the run stores a guest, and erases only that one."""
+    account = {"external_id": secrets.token_hex(4), "email": f"{secrets.token_hex(4)}@example.org"}
+    await call(world, "users/identify", account)
+    report = await verify(world, "relay", "--to", account["email"])
+    assert outcomes(report)[1] == "passed"
+    found = await call(world, "users", email=account["email"])
+    assert [one["external_id"] for one in found["users"]] == [account["external_id"]]
+
+
 async def test_data_of_an_application_survives_the_clean_up(world):
     """A device and a suppression that an application adds during the run stay."""
     address = new_address()
