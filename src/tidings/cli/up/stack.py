@@ -242,7 +242,10 @@ class Stack:
         health = (
             await fetch_health(self._ports.host, self._ports.http[name]) if name in self._services else None
         )
-        return health.faults if health else "it is not responding"
+        if health:
+            return health.faults
+        last_line = self._home.last_lines(name).rpartition("\n")[2]
+        return "it is migrating its data" if '"event":"migrating"' in last_line else "it is not responding"
 
 
 def _plain_end(log: str) -> str:
