@@ -169,7 +169,23 @@ async def test_erasure_during_an_import(users, connection):
     async with connection.transaction():
         await connection.execute("select from users where id = $1 for update", locked["id"])
         importing = asyncio.create_task(imported(users, f"external_id,email\n{tag}-1,\n{tag}-2,{address}"))
-        await until_waiting(connection, "insert into users as kept")
+        await until_waiting(connection, "for no key update")
         await erase(users, f"{tag}-2")
     assert problems(await importing) == [(2, "$", "ended_early")]
     assert await stored(users, address) is None
+
+
+async def test_confirmation_during_an_import(users, connection):
+    """The batch waits for another user, and then leaves the address that has been confirmed meanwhile."""
+    tag, address = uuid4().hex, fresh_address()
+    locked = await identify(users, f"{tag}-1", email=fresh_address())
+    await identify(users, f"{tag}-2", email=address, confirmed=False)
+    content = f"external_id,email\n{tag}-1,\n{tag}-2,{fresh_address()}\n{tag}-3,{fresh_address()}"
+    async with connection.transaction():
+        await connection.execute("select from users where id = $1 for update", locked["id"])
+        importing = asyncio.create_task(imported(users, content))
+        await until_waiting(connection, "for no key update")
+        accounts = [await identify(users, f"{tag}-{number}", email=address) for number in (2, 3)]
+    assert (await importing)["updated"] == 3
+    for one in accounts:
+        assert (await person(users, one["id"]))["email"] == address

@@ -40,7 +40,7 @@ class KeptAddressRule:
     is_mailing_list: bool
 
     def apply(self, row: Row, stored: StoredUser | None) -> Row:
-        """The row without the addresses that its account does not take."""
+        """The row without the addresses that its account does not take. It can be applied again."""
         person = row.person
         if person is None or person.external_id is None or stored is None or only_fills_gaps(person, stored):
             return row
@@ -57,7 +57,8 @@ class KeptAddressRule:
             others = (*consent.other_suppressed, (left_out["email"], consent.suppressed))
             consent = dataclasses.replace(consent, suppressed=None, other_suppressed=others)
         person = replace(person, **dict.fromkeys(left_out))
-        joins = not ("email" in left_out and self.is_mailing_list)
+        joins = row.joins_list and not ("email" in left_out and self.is_mailing_list)
+        left_out |= row.left_out
         return dataclasses.replace(row, person=person, consent=consent, left_out=left_out, joins_list=joins)
 
     def warn(self, line: int, stored: StoredUser, left_out: Mapping[str, str]) -> Iterator[ImportFault]:
