@@ -2,6 +2,7 @@
 
 import csv
 import json
+import re
 from uuid import uuid4
 
 import pytest
@@ -37,7 +38,7 @@ async def test_correcting_columns_and_rejected_lines(page, check, stack):
     await choose(page, f"{tag}.csv", "\r\n".join([*lines, f"=<b>Tim;tim.{tag}.example;yes"]).encode("cp1252"))
     await page.get_by_text("or choose its encoding").wait_for()
     await page.get_by_label("Encoding").select_option("windows-1252")
-    await page.get_by_text("'Promo opt in' may contain opt-outs").wait_for()
+    await page.get_by_text("What does the column “Promo opt in” mean?").wait_for()
     await expect(page.get_by_label("Read Adres as")).to_have_value("email")
     await page.get_by_label("Read Promo opt in as").select_option("subscribed")
     await page.get_by_role("button", name="Import 2 users").wait_for()
@@ -130,45 +131,84 @@ async def test_choosing_a_sheet_without_scripts(plain_page):
     await expect(page.get_by_role("link", name="Send a broadcast to these users")).to_have_count(0)
 
 
-async def test_adjustments_are_shown_before_the_import(page):
-    """Two contacts with one id are counted, and the warning names its line."""
+async def answer(page, question: str, words: str) -> None:
+    await page.get_by_role("group", name=question).get_by_label(words).check()
+
+
+async def test_import_waits_for_all_answers(page, check, stack):
+    """Each doubtful column is a question. The answers can come one by one, and decide who is opted out."""
+    ada, bo, cy, di = addresses = [f"{uuid4().hex}@example.com" for _ in range(4)]
+    lines = [f"{ada},x,,active", f"{bo},,,active", f"{cy},x,yes,active", f"{di},x,,cancelled"]
+    await page.goto("/import-people")
+    await choose(page, "readers.csv", "\n".join(["Email,Newsletter,DNC,Status", *lines]).encode())
+    await page.get_by_role("heading", name="3 questions before you import").wait_for()
+    await expect(page.get_by_role("button", name="Import")).to_be_disabled()
+    await expect(page.get_by_role("group", name="“Status”")).to_contain_text("'cancelled' in line 5")
+    assert not re.search("[=_]", await page.locator("#questions").inner_text())
+    await check()
+    await answer(page, "“Newsletter”", "An empty cell means no")
+    await answer(page, "“DNC”", "wants no messages")
+    await page.get_by_role("button", name="Use these answers").click()
+    await expect(page.get_by_role("heading", name="1 question before you import")).to_be_focused()
+    await expect(page.get_by_role("button", name="Import")).to_be_disabled()
+    await answer(page, "“Status”", "those people want no messages")
+    await page.get_by_role("button", name="Use this answer").click()
+    await expect(page.get_by_role("heading", name="Expected result")).to_be_focused()
+    await expect(page.get_by_label("Read Newsletter as")).to_have_value("subscribed:empty_means_no")
+    await check()
+    assert (await stack.http.get(f"{stack.gateway}/v1/users", params={"email": ada})).json()["users"] == []
+    await page.get_by_role("button", name="Import 4 users").click()
+    await page.get_by_role("heading", name="Import finished").wait_for()
+    assert [await opt_outs_at(stack, one) for one in addresses] == [[], ["marketing"], [None], [None]]
+
+
+async def test_answers_without_scripts(plain_page):
+    """The file is chosen again for the answer. Another file does not get the answer."""
+    page = plain_page
+    first, second = (f"Email,DNC\n{uuid4().hex}@example.com,yes".encode() for _ in range(2))
+    await page.goto("/import-people")
+    await choose(page, "first.csv", first)
+    await page.get_by_role("button", name="Check file").click()
+    for _ in range(2):
+        await answer(page, "“DNC”", "wants no messages")
+        await choose(page, "second.csv", second)
+        await page.get_by_role("button", name="Use this answer").click()
+    await page.get_by_text("1 person no longer gets optional emails").wait_for()
+
+
+async def test_rejected_people_are_shown_before_the_import(page):
+    """Of two contacts with one id, the later one is rejected."""
     tag = uuid4().hex
     await page.goto("/import-people")
     await choose(page, "two.csv", f"Customer ID,Email\n{tag},a@{tag}.example\n{tag},b@{tag}.example".encode())
-    await page.get_by_text("Lines with a second address for one id").wait_for()
-    await expect(page.get_by_role("row", name="Line 2 has the same external_id")).to_contain_text("3")
+    await expect(page.get_by_role("row", name="Line 2 has the same id")).to_contain_text("3")
+    await expect(page.get_by_role("button", name="Import 1 user")).to_be_enabled()
 
 
-async def test_unconfirmed_account_takes_over_no_guest(page, stack):
-    """The column `confirmed` is read as on the command line. Without that choice, the page warns."""
+async def test_confirmed_column(page):
+    """The column is read as on the command line. Without that choice, the page warns."""
     address = f"{uuid4().hex}@example.com"
-    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        await tidings.users.add(NewUser(email=address))
     await page.goto("/import-people")
-    await choose(page, "accounts.csv", f"external_id,email,confirmed\n{uuid4().hex},{address},no".encode())
+    await choose(page, "accounts.csv", f"external_id,email,confirmed\n{uuid4().hex},{address},yes".encode())
     await expect(page.get_by_label("Read confirmed as")).to_have_value("confirmed")
-    await expect(page.get_by_role("definition")).to_have_text(["1", "0", "0"])
     await page.get_by_label("Read confirmed as").select_option("")
     await page.get_by_text("read it as “Address is confirmed”").wait_for()
-    await expect(page.get_by_role("definition")).to_have_text(
-        ["0", "1", "0", "1"]
-    )  # the last counts takeovers
 
 
 async def test_unsubscribes_of_one_category(page, check, stack):
-    """A warning leads to the choice that settles it, and the page says who gets what before it stores."""
+    """An answer says who is in the file, and the page says who gets what before it stores."""
     address = f"{uuid4().hex}@example.com"
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         await tidings.users.add(NewUser(email=address))
     await page.set_viewport_size({"width": 360, "height": 740})
     await page.goto("/import-people")
     await choose(page, "left.csv", f"email,created\n{address},1742551200".encode())
-    await page.get_by_text("imports 1 person without").wait_for()
+    await answer(page, "Who are the people in this file?", "People who unsubscribed")
     await check()
-    await page.get_by_role("link", name="People who unsubscribed").click()
-    await expect(page.get_by_label("People who unsubscribed")).to_be_focused()
-    await page.keyboard.press("Space")
+    assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth")
+    await page.get_by_role("button", name="Use this answer").click()
     await page.get_by_text("no longer gets optional emails. They still get password resets").wait_for()
+    await expect(page.get_by_label("People who unsubscribed")).to_be_checked()
     await page.get_by_label("Category").select_option("marketing")
     await page.get_by_text("no longer gets News and offers by email").wait_for()
     await expect(page.get_by_label("Add the users to")).to_have_count(0)
@@ -235,9 +275,12 @@ async def test_consent_to_one_category(page, check, stack, table, name):
     (await stack.http.put(url, json={"name": category})).raise_for_status()
     await page.goto("/import-people")
     await choose(page, "trips.csv", table.replace("ID", category).encode())
-    await page.get_by_text(f"read it as “Wants {category}”").wait_for()
-    await page.get_by_label(f"Read {name.replace('ID', category)} as").select_option(f"Wants {category}")
+    await answer(page, category, f"wants the category “{category}”")
+    await page.get_by_role("button", name="Use this answer").click()
     await page.get_by_text(f"no longer gets {category} by email").wait_for()
+    await expect(page.get_by_label(f"Read {name.replace('ID', category)} as")).to_have_value(
+        f"category.{category}"
+    )
     await check()
     await page.get_by_role("button", name="Import 1 user").click()
     await page.get_by_role("heading", name="Import finished").wait_for()
@@ -279,15 +322,12 @@ async def test_advice_leads_to_folded_columns(page):
     await expect(page.get_by_role("button", name="Import 1 line")).to_be_enabled()
 
 
-async def test_advice_only_names_controls_for_this_file(page):
-    """No link leads to opting out listmonk's subscribers, and a column is read differently, not renamed."""
+async def test_all_broken_lines_are_named(page):
+    """The file is rejected as a whole, so there is nothing to import."""
     await page.goto("/import-people")
-    content = f"{LISTMONK},# promo opt in\n,{uuid4().hex}@example.com,Ada,,enabled,yes"
-    await choose(page, "listmonk.csv", content.encode())
-    fault = page.get_by_role("alert").filter(has_text="listmonk")
-    await expect(fault).to_contain_text("To store its text, read it as “Attribute”")
-    await expect(fault).not_to_contain_text("rename")
-    await expect(fault.locator("a:not([href='#columns'])")).to_have_count(0)
+    await choose(page, "broken.csv", b"email,name\na@example.com,Lovelace,Ada\nb@example.com,Berg,Bo")
+    await expect(page.get_by_role("alert").locator("p")).to_contain_text(["Line 2", "Line 3"])
+    await expect(page.get_by_role("button", name="Import")).to_have_count(0)
 
 
 def test_advice_without_a_control_keeps_its_words():
@@ -302,12 +342,22 @@ def test_advice_for_unconfirmed_addresses():
     assert "“no” in every line" in with_controls(remedy.text, remedy)[0]
 
 
+async def test_name_of_the_file_raises_a_question(page):
+    """Only the name shows that Mailchimp's contacts have not subscribed. The answer lasts."""
+    await page.goto("/import-people")
+    await choose(page, "nonsubscribed_members.csv", f"email\n{uuid4().hex}@example.com".encode())
+    await page.get_by_text("Mailchimp's non-subscribed contacts").wait_for()
+    await expect(page.get_by_role("button", name="Import")).to_be_disabled()
+    await answer(page, "Who are the people in this file?", "Users or subscribers")
+    await page.get_by_role("button", name="Use this answer").click()
+    await page.get_by_role("button", name="Import 1 user").click()
+    await expect(page.get_by_role("heading", name="Import finished")).to_be_visible()
+
+
 async def test_new_list_gets_the_category(page):
-    """A new list gets the category of its subscribers, and the name of Mailchimp's file causes a warning."""
+    """A new list gets the category of its subscribers."""
     tag = uuid4().hex[:8]
     await page.goto("/import-people")
-    await choose(page, f"nonsubscribed_{tag}.csv", f"email\n{tag}@example.com".encode())
-    await page.get_by_text("Mailchimp's non-subscribed contacts").wait_for()
     await choose(page, f"{tag}.csv", f"email,subscribed\n{tag}@example.com,no".encode())
     await page.get_by_text("no longer gets News and offers by email").wait_for()
     await page.get_by_label("Category").select_option("general")

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 from tidings.client.imports import UNSUPPORTED_SPREADSHEET
 from tidings.console.imports.meanings import MEANINGS
-from tidings.console.imports.words import ATTRIBUTES, label_of_correction
+from tidings.console.imports.words import label_of_correction
 from tidings.contracts.users import ImportFault, ImportMeaning
 from tidings.contracts.users.imports import AS_NOTHING, NOT_IMPORTED, ImportProblem
 from tidings.kit.errors import FieldFault, Remedy, split_at_remedies
@@ -39,12 +39,6 @@ USERS_IN_JSON: Final[Advice] = [
     " or ",
     Link(f"“{MEANINGS[ImportMeaning.COMPLAINTS].label}”", "means-complaints"),
 ]
-
-
-def find_keys(warning: ImportFault) -> list[str]:
-    """The keys in a column of JSON that a warning asks to correct, such as `attributes.newsletter`."""
-    columns = [one.value.rpartition("=")[0] for one in warning.remedies if one.parameter == "column"]
-    return [one for one in columns if one.startswith(ATTRIBUTES)]
 
 
 def advise(fault: FieldFault | ImportFault) -> Advice:

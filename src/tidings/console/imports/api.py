@@ -1,7 +1,7 @@
 """The page that imports a file. The console stores nothing, so any of its processes can do each step."""
 
 from base64 import b64encode
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from http import HTTPStatus
 from pathlib import PurePath
@@ -15,10 +15,16 @@ from litestar.response import Stream
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.imports import Imported, is_workbook, with_name_warning
-from tidings.console.imports.advice import USERS_IN_JSON, Advice, advise, find_keys, with_controls
+from tidings.console.imports.advice import USERS_IN_JSON, Advice, advise, with_controls
 from tidings.console.imports.meanings import MEANINGS
+from tidings.console.imports.questions import Question, ask_about
 from tidings.console.imports.upload import ENCODINGS, Upload, phone_countries
-from tidings.console.imports.words import corrections_of_keys, offered_corrections, shown_columns
+from tidings.console.imports.words import (
+    corrections_of_keys,
+    label_of_correction,
+    offered_corrections,
+    shown_columns,
+)
 from tidings.console.layout.choices import OWN_CATEGORY, categories_of
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import HEADERS
@@ -28,7 +34,7 @@ from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportMeaning, ImportOutline
-from tidings.contracts.users.imports import ADD_CATEGORY
+from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.formats.spreadsheets import table_text
 from tidings.kit.http.routes import Routes
@@ -85,7 +91,7 @@ def _empty_page(context: RequestContext, chosen: dict[str, str], *, fault: str =
         chosen=chosen,
         meanings=MEANINGS,
         most=MAX_MIB,
-        fault=[fault] if fault else None,
+        faults=[[fault]] if fault else [],
     )
 
 
@@ -105,6 +111,7 @@ class _ImportPage:
         self._storing = upload.form.text("do") == "import"
         self._outline = ImportOutline()
         self._corrections = upload.form.texts("column")
+        self._keys = upload.keys
         self._list = upload.form.text("list") if "list" in upload.form.fields else NEW_LIST
         self._lists: dict[str, str] = {}
         self._categories: dict[str, str] = {}
@@ -121,13 +128,17 @@ class _ImportPage:
             if self._outline.sheets:
                 yield self._render_import_page()
                 return
-            options = self._upload.options(self._corrections)
+            if doubt := self._upload.doubt:
+                yield self._render_import_page(questions=[ask_about(doubt, self._outline, self._categories)])
+                return
+            self._apply_answers()
+            options = self._upload.options(self._corrections, self._keys)
             options["dry_run"] = not self._storing
             options["max_rows"] = SAMPLE if self._is_sampling else None
             options["audience"] = await self._find_or_create_list() if self._upload.adds_users else None
             if options["category"] == OWN_CATEGORY:
                 if not options["audience"]:
-                    yield self._render_import_page(fault=[NEEDS_LIST])
+                    yield self._render_import_page(faults=[[NEEDS_LIST]])
                     return
                 options["category"] = options["audience"]
             shown_at = 0.0
@@ -142,9 +153,9 @@ class _ImportPage:
                         shown_at = monotonic()
                         yield self._render_progress(step)
         except RemoteProblem as error:
-            yield self._render_import_page(fault=_describe_rejection(error))
+            yield self._render_rejection(error)
         except RemoteUnavailable:
-            yield self._render_import_page(fault=[INTERRUPTED if self._storing else TOO_SLOW])
+            yield self._render_import_page(faults=[[INTERRUPTED if self._storing else TOO_SLOW]])
 
     async def _inspect_upload(self) -> None:
         upload = self._upload
@@ -163,6 +174,19 @@ class _ImportPage:
         if len(self._corrections) != len(self._outline.columns):
             self._corrections = _suggest_corrections(self._outline)
             self._storing = False  # the person has not seen these columns
+
+    def _apply_answers(self) -> None:
+        """Turn the answers into corrections, which the table of columns shows from now on."""
+        for column, meaning in self._upload.answers.items():
+            places = [
+                place
+                for place, one in enumerate(self._outline.columns)
+                if column in {one.name, f"#{place + 1}"}
+            ]
+            for place in places:
+                self._corrections[place] = meaning
+            if not places:
+                self._keys[column] = meaning
 
     async def _find_or_create_list(self) -> str | None:
         """The id of the chosen list. A new list never replaces an audience, and a check creates none."""
@@ -196,12 +220,24 @@ class _ImportPage:
             "imports/progress.html", counts=counts, total=total, storing=self._storing
         )
 
+    def _render_rejection(self, error: RemoteProblem) -> Response[str]:
+        if error.code != "unreadable_import" or not error.errors:
+            return self._render_import_page(faults=[_describe_rejection(error)])
+        doubts = [one for one in error.errors if one.code == ImportProblem.DOUBTFUL_COLUMN]
+        return self._render_import_page(
+            faults=[advise(one) for one in error.errors if one not in doubts],
+            questions=[ask_about(one, self._outline, self._categories) for one in doubts],
+        )
+
     def _render_import_page(
-        self, result: Imported | None = None, *, fault: Advice | None = None
+        self,
+        result: Imported | None = None,
+        *,
+        faults: Sequence[Advice] = (),
+        questions: Sequence[Question] = (),
     ) -> Response[str]:
         upload = self._upload
         read = result.columns if result else list[ImportColumn]()
-        doubted = {key: "" for one in (result.warnings if result else ()) for key in find_keys(one)}
         is_done = self._storing and result is not None
         is_sample = bool(self._is_sampling and result and result.lines == SAMPLE and result.ended_by)
         return self._context.render_form(
@@ -226,10 +262,12 @@ class _ImportPage:
             corrections=offered_corrections(upload.means, self._categories),
             columns=shown_columns(self._outline, self._corrections, read),
             key_corrections=corrections_of_keys(self._categories),
-            keys=doubted | upload.keys,
+            keys=self._keys,
+            label_of=label_of_correction,
             result=result and _describe_result(result, upload.name, is_sample=is_sample),
             done=is_done,
-            fault=fault,
+            faults=faults,
+            questions=questions,
         )
 
 
@@ -247,8 +285,6 @@ def _describe_rejection(error: RemoteProblem) -> Advice:
         return ["Your session has ended. Sign in again"]
     if error.code == "unsupported_media_type":
         return USERS_IN_JSON
-    if error.code == "unreadable_import" and error.errors:
-        return advise(error.errors[0])
     return [error.problem.detail]
 
 

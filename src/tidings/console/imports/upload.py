@@ -9,13 +9,14 @@ from babel import Locale
 from litestar.datastructures import UploadFile
 from phonenumbers import SUPPORTED_REGIONS
 
-from tidings.client.imports import TableOptions
+from tidings.client.imports import TableOptions, doubt_file_name
 from tidings.console.imports.meanings import MEANINGS
 from tidings.console.layout.forms import Form
 from tidings.console.layout.request_context import AnyRequest
 from tidings.contracts.base import slug_of
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportMeaning
+from tidings.kit.errors import FieldFault
 
 ENCODINGS: Final = {
     "": "Unicode (UTF-8 or UTF-16)",
@@ -72,9 +73,20 @@ class Upload:
         return self.means is ImportMeaning.SUBSCRIBERS
 
     @property
+    def doubt(self) -> FieldFault | None:
+        """The doubt that the file's name raises, until the person has said who is in the file."""
+        return doubt_file_name(self.name) if self.adds_users and not self.form.text("stated") else None
+
+    @property
     def keys(self) -> dict[str, str]:
         """The keys in a column of JSON that the page has shown. Their corrections may be empty."""
         return dict(zip(self.form.texts("key"), self.form.texts("key_correction"), strict=False))
+
+    @property
+    def answers(self) -> dict[str, str]:
+        """The corrections with which the person has answered questions, by their column or key."""
+        written = [one.rpartition("=") for one in _list_answers(self.form, "column")]
+        return {column: meaning for column, _, meaning in written}
 
     @property
     def sheet(self) -> str | None:
@@ -85,12 +97,12 @@ class Upload:
         chosen = self.form.text("encoding")
         return chosen if chosen and chosen in ENCODINGS else None
 
-    def options(self, corrections: list[str]) -> TableOptions:
+    def options(self, corrections: list[str], keys: dict[str, str]) -> TableOptions:
         """The options of the import. `corrections` has an entry for each column, which may be empty."""
         clears = self.adds_users and self.form.text("empty_cells") == EmptyCells.CLEAR
         keeps_others = self.adds_users and self.form.text("other_columns") == "attributes"
         category = self.form.text("category") if MEANINGS[self.means].category_hint else ""
-        columns = {f"#{number}": one for number, one in enumerate(corrections, 1)} | self.keys
+        columns = {f"#{number}": one for number, one in enumerate(corrections, 1)} | keys
         return TableOptions(
             means=self.means,
             category=category or None,
@@ -106,6 +118,16 @@ class Upload:
         )
 
 
+def _is_answer(field: str) -> bool:
+    return field.startswith("answer-")
+
+
+def _list_answers(form: Form, parameter: str) -> list[str]:
+    """The values that the answers to questions give a parameter."""
+    written = [form.text(field).partition("=") for field in filter(_is_answer, form.fields)]
+    return [value for name, _, value in written if name == parameter]
+
+
 def _current_choices(form: Form, mark: str) -> Form:
     """The form without outdated choices. Without `do`, the person gets a new preview instead of an import."""
 
@@ -115,7 +137,11 @@ def _current_choices(form: Form, mark: str) -> Form:
     if form.text("mark") != mark:
         outdated = set(form.fields) - {"list", "means"}
     elif has_changed("sheet", "means"):
-        outdated = {"column", "key", "do"}
+        outdated = {"column", "key", "do", *filter(_is_answer, form.fields)}
+    elif means := _list_answers(form, "means"):
+        return _current_choices(
+            Form({**form.fields, "means": means, "shown_means": [], "stated": means}), mark
+        )
     elif has_changed("category", "empty_cells", "other_columns"):
         outdated = {"do"}
     else:

@@ -5,9 +5,17 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from tidings.contracts.channels import CHANNELS, SINGLE_KINDS, channels_with
+from tidings.contracts.codes import Channel
 from tidings.contracts.readings import ColumnKind
 from tidings.contracts.users import ImportColumn, ImportMeaning, ImportOutline
-from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING
+from tidings.contracts.users.imports import (
+    AS_ACCOUNT_STATUS,
+    AS_ATTRIBUTE,
+    AS_CATEGORY,
+    AS_NOTHING,
+    EMPTY_MEANS_NO,
+    EMPTY_MEANS_NOTHING,
+)
 
 ATTRIBUTES: Final = "attributes."
 _FIELDS: Final = {
@@ -25,6 +33,24 @@ _CONSENT: Final = {
     "unsubscribed": "Unsubscribed (yes: no messages)",
     "marketing opt out": "Marketing opt out (yes: no marketing)",
     "subscription status": "Subscription status",
+    "reason of an opt-out": "Reason for unsubscribing",
+    AS_ACCOUNT_STATUS: "Status of an account",
+}
+_EMPTY_CELLS: Final = {EMPTY_MEANS_NO: "empty means no", EMPTY_MEANS_NOTHING: "empty changes nothing"}
+_ANSWERS: Final = {
+    "unsubscribed": "“Yes” means that the person wants no {}",
+    "marketing opt out": "“Yes” means that the person wants no marketing, but still wants other {}",
+    "subscribed": "“Yes” means that the person wants {}",
+    "subscription status": "It has words such as “unsubscribed” or “cancelled”, and those people want no {}",
+    "reason of an opt-out": "It says why the person has unsubscribed. Everyone with a text in it wants no {}",
+    "confirmed": "“Yes” means that the person has confirmed their address",
+    AS_ACCOUNT_STATUS: "It is about something else, such as payments. These people still get your {}",
+    AS_ATTRIBUTE: "It is about something else. Store it with the user, and unsubscribe no one",
+    AS_NOTHING: "It is about something else. Do not import it, and unsubscribe no one",
+}
+_ANSWERS_FOR_EMPTY: Final = {
+    EMPTY_MEANS_NO: "“Yes” or a tick means that the person wants {}. An empty cell means no",
+    EMPTY_MEANS_NOTHING: "“Yes” or a tick means that the person wants {}. An empty cell unsubscribes no one",
 }
 _OF_USERS: Final[Mapping[str, Mapping[str, str]]] = {
     "User": {**_FIELDS, AS_ATTRIBUTE: "Attribute", AS_NOTHING: "Do not import"},
@@ -56,9 +82,31 @@ def offered_corrections(means: ImportMeaning, categories: Collection[str]) -> Ma
 
 def label_of_correction(meaning: str) -> str:
     """A correction as the page offers it."""
+    for suffix, words in _EMPTY_CELLS.items():
+        if meaning.endswith(suffix):
+            return f"{label_of_correction(meaning.removesuffix(suffix)).partition(' (')[0]} ({words})"
     if meaning.startswith(AS_CATEGORY):
         return f"Wants {meaning.removeprefix(AS_CATEGORY)}"
     return next((group[meaning] for group in _OF_USERS.values() if meaning in group), meaning)
+
+
+def describe_answer(meaning: str, categories: Mapping[str, str]) -> str:
+    """A correction as the answer to a question about its column. `categories` has the names by id."""
+    suffix = next((one for one in _ANSWERS_FOR_EMPTY if meaning.endswith(one)), "")
+    name = meaning.removesuffix(suffix)
+    channel, _, rest = name.partition(" ")
+    messages = "messages"
+    if channel in {Channel.EMAIL, Channel.SMS}:
+        messages = CHANNELS[Channel(channel)].plural
+        name = rest
+    if name.startswith(AS_CATEGORY):
+        category = name.removeprefix(AS_CATEGORY)
+        messages = f"the category “{categories.get(category, category)}”"
+        name = "subscribed"
+    elif name == "subscribed":
+        messages = f"marketing {messages}"
+    answer = _ANSWERS_FOR_EMPTY.get(suffix) or _ANSWERS.get(name)
+    return answer.format(messages) if answer else label_of_correction(meaning)
 
 
 def corrections_of_keys(categories: Collection[str]) -> Mapping[str, Mapping[str, str]]:

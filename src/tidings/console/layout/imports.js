@@ -25,6 +25,7 @@ async function run(button) {
   const own = running = new AbortController(), body = new FormData(importing, button);
   for (const note of importing.querySelectorAll(".rejection")) note.remove();
   storing = button.value === "import";
+  const answers = button.closest("#questions");
   // While a check is running, columns can be corrected, but the result on the page is outdated.
   const locked = importing.querySelectorAll(storing ? "button, input, select" : "button[value=import]");
   for (const one of locked) one.disabled = true;
@@ -35,9 +36,13 @@ async function run(button) {
     for await (const page of pagesIn(answer)) {
       if (swap("progress", page) && !page.getElementById("plan")) continue;
       document.getElementById("source").hidden = page.getElementById("source").hidden;
+      // An answer to a question can change who is in the file.
+      const means = page.querySelector("[name=means]:checked");
+      if (means) document.getElementById(means.id).checked = true;
       swap("plan", page);
+      if (answers) document.querySelector("#questions-heading, #expected")?.focus();
       document.getElementById("finished")?.focus();
-      document.getElementById("fault")?.scrollIntoView({ block: "nearest" });
+      document.querySelector("#fault, #questions")?.scrollIntoView({ block: "nearest" });
       return;
     }
     throw new Error("The response has no end");
