@@ -27,30 +27,32 @@ async def test_file_with_a_meaning(stack: Stack, tmp_path: Path) -> None:
     code, shown = await run("--means", "unsubscribes", "--category", "marketing")
     assert (code, "1 person no longer gets News and offers by email" in shown) == (0, True)
     file.write_text(f"email,created,Marketing\n{uuid4().hex}@example.com,1,no\n")
-    assert "add --column 'Marketing=category.marketing'. Otherwise" in (await run())[1]
-    assert "imports 1 person without" in (await run("--other-columns", "ignore", "--dry-run"))[1]
+    assert "If these people have unsubscribed, add --means unsubscribes" in (await run())[1]
+    users = ("--column", "created=attribute")
+    assert "add --column 'Marketing=category.marketing'" in (await run(*users))[1]
+    assert "imports 1 person without" in (await run(*users, "--column", "3=ignore", "--dry-run"))[1]
 
 
 @pytest.mark.parametrize(
-    ("name", "words", "warns"),
+    ("name", "words", "expected"),
     [
-        ("nonsubscribed_members_export_1a.csv", [], True),
-        ("nonsubscribed_members_export_1a.csv", ["--means", "unsubscribes"], False),
-        ("nonsubscribed_members_export_1a.csv", ["--means", "subscribers"], False),
-        ("subscribed_members_export_1a.csv", ["--means", "unsubscribes"], True),
-        ("subscribed_members_export_1a.csv", [], False),
+        ("nonsubscribed_members_export_1a.csv", [], (1, True)),
+        ("nonsubscribed_members_export_1a.csv", ["--means", "unsubscribes"], (0, False)),
+        ("nonsubscribed_members_export_1a.csv", ["--means", "subscribers"], (0, False)),
+        ("subscribed_members_export_1a.csv", ["--means", "unsubscribes"], (0, True)),
+        ("subscribed_members_export_1a.csv", [], (0, False)),
     ],
 )
 async def test_name_of_the_file(
-    stack: Stack, tmp_path: Path, name: str, words: list[str], warns: bool
+    stack: Stack, tmp_path: Path, name: str, words: list[str], expected: tuple[int, bool]
 ) -> None:
-    """The command warns if the name of Mailchimp's export does not fit the file's meaning."""
+    """Mailchimp's non-subscribed contacts need --means, and opting out its subscribers causes a warning."""
     file = tmp_path / name
     file.write_text(f"Email Address\n{uuid4().hex}@example.com\n")
     code, shown = await run_command(
         "users", "import", str(file), *words, "--dry-run", "--home", str(stack.home)
     )
-    assert (code, "By its name" in shown) == (0, warns)
+    assert (code, "By its name" in shown) == expected
 
 
 async def test_new_list_without_a_category(stack: Stack, tmp_path: Path) -> None:

@@ -1,6 +1,8 @@
 """`tidings users import`."""
 
 import json
+import re
+import shlex
 from pathlib import Path
 from uuid import uuid4
 
@@ -31,6 +33,22 @@ async def test_importing_a_file(stack: Stack, tmp_path: Path) -> None:
     code, shown = await run(rejected, *options, "--json")
     assert (code, json.loads(shown)["created"]) == (0, 1)
     assert (await run_command("audiences", "show", tag, "--home", str(stack.home)))[1].startswith("2 users")
+
+
+async def test_doubtful_columns_name_the_options(stack: Stack, tmp_path: Path) -> None:
+    """Each doubt has its line with options that a shell can read. Until then, not even the list is stored."""
+    tag, file = uuid4().hex, tmp_path / "people.csv"
+    file.write_text(f"email,Don't contact,Newsletter\na@{tag}.example,yes,x\nb@{tag}.example,,\n")
+    home = ("--home", str(stack.home))
+    command = ("users", "import", str(file), "--audience", tag, *home)
+    code, shown = await run_command(*command)
+    assert (code, "nothing was stored" in shown, "column=" in shown) == (1, True, False)
+    assert (await run_command("audiences", "show", tag, *home))[0] == 1
+    first_choices = re.findall(r"(?m)^Line .*?add (--column .*?')\. If", shown)
+    options = shlex.split(" ".join(first_choices))
+    assert options[1::2] == ["Don't contact=unsubscribed", "Newsletter=subscribed:empty_means_no"]
+    code, shown = await run_command(*command, *options)
+    assert (code, "2 added, 0 updated, 0 rejected, 2 opted out" in shown) == (0, True)
 
 
 async def test_advice_names_an_example_country(stack: Stack, tmp_path: Path) -> None:
@@ -70,7 +88,7 @@ async def test_confirmed_addresses(stack: Stack, tmp_path: Path) -> None:
         return (await run_command("users", "import", str(file), *words, "--home", str(stack.home)))[1]
 
     for options, words in {
-        (): "replaces the name",
+        (): "1 added",
         ("--confirmed",): "does not take this line's name",
         ("--unconfirmed",): "1 added",
     }.items():

@@ -22,6 +22,7 @@ from tidings.client.imports import (
     UNSUPPORTED_SPREADSHEET,
     Imported,
     TableOptions,
+    doubt_file_name,
     read_fault_code,
     with_name_warning,
 )
@@ -31,12 +32,14 @@ from tidings.contracts.base import is_slug, slug_of
 from tidings.contracts.readings import DateOrder, DecimalMark, EmptyCells
 from tidings.contracts.users import ImportColumn, ImportFault, ImportMeaning
 from tidings.contracts.users.imports import ADD_CATEGORY, ImportProblem
+from tidings.kit.errors import FieldFault
 from tidings.kit.formats.spreadsheets import table_text
 
 PROGRESS_SECONDS = 1.0
 
 MAX_SHOWN = 20
 MAX_SHOWN_OF_KIND = 3
+NOTHING_STORED = "The file is not imported, and nothing was stored."
 WITHOUT_CATEGORY = (
     "The new list {0} has no category. If it is a newsletter, import the file with --category {0}, so that "
     "its broadcasts skip the people who have left it."
@@ -79,7 +82,7 @@ def users() -> None:
     "--confirmed/--unconfirmed",
     default=None,
     help="Whether the accounts have confirmed their addresses, if the file has no column `confirmed`. "
-    "Confirming an address merges its guest into the account.",
+    "Confirming an address merges its guest into the account.  [default: unconfirmed]",
 )
 @click.option(
     "--column",
@@ -127,6 +130,8 @@ async def import_(
     """Import users, unsubscribes, bounces or complaints.
 
     The file is CSV or .xlsx. Unsubscribes, bounces and complaints need --means, and can also be JSON.
+    If a column may mark people who want no messages, nothing is stored until --column or --means says what
+    it is.
 
     The file `-` is standard input. Exits with code 1 if a line is rejected. The other lines are stored
     anyway. You can run the command again, and no user is stored twice.
@@ -142,22 +147,25 @@ async def import_(
         example = slug_of(audience) or "newsletter"
         raise CannotContinue(f"--audience needs the id of a list, such as {example}, and not its title.")
     means = options.get("means")
+    name = Path(getattr(file, "name", "")).name
+    if means is None and (doubt := doubt_file_name(name)):
+        raise CannotContinue(f"{NOTHING_STORED}\n{_describe_fault(doubt)}")
     adds_users = means in {None, ImportMeaning.SUBSCRIBERS}
     advice = []
     # The import itself creates a list that has its own category.
-    if (
+    is_new = (
         audience
         and adds_users
         and audience != options.get("category")
         and await _is_missing(client, audience)
-    ):
-        if not options.get("category"):
-            advice.append(WITHOUT_CATEGORY.format(audience))
-        if dry_run:
-            options["audience"] = None
-        else:
-            await client.audiences.put(audience, NewAudience(name=audience))
+    )
+    if is_new and not options.get("category"):
+        advice.append(WITHOUT_CATEGORY.format(audience))
     try:
+        if is_new and dry_run:
+            options["audience"] = None
+        elif is_new and audience:
+            await _create_list(client, audience, content, options)
         result = await (_dry_run if dry_run else _import_table)(client, content, options)
     except RemoteProblem as error:
         if error.code == "unsupported_media_type":
@@ -166,9 +174,7 @@ async def import_(
         if error.code not in {"unreadable_import", "unknown_audience", "audience_has_filter"}:
             raise
         raise CannotContinue(_describe_rejection(error)) from error
-    # With an explicit --means subscribers and no list, a file of people who left is imported for its names.
-    if audience or means is not ImportMeaning.SUBSCRIBERS:
-        result = with_name_warning(result, Path(getattr(file, "name", "")).name, means)
+    result = with_name_warning(result, name, means)
     result = replace(result, effects=[*result.effects, *advice])
     print_result(result, partial(show_result, dry_run=dry_run), as_json=as_json)
     if rejected and result.rejected:
@@ -192,15 +198,25 @@ async def _is_missing(client: Tidings, audience: str) -> bool:
     return False
 
 
+async def _create_list(client: Tidings, audience: str, content: bytes, options: TableOptions) -> None:
+    """Create the list, unless the file is rejected. A dry run of one row checks the whole file."""
+    await _import_table(client, content, options | {"audience": None, "dry_run": True, "max_rows": 1})
+    await client.audiences.put(audience, NewAudience(name=audience))
+
+
 def _describe_rejection(error: RemoteProblem) -> str:
     if not error.problem.errors:
         return error.problem.detail
-    fault = error.problem.errors[0]
-    if fault.field != "$":
-        return f"--{fault.field.removeprefix('$.').replace('_', '-')}: {fault.message}"
-    if fault.code == ImportProblem.UNSUPPORTED_SPREADSHEET:
+    first = error.problem.errors[0]
+    if first.field != "$":
+        return f"--{first.field.removeprefix('$.').replace('_', '-')}: {first.message}"
+    if first.code == ImportProblem.UNSUPPORTED_SPREADSHEET:
         return UNSUPPORTED_SPREADSHEET
-    message = word_for_command(error.problem.detail, fault.remedies)
+    return "\n".join([NOTHING_STORED, *map(_describe_fault, error.problem.errors)])
+
+
+def _describe_fault(fault: FieldFault) -> str:
+    message = word_for_command(fault.message, fault.remedies)
     if fault.code == ImportProblem.NO_HEADER:
         return f"{message}. Or say what a column contains, such as --column 1=external_id"
     return message

@@ -13,6 +13,11 @@ def word_for_command(message: str, remedies: Sequence[Remedy]) -> str:
     return "".join(part if isinstance(part, str) else f"add {_format_option(part)}" for part in parts)
 
 
+def _quote(value: str) -> str:
+    """A value for the shell. It always has quotes, so that its end is clear in a sentence."""
+    return "'" + value.replace("'", "'\\''") + "'"
+
+
 def _format_option(remedy: Remedy) -> str:
     """An option is named like its parameter, or like the last part of a field such as `filter.reason`."""
     option = "--" + remedy.parameter.rpartition(".")[2].replace("_", "-")
@@ -20,7 +25,7 @@ def _format_option(remedy: Remedy) -> str:
         case "charset", encoding:
             return f"--encoding {encoding}"
         case "column", correction:
-            return f"--column '{correction}'"
+            return f"--column {_quote(correction)}"
         case "phone_country", _:
             return f"its country, such as {option} GB"
         case name, "false" if name in _OPPOSITES:
