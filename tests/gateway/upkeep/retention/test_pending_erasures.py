@@ -73,6 +73,23 @@ async def test_erasure_after_an_unknown_notification_changes_nothing(gateway, op
     assert await is_stored(gateway, email)
 
 
+async def test_erasure_that_would_leave_a_guest_is_refused(gateway):
+    """The goodbye to an unconfirmed address alone has stored a guest. The account stays."""
+    account = {"external_id": str(uuid4())}
+    email = fresh_address()
+    (await gateway.post("/v1/users/identify", json=account | {"email": email})).raise_for_status()
+    goodbye = await send_goodbye(gateway, email)
+    path = f"/v1/users/{account['external_id']}"
+    for response in (
+        await gateway.post("/v1/users/erase", json=account),
+        await gateway.post("/v1/users/erase", json=account | {"after": goodbye}),
+        await gateway.delete(path),
+    ):
+        assert (response.status_code, response.json()["code"]) == (409, "guest_at_address")
+    assert (await gateway.delete(path, params={"include_paired": False})).status_code == 204
+    assert await is_stored(gateway, email)
+
+
 async def erase_for_warnings(gateway, **request):
     response = (await gateway.post("/v1/users/erase", json=request)).raise_for_status()
     return {one["code"]: one["message"] for one in json.loads(response.headers.get("Tidings-Warning", "[]"))}
