@@ -90,6 +90,7 @@ def calls_about(numbers: Sequence[int]) -> dict[str, Call]:
         ),
         "new category": Call("PUT", "/categories/news", {"name": "News"}),
         "suppress": Call("POST", "/suppressions", {"token": "token", "reason": "manual"}),
+        "check": Call("POST", "/suppressions/check", {"emails": new}),
         "recipients": Call("POST", "/recipients", {"recipients": recipients}),
         "guests": Call("POST", "/recipients/guests", {"user_ids": ids}),
         "export": Call("GET", f"{user}/export"),

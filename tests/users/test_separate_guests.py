@@ -174,6 +174,16 @@ async def test_no_stops_a_later_guest(users, news, email, ada, turn):
     assert await obstacles_of(users, guest) == {}
 
 
+@EVERY_WAY
+async def test_check_of_an_address_finds_the_no_until_an_account_confirms_it(users, news, email, ada, turn):
+    """A copy of an email is checked by the address alone, which may have no guest yet."""
+    await turn(users, news, ada, wanted=False)
+    found = (await users.post("/suppressions/check", json={"emails": [email]})).json()
+    assert [one["category"] for one in found["opt_outs"][email]] == ["marketing"]
+    await identify(users, email=email, confirmed=True)
+    assert "opt_outs" not in (await users.post("/suppressions/check", json={"emails": [email]})).json()
+
+
 @pytest.mark.parametrize("by", ["caller", "recipient"])
 async def test_no_stops_a_later_guest_at_a_phone_number(users, add_user, by):
     """The account can take it back there too."""

@@ -113,7 +113,7 @@ async def check_suppressions(
             written[phone] = phone_numbers.normal(phone)
     return SuppressionFindings(
         suppressed=await suppression_store.among(written, category),
-        opt_outs=await opt_outs.at_addresses(database, data.emails),
+        opt_outs=await opt_outs.at_addresses(database, data.emails, as_recipients=True),
     )
 
 
