@@ -35,7 +35,7 @@ class AttributeKeys:
         self._empty_cells = self._select_keys(corrections.empty_cells)
         self._ignored = [key for key, meaning in self._corrected.items() if meaning == AS_NOTHING]
         self._watches = KeyWatches({key: self._watch_key(key) for key in self._corrected})
-        self._asking = [key for key, watch in self._watches.items() if watch.counts_answers]
+        self._never_lacking = set(self._watches)
         self._first_line: int | None = None
 
     def _select_keys(self, by_column: Mapping[str, str]) -> dict[str, str]:
@@ -51,15 +51,17 @@ class AttributeKeys:
             attributes = _DECODER.decode(cell or "{}")
         except (msgspec.DecodeError, UnicodeError, RecursionError):
             return  # the line is rejected later
-        for key in attributes:
+        for key, value in attributes.items():
             if key not in self._watches and self._watches.admits(key):
-                watch = self._watches[key] = self._watch_key(key)
-                self._asking += [key] if watch.counts_answers else []
+                self._watches[key] = self._watch_key(key)
+                self._never_lacking.add(key)
                 if self._first_line:
-                    watch.see(self._first_line, "")
-        for key, value in (dict.fromkeys(self._asking) | attributes).items():
+                    self._watches[key].see(self._first_line, "")
             if key in self._watches:
                 self._watches[key].see(line, cell_of(value))
+        for key in self._never_lacking - attributes.keys():
+            self._watches[key].see(line, "")
+            self._never_lacking.remove(key)
         self._first_line = self._first_line or line
 
     def describe_doubts(self) -> Iterator[FieldFault]:

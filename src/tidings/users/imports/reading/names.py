@@ -119,8 +119,8 @@ _NEAR_CONSENT = re.compile(
     r"sperr|widerspr|werbe(?:verbot|frei|erlaub)|zustimm|einwillig|robinson|kontaktverbot|kontaktier|contactable|"
     r"^(?:no|non|dont|never|stop|kein|keine|nepas|pasde)(?:bulk)?(?:e?mail|contact|kontakt|sms|text|promo|pub|ads$)"
 )
-_HARMLESS = frozenset({"activesubscription", "emailsuppressionstimestamp"})
-"""Substack's column for paying readers, and the time of what Klaviyo lists in `Email Suppressions`."""
+_HARMLESS = frozenset({"activesubscription", "emailsuppressionstimestamp", "smstransactionalconsent"})
+"""Substack's column for paying readers, and two of Klaviyo's whose opt-outs its other columns repeat."""
 _SHORT_REFUSAL = re.compile(r"(?<![a-z])(?:dnc|dnd|dne|dnm)(?![a-z])", re.IGNORECASE)
 """Abbreviations of "do not contact", "disturb", "email" and "mail"."""
 _EMAILS = re.compile(r"mail|correo|courriel")
@@ -194,7 +194,8 @@ def looks_like_consent(header: str) -> bool:
 def is_about_other_things(header: str) -> bool:
     """Whether a column is about another channel or topic, or only gives a detail of an opt-out."""
     letters = plain(header)
-    return any(other.search(letters) for other in (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL))
+    others = (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL)
+    return letters in _HARMLESS or any(other.search(letters) for other in others)
 
 
 def is_reason(header: str) -> bool:
