@@ -1,29 +1,29 @@
 """CSV files, and the cells of one column."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable
 from contextlib import suppress
+from io import BytesIO
 
 from tidings.users.imports.batches import Report
-from tidings.users.imports.lines import Line, UnreadableImport, csv_lines
+from tidings.users.imports.lines import TextFile, UnreadableImport
+from tidings.users.imports.reading.cells import CsvGrid
 from tidings.users.imports.reading.columns import OtherColumns
-from tidings.users.imports.reading.json_lists import json_lines
+from tidings.users.imports.reading.json_lists import read_json_list
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options
-from tidings.users.imports.reading.user_tables import read_csv
+from tidings.users.imports.reading.user_tables import read_users
 
 Shape = Callable[[int], Callable[[], object]]
 
 
-def _file(text: Callable[[int], str], lines: Callable[..., AsyncIterator[Line]] = csv_lines) -> Shape:
+def _file(text: Callable[[int], str], *, is_json: bool = False) -> Shape:
     async def read(content: bytes) -> None:
-        async def chunks() -> AsyncIterator[bytes]:
-            for begin in range(0, len(content), 65_536):
-                yield content[begin : begin + 65_536]
-
+        file = TextFile(BytesIO(content), None)
         options = Options(ImportedPhones(), OtherColumns.ATTRIBUTES)
         with suppress(UnreadableImport):
-            async for _ in read_csv(lines(chunks(), None), options, Report()):
+            grid = await read_json_list(file) if is_json else CsvGrid(file)
+            async for _ in read_users(grid, options, Report()):
                 pass
 
     def build(scale: int) -> Callable[[], object]:
@@ -46,8 +46,10 @@ def _wide(name: str) -> Shape:
 
 SHAPES: dict[str, Shape] = {
     "ordinary rows": _file(lambda scale: "email,total\n" + "ada@example.com,14.30\n" * 200 * scale),
-    "items of a JSON list": _file(lambda scale: "[" + '"ada@example.com",' * 200 * scale + "]", json_lines),
-    "spaces in a JSON list": _file(lambda scale: "[" + " " * 100_000 * scale + "]", json_lines),
+    "items of a JSON list": _file(
+        lambda scale: "[" + '"ada@example.com",' * 200 * scale + "{}]", is_json=True
+    ),
+    "spaces in a JSON list": _file(lambda scale: "[" + " " * 100_000 * scale + "]", is_json=True),
     "empty rows": _file(lambda scale: "email,name\n" + ",\n" * 3_000 * scale),
     "empty lines above the header": _file(lambda scale: "\n" * 2_000 * scale + "email\n"),
     "unclosed quotation marks": _file(lambda scale: "email\n" + 'a,"x\n' * 500 * scale),
@@ -67,6 +69,11 @@ SHAPES: dict[str, Shape] = {
     "brackets": _cell("tags", "["),
     "addresses": _cell("email", "a@"),
     "details of a language": _cell("language", "(US)", "English"),
+    "keys about consent": _file(
+        lambda scale: (
+            "email;attributes\n" + "".join(f'a@example.com;{{"dnc {n}": 1}}\n' for n in range(2_000 * scale))
+        )
+    ),
     "channels": _cell("unsubscribed", "email,", "["),
     "reasons": _cell("unsubscribed", '"reason": "x"'),
 }

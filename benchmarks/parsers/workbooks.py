@@ -7,13 +7,13 @@ from zipfile import ZipFile
 
 from xlsxwriter import Workbook
 
-from tidings.users.imports.reading.workbooks import RefusedWorkbook, read_sheet
+from tidings.users.imports.reading.workbooks import HiddenRows, RefusedWorkbook, read_sheet
 
 Shape = Callable[[int], Callable[[], object]]
 
 
 def _read(content: bytes) -> None:
-    with suppress(RefusedWorkbook):
+    with suppress(HiddenRows, RefusedWorkbook):
         read_sheet(content, None)
 
 
@@ -36,7 +36,8 @@ def _sheet(row: str, merged: str = "") -> Shape:
 
 _NUMBER = '<row r="{0}"><c r="A{0}"><v>7</v></c></row>'
 SHAPES: dict[str, Shape] = {
-    "hidden rows with zeros": _sheet('<row r="{0}" hidden="1"><c r="A{0}" s="1"><v>7</v></c></row>'),
+    "hidden rows": _sheet('<row r="{0}" hidden="1"><c r="A{0}"><v>7</v></c></row>'),
+    "numbers with zeros": _sheet('<row r="{0}"><c r="A{0}" s="1"><v>7</v></c></row>'),
     "errors": _sheet('<row r="{0}"><c r="A{0}" t="e"><v>#N/A</v></c></row>'),
     "formulas without a result": _sheet('<row r="{0}"><c r="A{0}"><f>1</f></c></row>'),
     "merged cells": _sheet(_NUMBER, '<mergeCell ref="A{0}:B{0}"/>'),

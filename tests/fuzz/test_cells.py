@@ -3,21 +3,22 @@
 import asyncio
 import csv
 import json
+from contextlib import suppress
 from datetime import UTC, date, datetime
-from io import StringIO
+from io import BytesIO, StringIO
 
 from hypothesis import given
 from hypothesis import strategies as st
 
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.users.imports.batches import Report
-from tidings.users.imports.lines import UnreadableImport, csv_lines, read_lines
+from tidings.users.imports.lines import TextFile, UnreadableImport
 from tidings.users.imports.reading import suppressed
-from tidings.users.imports.reading.cells import read_rows, tidy
+from tidings.users.imports.reading.cells import CsvGrid, tidy
 from tidings.users.imports.reading.columns import OtherColumns
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options
-from tidings.users.imports.reading.user_tables import read_csv
+from tidings.users.imports.reading.user_tables import read_users
 from tidings.users.readings.columns import ColumnSurvey
 from tidings.users.readings.dates import date_of
 from tidings.users.readings.numbers import number_of
@@ -83,9 +84,8 @@ def written(rows, separator, quoting=csv.QUOTE_MINIMAL):
     return file.getvalue().encode()
 
 
-async def chunks(content, size=11):
-    for begin in range(0, len(content), size):
-        yield content[begin : begin + size]
+def grid_of(content):
+    return CsvGrid(TextFile(BytesIO(content), None))
 
 
 def collected(rows):
@@ -96,36 +96,28 @@ def collected(rows):
 
 
 def users_in(content, others):
-    return collected(read_csv(csv_lines(chunks(content), None), Options(ImportedPhones(), others), Report()))
+    return collected(read_users(grid_of(content), Options(ImportedPhones(), others), Report()))
 
 
-@given(st.lists(st.lists(CELLS, min_size=1, max_size=4), max_size=5), SEPARATORS, st.integers(1, 40))
-def test_rows_equal_those_that_were_written(rows, separator, size):
-    """Whatever Python's writer quotes is read back, in chunks of any size."""
+@given(st.lists(st.lists(CELLS, min_size=1, max_size=4), max_size=5), SEPARATORS)
+def test_rows_equal_those_that_were_written(rows, separator):
+    """Whatever Python's writer quotes is read back."""
     content = written([["first"], *rows], separator, csv.QUOTE_ALL)
-    read = collected(read_rows(read_lines(chunks(content, size)), separator, lambda _: True))
+    read = collected(grid_of(content).read_rows(separator, 1))
     tidied = [list(map(tidy, row)) for row in rows]
     assert [row.cells for row in read[1:]] == list(filter(any, tidied))
 
 
-@given(st.lists(st.text('a", ;', max_size=8), max_size=8))
-def test_no_line_is_lost_between_stray_quotation_marks(texts):
-    """Each line is in exactly one row, or is reported."""
-    content = "".join(f"<{number}>,{text}\n" for number, text in enumerate(texts)).encode()
-    rows = collected(read_rows(read_lines(chunks(content)), ",", lambda cells: len(cells) == 2))
-    seen = "".join(cell for row in rows for cell in row.refused or row.cells)
-    assert [seen.count(f"<{number}>") for number in range(len(texts))] == [1] * len(texts)
-
-
 @given(st.lists(st.tuples(st.text('a" ', max_size=3), st.booleans()), max_size=6), st.permutations(range(3)))
 def test_opt_outs_stay_with_their_lines_between_stray_quotation_marks(people, order):
-    """Exactly the addresses whose lines say so are opted out, wherever the column with the marks is."""
+    """The file is refused, or each line is a user with its own opt-out, wherever the marks are."""
     lines = [(f"{number}@example.com", name, str(left)) for number, (name, left) in enumerate(people)]
     table = [("email", "name", "opt out"), *lines]
     content = "".join(",".join(cells[place] for place in order) + "\n" for cells in table)
-    rows = users_in(content.encode(), OtherColumns.REFUSE)
-    expected = [address for address, _, left in lines if left == "True"]
-    assert [row.person.email for row in rows if row.consent.refused] == expected
+    with suppress(UnreadableImport):
+        rows = users_in(content.encode(), OtherColumns.REFUSE)
+        found = [(row.person.email, str(bool(row.consent.refused))) for row in rows]
+        assert found == [(address, left) for address, _, left in lines]
 
 
 @given(st.lists(COLUMNS, max_size=5, unique=True), st.data(), SEPARATORS, st.sampled_from(OtherColumns))
@@ -136,13 +128,13 @@ def test_opt_out_survives_any_other_cell(columns, data, separator, others):
     try:
         row, *_ = users_in(written(rows, separator, csv.QUOTE_ALL), others)
     except UnreadableImport as error:
-        is_header = error.line == 1
+        is_explained = error.line == 1 or "Quotation marks join" in str(error)
     else:
         assert row.person.email == "ada@example.com"
         assert ("email", None) in {(one.channel, one.category) for one in row.consent.refused}
         assert row.notes or not row.faults
         return
-    assert is_header
+    assert is_explained
 
 
 @given(st.lists(COLUMNS, max_size=4, unique=True), st.data(), SEPARATORS, st.sampled_from(OtherColumns))
@@ -156,8 +148,7 @@ def test_damaged_file_has_only_documented_errors(columns, data, separator, other
         content = content[:place] + data.draw(st.binary(max_size=2)) + content[place + 1 :]
     try:
         assert all(row.person or row.faults for row in users_in(content, others))
-        lines = csv_lines(chunks(content), None)
-        entries = collected(suppressed.read_csv(lines, ImportedPhones(), "manual", Report()))
+        entries = collected(suppressed.read_entries(grid_of(content), ImportedPhones(), "manual", Report()))
     except UnreadableImport:
         return
     assert all(row.entries or row.faults for row in entries)

@@ -1,16 +1,18 @@
 """Properties of the reader of providers' JSON lists."""
 
+import asyncio
 import json
 from contextlib import suppress
+from io import BytesIO
 
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fuzz.test_cells import CELLS, chunks, collected
+from fuzz.test_cells import CELLS, collected
 from tidings.contracts.users import ImportMeaning
 from tidings.users.imports.batches import Report
-from tidings.users.imports.lines import UnreadableImport
-from tidings.users.imports.reading.json_lists import json_lines
+from tidings.users.imports.lines import TextFile, UnreadableImport
+from tidings.users.imports.reading.json_lists import read_json_list
 from tidings.users.imports.reading.leavers import LeaverReader
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options
@@ -21,16 +23,17 @@ DETAILS = st.dictionaries(st.sampled_from(["created", "ip", "note", "Origin"]), 
 PIECES = st.sampled_from([*'[]{},:"\\ \n1', '"email"', '"ada@example.com"', "null", "NaN", "\\ud800"])
 
 
-def leavers_in(content, size=11):
+def leavers_in(content):
     options = Options(ImportedPhones(), subject=Subject(ImportMeaning.UNSUBSCRIBES))
-    return collected(LeaverReader(options, Report()).read_csv(json_lines(chunks(content, size), None)))
+    grid = asyncio.run(read_json_list(TextFile(BytesIO(content), None)))
+    return collected(LeaverReader(options, Report()).read_table(grid))
 
 
-@given(st.lists(DETAILS, max_size=4), st.booleans(), st.sampled_from([None, 2]), st.integers(1, 40))
-def test_each_item_opts_out(details, is_wrapped, indent, size):
-    """Each address is read in order, whatever its other keys contain, in chunks of any size."""
+@given(st.lists(DETAILS, max_size=4), st.booleans(), st.sampled_from([None, 2]))
+def test_each_item_opts_out(details, is_wrapped, indent):
+    """Each address is read in order, whatever its other keys contain."""
     items = [{**one, "email": f"{number}@example.com"} for number, one in enumerate(details)]
-    rows = leavers_in(json.dumps({"result": items} if is_wrapped else items, indent=indent).encode(), size)
+    rows = leavers_in(json.dumps({"result": items} if is_wrapped else items, indent=indent).encode())
     assert [row.person.email for row in rows if row.consent.refused] == [one["email"] for one in items]
 
 

@@ -1,16 +1,17 @@
 """Properties of the reader of .xlsx files. They call the part that runs in the limited process."""
 
-import csv
+import json
 from contextlib import suppress
 from datetime import UTC, datetime
 from io import BytesIO
 from zipfile import ZIP_DEFLATED, ZipFile
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from xlsxwriter import Workbook
 
-from tidings.users.imports.reading.workbooks import RefusedWorkbook, UnclearSheet, read_sheet
+from tidings.users.imports.reading.workbooks import HiddenRows, RefusedWorkbook, UnclearSheet, read_sheet
 
 ERRORS = ["#N/A", "#REF!", "#DIV/0!"]
 CELLS = st.text('aé <>&",\n0', max_size=6) | st.integers(0, 10**6) | st.booleans() | st.sampled_from(ERRORS)
@@ -46,19 +47,17 @@ def workbook(rows, *, merged=False):
 
 @given(ROWS)
 def test_every_cell_and_hidden_row_is_found(rows):
-    """The lines have the cells that were written, and the hidden rows and lost zeros are counted."""
-    lines, notes = read_sheet(workbook(rows), None)
+    """Hidden rows with data are found. Otherwise the rows have their cells, and lost zeros count."""
     texts = [[str(one).lower() if isinstance(one, bool) else str(one) for one in cells] for cells, _ in rows]
     expected = {number: cells for number, cells in enumerate(texts, 1) if any(cells)}
-    assert {number: [*next(csv.reader([text])), "", ""][:3] for number, text in lines} == expected
-    hidden = [number for number in expected if rows[number - 1][1]]
+    if hidden := [number for number in expected if rows[number - 1][1]]:
+        with pytest.raises(HiddenRows) as refused:
+            read_sheet(workbook(rows), None)
+        assert refused.value.args == (hidden[0], len(hidden))
+    lines, notes = read_sheet(workbook([(cells, False) for cells, _ in rows]), None)
+    assert {row[0]: [*row[1], "", ""][:3] for row in map(json.loads, lines.splitlines())} == expected
     short = [row for row, (cells, _) in enumerate(rows, 1) if type(cells[0]) is int and cells[0] < 10_000]
-    counted = [
-        (kind, some[0], len(some))
-        for kind, some in (("hidden_rows", hidden), ("shortened_cells", short))
-        if some
-    ]
-    assert [(one.kind, one.line, count) for one, count in notes] == counted
+    assert [(one.line, count) for one, count in notes] == ([(short[0], len(short))] if short else [])
 
 
 @given(ROWS, st.randoms(), st.lists(DAMAGE, min_size=1, max_size=3))
@@ -74,7 +73,7 @@ def test_damaged_xml_has_only_documented_errors(rows, chance, damage):
             parts[name] = parts[name][:place] + piece + parts[name][place + chance.randrange(3) :]
         for name, part in parts.items():
             archive.writestr(name, part, ZIP_DEFLATED)
-    with suppress(RefusedWorkbook, UnclearSheet):
+    with suppress(HiddenRows, RefusedWorkbook, UnclearSheet):
         read_sheet(content.getvalue(), None)
 
 
@@ -83,5 +82,5 @@ def test_damaged_archive_has_only_documented_errors(chance, damage):
     """A file with other bytes anywhere is read or rejected. Most land in the directory at its end."""
     content = workbook([(["email", 7, "#N/A"], False)])
     place = len(content) - 1 - chance.randrange(chance.choice([700, len(content)]))
-    with suppress(RefusedWorkbook, UnclearSheet):
+    with suppress(HiddenRows, RefusedWorkbook, UnclearSheet):
         read_sheet(content[:place] + damage + content[place + len(damage) :], None)

@@ -1,11 +1,11 @@
 """Importing users in two formats, in batches, with a report on every line."""
 
 import asyncio
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
 
 import aiohttp
+import asyncpg
 import httpx
 import msgspec
 import pytest
@@ -16,7 +16,6 @@ from support.postgres import PostgresNode
 from support.servers import SERVICE_SECRET, create_database, provision
 from support.serving import serving
 from support.timeouts import TIMEOUT
-from tidings.kit.concurrency.fair_queuing import TIME_SLICE
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 
@@ -62,7 +61,7 @@ async def test_importing_new_and_known_users(users: httpx.AsyncClient, add_user:
         lines(
             {"external_id": "i-1", "email": "ada@EXAMPLE.org", "name": None, "attributes": {"plan": "gold"}},
             {"external_id": "i-2", "name": "Grace", "locale": "en-us"},
-            {"name": "No id"},
+            {"name": "No id", "email": "no-id@example.org"},
         ),
     )
     ada, grace = await find(users, "i-1"), await find(users, "i-2")
@@ -117,15 +116,14 @@ async def test_csv_from_spreadsheets(users: httpx.AsyncClient) -> None:
         'c-1,"Lovelace, ""Ada""",ada@example.com,gold,"two\r\nlines"\r\n'
         "c-2,,,,\r\n"
         "\r\n"
-        "c-3,only,three\r\n"
         "c-4,,no address,,\r\n"
         "c-5,Grace,,,\r\n"
     )
     events = await send(users, body, "text/csv; charset=utf-8")
     first, second = await find(users, "c-1"), await find(users, "c-2")
 
-    assert errors(events) == [(6, "$"), (7, "$.email")]
-    assert events[-1]["summary"] == {"lines": 5, "created": 3, "updated": 0, "failed": 2}
+    assert errors(events) == [(6, "$.email")]
+    assert events[-1]["summary"] == {"lines": 4, "created": 3, "updated": 0, "failed": 1}
     assert (first["name"], first["email"]) == ('Lovelace, "Ada"', "ada@example.com")
     assert first["attributes"] == {"plan": "gold", "note": "two\r\nlines"}
     assert (second["name"], second["email"], second["attributes"]) == (None, None, {})
@@ -189,7 +187,7 @@ async def test_too_long_line_in_import(users: httpx.AsyncClient) -> None:
 
 
 async def test_import_over_the_size_limit(users: httpx.AsyncClient) -> None:
-    """The lines before 64 MiB are stored, and the error names the first line after that."""
+    """The file is refused, and none of its lines is stored."""
     line = b'{"email": "large@example.com", "attributes": {"note": "' + b"x" * 60_000 + b'"}}\n'
 
     async def upload() -> AsyncIterator[bytes]:
@@ -197,9 +195,8 @@ async def test_import_over_the_size_limit(users: httpx.AsyncClient) -> None:
             yield line
 
     answer = await users.post("/users/import", content=upload(), headers={"Content-Type": NDJSON})
-    *_, error, summary = events_of(answer.content)
-    assert "up to 64 MiB" in error["error"]["message"]
-    assert error["error"]["line"] == summary["summary"]["lines"] + 1 == 64 * 1024**2 // len(line) + 1
+    assert (answer.status_code, "up to 64 MiB" in answer.text) == (413, True)
+    assert (await users.get("/users", params={"email": "large@example.com"})).json()["users"] == []
 
 
 async def test_user_on_two_lines(users: httpx.AsyncClient) -> None:
@@ -229,20 +226,16 @@ async def test_concurrent_imports_of_the_same_users(users: httpx.AsyncClient, fi
 
 
 @pytest.mark.parametrize("row", [",\n", "ada@example.com,Ada\n"], ids=["empty", "filled"])
-async def test_others_get_turns_while_rows_are_read(users: httpx.AsyncClient, row: str) -> None:
-    """An import pauses by time, even before its first batch is full, and for rows that it ignores."""
+async def test_others_get_turns_while_rows_are_checked(users: httpx.AsyncClient, row: str) -> None:
+    """An import pauses by time, even before it stores anything, and for rows that it ignores."""
     turns = []
 
     async def upload() -> AsyncIterator[bytes]:
-        yield b"email,name\n" + b",\n" * 50_000  # more than is read ahead to recognise the format
+        yield b"email,name\n" + row.encode() * 50_000 + b'"'
         asyncio.get_running_loop().call_soon(turns.append, "other")
-        for _ in range(5):
-            time.sleep(TIME_SLICE)  # noqa: ASYNC251 - stands for the work on a slow machine
-            yield row.encode()
-        turns.append("import")
 
-    await send(users, upload(), CSV)
-    assert turns == ["other", "import"]
+    answer = await users.post("/users/import", content=upload(), headers={"Content-Type": CSV})
+    assert (answer.status_code, turns) == (422, ["other"])
 
 
 async def test_import_with_too_many_lines(
@@ -258,16 +251,6 @@ async def test_import_with_too_many_lines(
     assert events[-1]["summary"] == {"lines": 100_000, "created": 0, "updated": 0, "failed": 100_000}
 
 
-async def test_response_begins_during_the_upload(
-    users_settings: UsersSettings, service_token: Callable[..., str]
-) -> None:
-    """The first batch is stored and reported before the last line is sent."""
-    async with open_app(users_settings, background=False) as app, serving(app, free_port()) as url:
-        first, *rest = [event async for event in two_part_import(url, service_token("users"))]
-    assert first == {"progress": {"lines": 500, "created": 500, "updated": 0, "failed": 0}}
-    assert rest[-1] == {"summary": {"lines": 1_001, "created": 1_001, "updated": 0, "failed": 0}}
-
-
 async def test_database_fails_during_import(
     postgres: PostgresNode, valkey_url: str, service_token: Callable[..., str]
 ) -> None:
@@ -280,8 +263,24 @@ async def test_database_fails_during_import(
         database_url=database_url,
         cache_url=valkey_url,
     )
-    async with open_app(settings, background=False) as app, serving(app, free_port()) as url:
-        events = [event async for event in two_part_import(url, service_token("users"), postgres.kill)]
+    content = lines(*({"external_id": f"c-{number}"} for number in range(1_001)))
+    headers = {"Authorization": f"Bearer {service_token('users')}", "Content-Type": NDJSON}
+    async with (
+        asyncio.timeout(TIMEOUT),
+        open_app(settings, background=False) as app,
+        serving(app, free_port()) as url,
+        aiohttp.ClientSession(headers=headers) as session,
+    ):
+        # The second batch waits for this user, so the database fails between the first and the second.
+        blocker = await asyncpg.connect(database_url)
+        await blocker.execute(
+            "begin; insert into users.users (id, external_id) values (gen_random_uuid(), 'c-500')"
+        )
+        async with session.post(f"{url}/users/import", data=content) as answer:
+            events = events_of(await answer.content.readline())
+            postgres.kill()
+            blocker.terminate()
+            events += events_of(await answer.read())
     assert [list(event) for event in events] == [["progress"], ["error"], ["summary"]]
     assert errors(events) == [(501, "$")]
     assert "not imported" in events[1]["error"]["message"]
@@ -295,27 +294,3 @@ def postgres() -> Iterator[PostgresNode]:
     node.start()
     yield node
     node.remove()
-
-
-async def two_part_import(
-    url: str, token: str, between: Callable[[], None] = lambda: None
-) -> AsyncIterator[Event]:
-    """The events of an import with 501 lines, and 500 more after the first event."""
-    answered = asyncio.Event()
-
-    async def upload() -> AsyncIterator[bytes]:
-        yield b"{}\n" * 501
-        await answered.wait()
-        yield b"{}\n" * 500
-
-    headers = {"Authorization": f"Bearer {token}", "Content-Type": NDJSON}
-    async with (
-        asyncio.timeout(TIMEOUT),
-        aiohttp.ClientSession(headers=headers) as session,
-        session.post(f"{url}/users/import", data=upload()) as answer,
-    ):
-        async for line in answer.content:
-            if not answered.is_set():
-                between()
-                answered.set()
-            yield msgspec.json.decode(line)

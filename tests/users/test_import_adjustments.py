@@ -50,9 +50,6 @@ def filled(content: str) -> tuple[str, str, str]:
             "Spring guests",
         ),
         ("Email,<BEA>\nName,Email\nAda,<ADA>", {"skipped_lines": 1}, "above the header"),
-        ("Channel,Email\nGuest,Email\nAda,<ADA>", {"skipped_lines": 1}, "above the header"),
-        ('email,name,city\n<ADA>,"Ada,Hull\n<BEA>,Bea",York', {"joined_lines": 1}, "join lines 2 to 3"),
-        ('email,opt out,note\n<ADA>,yes,"Ask\n<BEA>, her aunt"', {"joined_lines": 1}, "join lines 2 to 3"),
         ('email,street,opt out\n<ADA>,"4 Mill Lane, Flat 2\nLeeds, UK",yes', None, ""),
         ('email,others\n<ADA>,"first@example.com\n<BEA>"', None, ""),
         ("company,email\nTotal,<ADA>", None, ""),
@@ -63,13 +60,6 @@ def filled(content: str) -> tuple[str, str, str]:
         ("email,language\n<ADA>,German (formal)", {"shortened_cells": 1}, "is read as 'de'"),
         ("email,language,time zone\n<ADA>,Elvish!,Mars/Olympus", {"dropped_cells": 2}, "known time zone"),
         ("email,phone,mobile\n<ADA>,+49 30 123456,", {"dropped_phones": 1}, "landline"),
-        ("email,Newsletter\n<ADA>,x\n<BEA>,", {"empty_choices": 1}, "only yes and empty cells"),
-        ("email,Newsletter\n<ADA>,no\n<BEA>,", None, ""),
-        ("email,Unsubscribe reason\n<ADA>,Moved\n<BEA>", {"unread_opt_outs": 1}, "The reason 'Moved'"),
-        ("email,status,opt_out_source\n<ADA>,trial,form\n<BEA>,trial,NULL", {"unread_opt_outs": 1}, "'form'"),
-        ("email,Unsubscribed,Unsubscribe reason\n<ADA>,yes,Moved", None, ""),
-        ("email,attributes.unsubscribe_reason,visit reason\n<ADA>,Moved,Repair", None, ""),
-        ("email,Unsubscribed\n<ADA>,x\n<BEA>,", None, ""),
         ("sep=;\n;\next id;email\n<ID>-1;<ADA>\n<ID>-2;<BEA>", None, ""),
     ],
     ids=lambda value: str(value)[:50],
@@ -84,43 +74,11 @@ async def test_adjustments_are_counted(users, content, adjustments, words):
     assert await stored(users, ada)
 
 
-async def test_reason_without_an_opt_out_in_ndjson(users):
-    """A key that only describes an opt-out is counted, even if it is ignored."""
-    content, *_ = filled(
-        '{"email": "<ADA>", "unsub_reason": "Moved"}\n{"email": "<BEA>", "unsub_reason": null}'
-    )
-    result = await tried_and_imported(users, content, kind=NDJSON, other_columns="ignore")
-    assert result["adjustments"] == {"unread_opt_outs": 1}
-
-
 async def test_invalid_json_says_that_its_opt_out_is_lost(users):
     """The error says that nothing of the line is stored."""
     content, *_ = filled('{"email": "<ADA>", "unsubscribed": true,}')
     result = await tried_and_imported(users, content, kind=NDJSON, other_columns="ignore")
     assert result["errors"][0]["message"].endswith("not even an opt-out")
-
-
-@pytest.mark.parametrize("kind", ["text/csv", XLSX])
-@pytest.mark.parametrize(
-    ("first", "second"),
-    [
-        ("email,name\n<ADA>,Ada", "email,unsubscribed\n<BEA>,yes"),
-        ("email,name\n<ADA>,Ada", "email,do not contact\n<BEA>,yes"),
-        ("email,unsubscribed\n<ADA>,no", "email,subscribed\n<BEA>,no"),
-        ("email,unsubscribed\n<ADA>,no", "email,vip\n<BEA>,yes"),
-        ("name,email\nAda,<ADA>", "E-Mail,Town\n,Hull\n<BEA>,York"),
-        ("email,name\n<ADA>,Ada", "mobile,opt out\n<PHONE>,yes"),
-        ("email,name\n<ADA>,Ada", "customer id,opt out\n<ID>,yes"),
-    ],
-)
-async def test_second_table_ends_the_import(users, kind, first, second):
-    """Its rows are not read with the columns of the first table, and the error names its header."""
-    content, ada, _ = filled(f"{first}\n\n{second}")
-    sheet = [line.split(",") for line in content.splitlines()]
-    upload = as_xlsx(People=sheet) if kind == XLSX else content
-    result = await tried_and_imported(users, upload, kind=kind, other_columns="attributes")
-    assert result["errors"][-1]["message"].startswith("Line 4 begins another table")
-    assert (result["created"], (await stored(users, ada))["opt_outs"]) == (1, [])
 
 
 @pytest.mark.parametrize(
@@ -186,19 +144,11 @@ async def test_opt_out_at_an_address_that_the_user_has_again(users, add_user):
     assert not (await imported(users, f"email,unsubscribed\n{address},yes")).get("adjustments")
 
 
-@pytest.mark.parametrize("phone", ["", "+44 20 7946 0000"])
-async def test_line_without_id_or_address_is_counted(users, phone):
-    """Each import stores such a user again, and a warning says so."""
-    result = await tried_and_imported(users, f"First Name,Phone\nPlumber,{phone}", other_columns="attributes")
-    assert (result["created"], result["adjustments"]["unidentified_lines"]) == (1, 1)
-
-
 @pytest.mark.parametrize(
     ("content", "column", "created"),
     [
-        ("Name,Channel\nAda,Email\nBea,Mobile", [], 2),
         ("Email,Town,2024\n,Mobile,\n<ADA>,Leeds,3", [], 1),
-        ("Name,Contact,Channel\nBea,,Email\nAda,<ADA>,Post", ["Contact=email"], 2),
+        ("Name,Contact,Channel\nBea,,Email\nAda,<ADA>,Post", ["Contact=email"], 1),
         ("Number,Contact,Channel\n1,<BEA>,Email\n2,<ADA>,Post", ["Contact=email"], 2),
         ("<BEA>,Bea,Mobile\n<ADA>,Ada,Post", ["#1=email"], 2),
         ("Number,Email,2024\n1,,Mobile\n2,<ADA>,3", [], 1),
@@ -241,7 +191,7 @@ async def test_apostrophe_only_marks_numbers(users):
     assert (await stored(users, ada))["attributes"] == expected
 
 
-async def test_hidden_rows_and_zeros_of_a_format(users):
+async def test_zeros_of_a_format(users):
     """A sheet that shows something else than its cells contain causes warnings."""
     content = BytesIO()
     with Workbook(content, {"in_memory": True}) as workbook:
@@ -252,11 +202,9 @@ async def test_hidden_rows_and_zeros_of_a_format(users):
             sheet.write(row, 0, fresh_address())
             sheet.write(row, 1, code, padded)
             sheet.write(row, 2, 5, money)
-        for row in (2, 9):
-            sheet.set_row(row, options={"hidden": True})
     result = await tried_and_imported(users, content.getvalue(), kind=XLSX)
-    assert (result["created"], result["adjustments"]) == (3, {"hidden_rows": 1, "shortened_cells": 2})
-    assert ["column B" in one for one in result["warnings"]] == [False, True]
+    assert (result["created"], result["adjustments"]) == (3, {"shortened_cells": 2})
+    assert ["column B" in one for one in result["warnings"]] == [True]
 
 
 async def test_rounded_numbers_of_a_sheet(users):
@@ -273,19 +221,17 @@ async def test_rounded_numbers_of_a_sheet(users):
 
 
 @pytest.mark.parametrize("query", [{}, {"sheet": "People"}])
-async def test_other_sheets_and_hidden_columns(users, query):
-    """A sheet that is not read and a hidden column cause warnings, unless they are empty."""
+async def test_other_sheets(users, query):
+    """A sheet that is not read causes a warning, unless it is empty."""
     content = BytesIO()
     with Workbook(content, {"in_memory": True}) as workbook:
         people, left, _ = map(workbook.add_worksheet, ("People", "Left", "Empty"))
         for sheet in (people, left):
             sheet.write_column("A1", ["email", fresh_address()])
-        people.write_column("B1", ["name", "Ada"])
-        people.set_column("B:XFD", options={"hidden": True})
         left.hide()
     result = await tried_and_imported(users, content.getvalue(), kind=XLSX, **query)
-    assert (result["created"], result["adjustments"]) == (1, {"skipped_sheets": 1, "hidden_columns": 1})
-    assert [one.split("'")[1] for one in result["warnings"]] == ["Left", "name"]
+    assert (result["created"], result["adjustments"]) == (1, {"skipped_sheets": 1})
+    assert [one.split("'")[1] for one in result["warnings"]] == ["Left"]
 
 
 def repacked(content: bytes, rename: Callable[[str], str], old: bytes = b"", new: bytes = b"") -> bytes:

@@ -1,6 +1,5 @@
 """An import guesses no consent, and reports its guesses about phone numbers."""
 
-import re
 from typing import Any
 from uuid import uuid4
 
@@ -35,6 +34,17 @@ async def imported(
     }
 
 
+async def refusal(
+    users: httpx.AsyncClient, content: str | bytes, path: str = "users", kind: str = "text/csv", **query: Any
+) -> list[dict[str, Any]]:
+    """The errors of a file that is refused as a whole."""
+    answer = await users.post(
+        f"/{path}/import", content=content, headers={"Content-Type": kind}, params=query
+    )
+    assert (answer.status_code, '"unreadable_import"' in answer.text) == (422, True), answer.text
+    return answer.json()["errors"]
+
+
 async def stored(users: httpx.AsyncClient, address: str) -> dict[str, Any] | None:
     return next(iter((await users.get("/users", params={"email": address})).json()["users"]), None)
 
@@ -56,11 +66,11 @@ async def refused(users: httpx.AsyncClient, address: str) -> list[str | None] | 
         ("Email Suppressions", "[]", []),
         ("Email Suppressions", '"[{""reason"": ""UNSUBSCRIBE""}]"', ALL),
         ("subscribed_to_emails", "false|f|0", MARKETING),
-        ("is_subscribed", "TRUE|NULL|2026-03-04", []),
+        ("is_subscribed", "TRUE|x|✔️|2026-03-04", []),
         ("marketing_opt_in", "no", MARKETING),
         ("newsletter_opt_in", "unknown|1-2 a week", REJECTED),
-        ("estado", "Jalisco|baja", []),
-        ("status", "trial|pending|unknown|disabled|0|junk", []),
+        ("estado", "Jalisco|Sonora", []),
+        ("status", "trial|unknown|0", []),
         ("status", "Unsubscribed|blocklisted", ALL),
         ("status", "unsubscribed by admin", REJECTED),
         ("subscriber status", "pending", MARKETING),
@@ -86,81 +96,6 @@ async def test_cells_about_consent(
     assert result["failed"] == (len(lines) if expected is REJECTED else 0)
 
 
-@pytest.mark.parametrize(("other", "expected"), [("trial", []), ("subscribed", MARKETING)])
-async def test_whole_column_decides_what_a_status_is(
-    users: httpx.AsyncClient, other: str, expected: list[str]
-) -> None:
-    """`pending` is only about consent beside `subscribed`. Otherwise the response has a warning."""
-    address = fresh_address()
-    result = await imported(users, f"email,status\n{address},pending\n{fresh_address()},{other}\n")
-    assert await refused(users, address) == expected
-    assert (await stored(users, address))["attributes"] == {"status": "pending"}
-    assert ["'pending'" in one for one in result["warnings"]] == ([] if expected else [True])
-
-
-@pytest.mark.parametrize("others", ["attributes", "ignore"])
-@pytest.mark.parametrize(
-    ("columns", "status", "warned"),
-    [
-        ("gdpr_consent,promo_opt_in,subscribed_to_digest,wants_emails,Einwilligung", 422, False),
-        ("digest_unsubscribed_at,subscribed_at,mailing_list,email_ok,marketing,SMS permission", 200, True),
-        ("DNC,dnc_flag,Werbesperre,Werbewiderspruch,No Contact,Ne pas contacter", 200, True),
-        ("OPTIN_IP,OPTIN_TIME,UNSUB_REASON,cookie_consent,subscription_plan,attributes.consent", 200, False),
-        ("Subscriber ID,subscriber_uuid,SubscriberKey", 200, False),
-    ],
-)
-async def test_unknown_columns_that_look_like_consent(
-    users: httpx.AsyncClient, others: str, columns: str, status: int, *, warned: bool
-) -> None:
-    """They reject the file or cause a warning, unless they are clearly about something else."""
-    for column in columns.split(","):
-        answer = await users.post(
-            "/users/import",
-            content=f"email,{column}\n{fresh_address()},no\n",
-            headers={"Content-Type": "text/csv"},
-            params={"other_columns": others},
-        )
-        assert (column, answer.status_code, '"warning"' in answer.text) == (column, status, warned)
-
-
-@pytest.mark.parametrize("others", ["attributes", "ignore"])
-@pytest.mark.parametrize("kind", ["text/csv", "application/x-ndjson"])
-async def test_unknown_columns_whose_cells_look_like_consent(
-    users: httpx.AsyncClient, others: str, kind: str
-) -> None:
-    """Each such column causes one warning, wherever the cell is."""
-    names = ["email", "state", "Member State", "DNC", "city"]
-    rows = [
-        [fresh_address(), "new", "", "yes", "Bonn"],
-        [fresh_address(), "unsubscribed", "Do not contact", "yes", "Cork"],
-        [fresh_address(), "subscribed", "Opted out", "", "Lyon"],
-    ]
-    table = "\n".join(map(",".join, [names, *rows]))
-    objects = msgspec.json.Encoder().encode_lines([dict(zip(names, row, strict=True)) for row in rows])
-    result = await imported(users, table if kind == "text/csv" else objects, kind=kind, other_columns=others)
-    assert [one.split("'")[1] for one in result["warnings"]] == ["DNC", "state", "Member State"]
-
-
-@pytest.mark.parametrize("column", ["No Marketing", "Keine Werbung", "do_not_contact", "No SMS"])
-async def test_advice_about_consent_names_each_meaning(users: httpx.AsyncClient, column: str) -> None:
-    """Each name that the advice offers has the effect that it describes."""
-    answer = await users.post(
-        "/users/import?other_columns=ignore",
-        content=f"email,{column}\n{fresh_address()},yes\n",
-        headers={"Content-Type": "text/csv"},
-    )
-    advice = re.search(
-        r"wants no messages, rename it to '(.+?)', or rename it to '(.+?)' if they only refuse marketing"
-        r".+?wants messages, rename it to '(.+?)'.+?rename it to '(.+?)'",
-        answer.text,
-    )
-    effects = [("yes", ALL), ("yes", MARKETING), ("yes", []), ("unsubscribed", ALL)]
-    for name, (cell, expected) in zip(advice.groups(), effects, strict=True):
-        address = fresh_address()
-        await imported(users, f"email,{name}\n{address},{cell}\n")
-        assert await refused(users, address) == expected, name
-
-
 @pytest.mark.parametrize("cell", ["#N/A", "#REF!"])
 @pytest.mark.parametrize(("column", "field"), [("unsubscribed", "$"), ("status", "$"), ("Vorname", "$.name")])
 async def test_spreadsheet_error_is_reported_once(
@@ -177,7 +112,7 @@ async def test_other_keys_in_ndjson(users: httpx.AsyncClient) -> None:
     content = msgspec.json.Encoder().encode_lines(
         [
             {"external_id": number, "email": ada, "seats": 3, "unsubscribed": True},
-            {"email": bea, "promo_opt_in": False},
+            {"email": bea, "newsletter": "maybe"},
         ]
     )
     await imported(users, content, kind="application/x-ndjson", other_columns="attributes")
@@ -253,17 +188,6 @@ async def test_suppression_lists_of_other_programs(
         assert [one["reason"] for one in entries] == ([reason] if reason else [])
 
 
-async def test_statuses_of_beehiiv_and_kit(users: httpx.AsyncClient) -> None:
-    """The warning names the words for readers who get no newsletter there, and its remedy opts them out."""
-    expected = {"active": [], "cold": [], "inactive": ALL, "cancelled": ALL, "validating": MARKETING}
-    lines = {fresh_address(): word for word in [*expected, "paused"]}
-    content = "email,status\n" + "".join(f"{address},{word}\n" for address, word in lines.items())
-    (warning,) = (await imported(users, content, dry_run=True))["warnings"]
-    assert "'cancelled', 'inactive', 'paused', 'validating' may describe an account" in warning
-    await imported(users, content, column="status=subscription status")
-    assert [await refused(users, address) for address in lines] == [*expected.values(), REJECTED]
-
-
 async def test_subscriber_types_that_suppress_the_address(users: httpx.AsyncClient) -> None:
     """The cells about consent also stay attributes, for the filters that use them."""
     left = fresh_address()
@@ -278,7 +202,7 @@ async def test_subscriber_types_that_suppress_the_address(users: httpx.AsyncClie
 
 
 @pytest.mark.parametrize(
-    ("key", "value", "warns"),
+    ("key", "value", "is_doubted"),
     [
         ("unsubscribed", "true", True),
         ("dnc", "1", True),
@@ -288,18 +212,18 @@ async def test_subscriber_types_that_suppress_the_address(users: httpx.AsyncClie
     ],
 )
 async def test_key_in_attributes_that_looks_like_consent(
-    users: httpx.AsyncClient, key: str, value: str, *, warns: bool
+    users: httpx.AsyncClient, key: str, value: str, *, is_doubted: bool
 ) -> None:
-    """The key causes one warning, whose remedy opts the user out."""
+    """The key refuses the file, and its remedy opts the user out."""
     address = fresh_address()
-    cell = f'"{{""{key}"": {value}}}"'
-    content = f"email,attributes\n{address},{cell}\n{fresh_address()},{cell}\n"
-    result = await imported(users, content)
-    assert [one.split("'")[1] for one in result["warnings"]] == [key] * warns
-    assert await refused(users, address) == []
-    if warns:
-        corrected = await imported(users, content, column=f"attributes.{key}=unsubscribed")
-        assert (corrected["warnings"], await refused(users, address)) == ([], ALL)
+    content = f'email,attributes\n{address},"{{""{key}"": {value}}}"\n'
+    query = {}
+    if is_doubted:
+        (fault,) = await refusal(users, content)
+        query = {"column": fault["remedies"][0]["value"]}
+        assert query == {"column": f"attributes.{key}=unsubscribed"}
+    result = await imported(users, content, **query)
+    assert (result["warnings"], await refused(users, address)) == ([], ALL if is_doubted else [])
 
 
 @pytest.mark.parametrize("cell", ['"{""VPN"": no}"', "[1]", "vip"])

@@ -64,15 +64,15 @@ async def test_columns_of_a_file_that_is_rejected(users):
 
 
 async def test_rejected_rows(users):
-    """Only on request, rejected rows come back with all their cells, also those that fit no header."""
-    content = 'Email,attributes.n\na@example.com,1\nbea,2\nc@example.com,3,more\n"d@example.com,4\n'
+    """Only on request, rejected rows come back with all their cells, also one without a column."""
+    content = "Email,attributes.n,\na@example.com,1,\nbea,2,\nc@example.com,3,more\nTotal,6,\n"
     assert "rejected" not in await tried(users, content)
     header, *rows = (await tried(users, content, with_rejected=True))["rejected"]
-    assert header == ["Email", "attributes.n", "Rejected line", "Rejected because"]
-    assert [[*row[:3], *row[4:]] for row in rows] == [
-        ["bea", "2", "3"],
-        ["c@example.com", "3", "4", "more"],
-        ['"d@example.com', "4", "5"],
+    assert header == ["Email", "attributes.n", "", "Rejected line", "Rejected because"]
+    assert [row[:4] for row in rows] == [
+        ["bea", "2", "", "3"],
+        ["c@example.com", "3", "more", "4"],
+        ["Total", "6", "", "5"],
     ]
 
 

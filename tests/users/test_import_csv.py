@@ -4,8 +4,7 @@ import asyncio
 import csv
 import gzip
 import re
-from collections.abc import AsyncIterator
-from io import StringIO
+from io import BytesIO, StringIO
 from typing import Any, Literal
 
 import msgspec
@@ -14,12 +13,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tidings.users.imports.batches import Report
-from tidings.users.imports.lines import UnreadableImport, csv_lines
-from tidings.users.imports.reading.cells import tidy
+from tidings.users.imports.lines import TextFile, UnreadableImport
+from tidings.users.imports.reading.cells import CsvGrid, tidy
 from tidings.users.imports.reading.columns import OtherColumns
 from tidings.users.imports.reading.phones import ImportedPhones
 from tidings.users.imports.reading.rows import Options, Row
-from tidings.users.imports.reading.user_tables import read_csv
+from tidings.users.imports.reading.user_tables import read_users
 
 pytestmark = pytest.mark.expensive
 
@@ -38,16 +37,10 @@ async def read(
     charset: str | None = None,
     others: OtherColumns = OtherColumns.REFUSE,
     phones: ImportedPhones = INTERNATIONAL,
-    size: int = 7,
 ) -> list[Row]:
-    """The rows of a file that arrives in small pieces."""
+    """The rows of a file."""
     data = content if isinstance(content, bytes) else content.encode()
-
-    async def chunks() -> AsyncIterator[bytes]:
-        for begin in range(0, len(data), size):
-            yield data[begin : begin + size]
-
-    rows = read_csv(csv_lines(chunks(), charset), Options(phones, others), Report())
+    rows = read_users(CsvGrid(TextFile(BytesIO(data), charset)), Options(phones, others), Report())
     return [row async for row in rows if row]
 
 
@@ -81,6 +74,7 @@ def faults(rows: list[Row]) -> dict[int, str]:
         CLEAN.replace(",", " , "),
         CLEAN.replace("\n", ",\n"),
         CLEAN.replace("\n", "\n,,,\n\n"),
+        '"Best" customers\n' + CLEAN,
         "Customers of 2026,,,\n,,,\n" + CLEAN,
         re.sub(r"[^,\n]+", r'"\g<0>"', CLEAN),
         CLEAN.replace("c-1", '="c-1"'),
@@ -122,12 +116,33 @@ async def test_quotation_mark_inside_a_cell() -> None:
     assert [one["name"] for one in people(rows)] == ['Pipe 5" Ltd', 'Tube "3"', "two\nlines", '4" x 5"']
 
 
-async def test_unclosed_quotation_mark() -> None:
-    """Only its own line is invalid, wherever the next quotation mark is."""
-    rows = await read('external_id,name\nc-1,"Ada\nc-2,Bea\nc-3,"Cem"\nc-4,"Dora\nc-5,Eva\n')
-    assert [one["external_id"] for one in people(rows)] == ["c-2", "c-3", "c-5"]
-    assert list(faults(rows)) == [2, 5]
-    assert "quotation mark" in faults(rows)[2]
+@pytest.mark.parametrize(
+    ("lines", "words"),
+    [
+        ('c-3,"Cem,,\nc-4,Dora,,', "none closes it"),
+        ('c-3,"Cem,,\nc-4,"Dora",,', "none closes it"),
+        ('c-3,"Big" Cem,,', "write each one inside it twice"),
+        ('c-3,"Cem,,\nc-4,Dora,,\nc-5,Eva",,', "join lines 4 to 6"),
+        ('c-3,"' + "x\n" * 40_000 + '",,', "none closes it"),
+        ("c-3,Cem", "has 2 cells, and the header has 4"),
+        ("c-3,Cem,cem@example.com,gold,more", "has 5 cells, and the header has 4"),
+        ("x" * 70_000, "longer than 64 KiB"),
+        ("c-3,Zo\udceb,,", "not in UTF-8"),
+    ],
+    ids=lambda value: ascii(value[:30]),
+)
+async def test_broken_row(lines: str, words: str) -> None:
+    """It refuses the file, at the line in which it begins."""
+    with pytest.raises(UnreadableImport, match=words) as refused:
+        await read(f"{CLEAN}{lines}\nc-9,Ida,,\n".encode(errors="surrogateescape"))
+    assert [fault.line for fault in refused.value.faults] == [4]
+
+
+async def test_several_broken_rows() -> None:
+    """The first twenty are named, so that they can be corrected together."""
+    with pytest.raises(UnreadableImport) as refused:
+        await read(CLEAN + "c-3,Cem\n" * 30)
+    assert [fault.line for fault in refused.value.faults] == list(range(4, 24))
 
 
 @pytest.mark.parametrize(
@@ -137,12 +152,9 @@ async def test_unclosed_quotation_mark() -> None:
         ('"4,9E+11",Ada,,', "Format the column as text"),
         ("4711.0,Ada,,", "changed this id to the number 4711.0"),
         ("c-1,#N/A,,", "a spreadsheet error"),
-        ("c-1,Ada", "has 2 cells, and the header has 4"),
-        ("c-1,Ada,ada@example.com,gold,more", "has 5 cells, and the header has 4"),
-        ('c-1,"Big" Ada,,', "write each quotation mark twice"),
         ("external_id,name,email,attributes.plan", "repeats the header"),
-        ("Email,Town,,", "the header of another table"),
-        ("Number,Guest,E-Mail,Town", "the header of another table"),
+        ("Email,Town,,", "repeats the header"),
+        ("Number,Guest,E-Mail,Town", "repeats the header"),
         ("Total:,2,,", "total of the table"),
         (",,,-", "needs an external_id"),
         ("c-1,Ada,ada@example.com; bea@example.com,", "An example is 'ada@example.com'"),
@@ -255,29 +267,6 @@ async def test_charset_without_byte_order_mark() -> None:
     assert people(await read(CLEAN.encode("utf-8-sig"), charset="windows-1252")) == [ADA, BEA]
     with pytest.raises(UnreadableImport, match="encoding 'klingon' is unknown"):
         await read(CLEAN, charset="klingon")
-
-
-async def test_undecodable_character() -> None:
-    """In a UTF-8 file, it only invalidates its line."""
-    rows = await read(CLEAN.encode() + b"c-3,Zo\xeb,,\nc-4,Eva,,\n")
-    assert [one["external_id"] for one in people(rows)] == ["c-1", "c-2", "c-4"]
-    assert "bytes" in faults(rows)[4]
-
-
-async def test_many_unclosed_quotation_marks() -> None:
-    """Each line is read a few times at most."""
-    rows = await read("name\n" + '5","x\n' * 30_000, size=65_536)
-    assert len(rows) == 30_000
-    assert not people(rows)
-
-
-@pytest.mark.parametrize("long", ["x" * 70_000, '"x' * 40_000, 'Cem,"' + "x\n" * 3 + "x" * 70_000 + '"'])
-async def test_too_long_line(long: str) -> None:
-    """It is reported, and the lines around it are read."""
-    rows = await read(f"external_id,name\nc-1,Ada\n{long}\nc-2,Bea\n", size=65_536)
-    assert [one["external_id"] for one in people(rows)] == ["c-1", "c-2"]
-    message = "This line is longer than 64 KiB. Nothing of this line is stored, not even an opt-out"
-    assert message in faults(rows).values()
 
 
 @pytest.mark.parametrize(

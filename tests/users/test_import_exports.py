@@ -150,7 +150,7 @@ async def test_unknown_columns(users: httpx.AsyncClient) -> None:
     ("header", "words"),
     [
         ("Name;Adres e-mail", "rename it to 'email'"),
-        ("email;Suppressed", "rename it to 'unsubscribed'"),
+        ("email;Suppressed", "add column=Suppressed=unsubscribed"),
     ],
 )
 async def test_address_and_opt_out_columns_never_become_attributes(
@@ -162,20 +162,14 @@ async def test_address_and_opt_out_columns_never_become_attributes(
     assert words in answer.json()["detail"]
 
 
-@pytest.mark.parametrize(
-    ("column", "cell", "warnings"),
-    [("SMS permission", "no", 0), ("SMS opt-out timestamp", "", 0), ("SMS status", "platinum", 1)],
-)
-async def test_unclear_choice_about_text_messages(
-    users: httpx.AsyncClient, column: str, cell: str, warnings: int
-) -> None:
+async def test_unclear_choice_about_text_messages(users: httpx.AsyncClient) -> None:
     """The user is stored without the phone number, which stays an attribute, so they get no text messages."""
     address = f"{uuid4().hex}@example.com"
-    content = f"email,Phone,{column}\n{address},+447900900123,{cell}\n"
+    content = f"email,Phone,SMS status\n{address},+447900900123,platinum\n"
     assert '"created":1' not in (await sent(users, content)).text
     answer = await sent(users, content, other_columns="attributes")
     assert '"created":1,"updated":0,"failed":0' in answer.text
-    assert answer.text.count("without the phone number") == warnings
+    assert answer.text.count("without the phone number") == 1
     person = await person_at(users, address)
     assert (person["phone"], person["attributes"]["phone"]) == (None, "+447900900123")
 
@@ -198,28 +192,25 @@ async def test_ambiguous_status_is_reported(users: httpx.AsyncClient, column: st
     assert '"failed":1' in answer.text
 
 
-async def test_user_known_by_address_gets_external_id(users: httpx.AsyncClient) -> None:
-    """A file with ids does not store a user with the same address again; two ids are two users."""
+async def test_accounts_at_the_address_of_a_guest(users: httpx.AsyncClient) -> None:
+    """Two ids are two users, and without a confirmation the guest at their address stays a third."""
     address, name = f"{uuid4().hex}@example.com", uuid4().hex
-    first = await users.post("/users", json={"email": address})
-    for created in (1, 0):
+    await users.post("/users", json={"email": address})
+    for created in (2, 0):
         answer = await sent(users, f"external_id,email\n{name}-a,{address}\n{name}-b,{address}\n")
         assert f'"created":{created},"updated":{2 - created},"failed":0' in answer.text
     found = (await users.get("/users", params={"email": address})).json()["users"]
-    assert {one["external_id"] for one in found} == {f"{name}-a", f"{name}-b"}
-    assert first.json()["id"] in {one["id"] for one in found}
+    assert {one["external_id"] for one in found} == {f"{name}-a", f"{name}-b", None}
 
 
 async def test_phone_identifies_users_without_address(users: httpx.AsyncClient) -> None:
-    """A user who is only known by phone gets the address and the id that come with the number."""
-    phone, address, name = fresh_phone(), f"{uuid4().hex}@example.com", uuid4().hex
+    """A guest who is only known by phone gets the address that comes with the number."""
+    phone, address = fresh_phone(), f"{uuid4().hex}@example.com"
     first = await users.post("/users", json={"phone": phone})
-    lines = (f",,{phone}", f",{address},{phone}", f"{name},{address},", f",,{phone}")
-    for line in lines:
-        answer = await sent(users, f"external_id,email,phone\n{line}\n")
-        assert '"created":0,"updated":1,"failed":0' in answer.text
+    for line in (f",{phone}", f"{address},{phone}", f"{address},", f",{phone}"):
+        assert '"created":0,"updated":1,"failed":0' in (await sent(users, f"email,phone\n{line}\n")).text
     person = await person_at(users, address)
-    assert (person["id"], person["external_id"], person["phone"]) == (first.json()["id"], name, phone)
+    assert (person["id"], person["phone"]) == (first.json()["id"], phone)
 
 
 async def test_two_addresses_with_one_phone(users: httpx.AsyncClient) -> None:
@@ -235,14 +226,14 @@ async def test_two_addresses_with_one_phone(users: httpx.AsyncClient) -> None:
 
 
 async def test_address_identifies_users_without_external_id(users: httpx.AsyncClient) -> None:
-    """This includes users who have an external id, and any case of the letters."""
+    """This includes accounts that have confirmed it, and any case of the letters."""
     address = f"{uuid4().hex}@example.com"
     name = uuid4().hex
-    content = f"external_id,email,name\n,{address.upper()},Ada\n{name},{address},\n,{address},Ada L.\n"
+    content = f"external_id,email,name\n{name},{address},\n,{address.upper()},Ada\n"
     for _ in range(2):
-        assert '"failed":0' in (await sent(users, content)).text
+        assert '"failed":0' in (await sent(users, content, confirmed="true")).text
     person = await person_at(users, address)
-    assert (person["external_id"], person["name"]) == (name, "Ada L.")
+    assert (person["external_id"], person["name"]) == (name, "Ada")
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 from users.conftest import fresh_phone
-from users.test_import_consent import fresh_address, stored
+from users.test_import_consent import fresh_address, refusal, stored
 
 pytestmark = pytest.mark.expensive
 
@@ -140,7 +140,7 @@ async def test_earlier_entry_that_stops_resets(
 async def test_subscribers_is_the_default(users: httpx.AsyncClient) -> None:
     """A dry run with `means=subscribers` predicts an import without it, and only adds the effects."""
     ada, bo = fresh_address(), fresh_address()
-    file = f"email,Newsletter,bounced,plan\n{ada},no,,pro\n{bo},yes,yes,\nnothing,,,\n"
+    file = f"email,subscribed,bounced,plan\n{ada},no,,pro\n{bo},yes,yes,\nnothing,,,\n"
     tried = await imported(users, file, other_columns="attributes", means="subscribers", dry_run=True)
     assert tried["effects"]
     assert await imported(users, file, other_columns="attributes") == tried | {"effects": None}
@@ -166,11 +166,11 @@ async def test_unsubscribes_by_id_and_phone(users: httpx.AsyncClient) -> None:
         ("Title\naddress;tags\n{};x\n", "text/csv", {}),
         ("Who,Address\n{},Main Street\n", "text/csv", {"column": "Who=email"}),
         ("Ada,{}\n", "text/csv", {"column": "#2=email"}),
-        ("email,created\n{},1,surplus\n", "text/csv", {}),
+        ("email,created,\n{},1,by phone\n", "text/csv", {}),
     ],
 )
 async def test_forms_of_unsubscribes(users: httpx.AsyncClient, form: str, kind: str, query: Any) -> None:
-    """Lists without a header, with other columns or with a damaged line opt their addresses out."""
+    """Lists without a header, with other columns or with a cell without a column opt their addresses out."""
     address = fresh_address()
     await imported(users, form.format(address), kind, means="unsubscribes", **query)
     assert await arriving(users, address) == REQUIRED
@@ -222,13 +222,11 @@ async def test_category_of_subscribers(
 
 
 async def test_columns_of_several_categories(users: httpx.AsyncClient) -> None:
-    """Columns with the names of categories cause warnings, whose corrections make them consent."""
+    """Columns with the names of categories refuse the file, until corrections make them consent."""
     ada, bo, cy = fresh_address(), fresh_address(), fresh_address()
     file = f"Email,Newsletter,Product updates,locale\n{ada},no,yes,\n{bo},yes,no,\n{cy},no,no,?\n"
     columns = ["Newsletter=category.newsletter", "Product updates=category.updates"]
-    warnings = (await imported(users, file, other_columns="attributes", dry_run=True))["warnings"]
-    refusal = (await send(users, file)).json()["detail"]
-    assert all(f"add column={one}" in text for one in columns for text in (warnings, refusal))
+    assert [fault["remedies"][0]["value"] for fault in await refusal(users, file)] == columns
     result = await imported(users, file, column=columns)
     assert (result["failed"], result["effects"]) == (1, None)
     stopped = [ALL - await arriving(users, one) for one in (ada, bo, cy)]
@@ -271,21 +269,15 @@ async def test_effects(users: httpx.AsyncClient) -> None:
 @pytest.mark.parametrize(
     ("header", "advice"),
     [
-        ("email,created", "means=unsubscribes"),
-        ("created,email,ip", "means=complaints"),
-        ("status,reason,email,created", "means=bounces"),
-        ("email,group_id,group_name,created_at", "category=<id>"),
-        (",".join(POSTMARK), "means=unsubscribes"),
         (LISTMONK, "means=unsubscribes"),
         ("Email Address,UNSUB_TIME,LEID", "category=<id>"),
         ("Email Address,CLEAN_TIME,LEID", "means=bounces"),
     ],
 )
 async def test_known_exports(users: httpx.AsyncClient, header: str, advice: str) -> None:
-    """A known export that is read as users names the option that it needs, also if it is rejected."""
+    """A known export that is read as users names the option that may suit it better."""
     cells = [fresh_address() if name.lower().startswith("email") else "" for name in header.split(",")]
     file = f"{header}\n{','.join(cells)}\n"
-    assert advice in (await send(users, file)).json()["detail"]
     assert advice in (await imported(users, file, other_columns="ignore", dry_run=True))["warnings"]
     assert (await imported(users, file, means="unsubscribes", dry_run=True))["warnings"] == ""
 
@@ -310,27 +302,33 @@ async def test_listmonk_key_with_the_name_of_a_column(users: httpx.AsyncClient) 
 
 
 @pytest.mark.parametrize(
-    ("keys", "column", "warns", "expected"),
+    ("keys", "column", "expected"),
     [
-        ({"unsubscribed": True}, [], False, REQUIRED),
-        ({"unsubscribed": True}, ["attributes.unsubscribed=attribute"], False, ALL),
-        ({"unsubscribed": "maybe"}, [], True, ALL),
-        ({"statut": "gold"}, [], False, ALL),
-        ({"dnc": True}, [], True, ALL),
-        ({"dnc": True}, ["attributes.dnc=unsubscribed"], False, REQUIRED),
-        ({"updates": False}, [], True, ALL),
-        ({"updates": False}, ["attributes.updates=category.updates"], False, ALL - {"updates"}),
+        ({"unsubscribed": True}, [], REQUIRED),
+        ({"unsubscribed": True}, ["attributes.unsubscribed=attribute"], ALL),
+        ({"statut": "gold"}, [], ALL),
+        ({"dnc": True}, ["attributes.dnc=unsubscribed"], REQUIRED),
+        ({"updates": False}, ["attributes.updates=category.updates"], ALL - {"updates"}),
     ],
 )
 async def test_listmonk_keys_about_consent(
-    users: httpx.AsyncClient, keys: Any, column: list[str], warns: bool, expected: set[str]
+    users: httpx.AsyncClient, keys: Any, column: list[str], expected: set[str]
 ) -> None:
-    """Keys in listmonk's attributes are read, warned about and corrected like columns."""
+    """Keys in listmonk's attributes are read and corrected like columns."""
     address = fresh_address()
-    result = await imported(users, listmonk_file(address, keys), other_columns="ignore", column=column)
-    assert ("column=attributes." in result["warnings"]) is warns
+    await imported(users, listmonk_file(address, keys), other_columns="ignore", column=column)
     assert await arriving(users, address) == expected
     assert (await stored(users, address))["attributes"].items() >= keys.items()
+
+
+async def test_unclear_listmonk_keys(users: httpx.AsyncClient) -> None:
+    """An unknown key about consent refuses the file, and an unknown word in a known key rejects its line."""
+    faults = await refusal(users, listmonk_file(fresh_address(), {"dnc": True, "updates": False}))
+    assert [fault["remedies"][0]["value"] for fault in faults] == [
+        "attributes.dnc=unsubscribed",
+        "attributes.updates=category.updates",
+    ]
+    assert (await imported(users, listmonk_file(fresh_address(), {"unsubscribed": "maybe"})))["failed"] == 1
 
 
 @pytest.mark.parametrize(
@@ -375,7 +373,7 @@ async def test_damaged_json(users: httpx.AsyncClient, form: str) -> None:
 
 
 async def test_long_json_list(users: httpx.AsyncClient) -> None:
-    """A list that is longer than the reader's window is read whole, and needs `means`."""
+    """A list of several batches is read whole, and needs `means`."""
     rows = [(fresh_address(), "HardBounce", "Recipient") for _ in range(1_200)]
     file = postmark_file("json", rows)
     assert (await imported(users, *file, means="bounces"))["suppressed"] == len(rows)
@@ -420,17 +418,18 @@ async def test_opt_out_from_another_category_ends_no_subscription(users: httpx.A
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("kind", "start", "empty", "limit"),
+    ("kind", "form", "empty", "limit"),
     [
-        (JSON, '[{"email": "ada@example.com"},', "{},", "250,000 rows"),
-        ("text/csv", "email,name\nada@example.com,\n", ",\n", "1,100,000 empty lines"),
-        (NDJSON, '{"email": "ada@example.com"}\n', "\n", "1,100,000 empty lines"),
+        (JSON, '[…{"email": "ada@example.com"}]', "{},", "250,000 rows"),
+        (JSON, '["ada@example.com"…]', " " * 6, "8 MiB"),
+        ("text/csv", "email,name\nada@example.com,\n…", ",\n", "1,400,000 lines, including empty ones"),
+        (NDJSON, '{"email": "ada@example.com"}\n…', "\n", "1,400,000 lines, including empty ones"),
     ],
 )
 async def test_empty_items_are_limited(
-    users: httpx.AsyncClient, kind: str, start: str, empty: str, limit: str
+    users: httpx.AsyncClient, kind: str, form: str, empty: str, limit: str
 ) -> None:
     """Reading ends at the limit, although empty items and lines never become rows."""
-    response = await send(users, start + empty * 20_000_000, kind, means="unsubscribes")
+    response = await send(users, form.replace("…", empty * 1_500_000), kind, means="unsubscribes")
     assert response.status_code == 413
     assert f"up to {limit}, and nothing was stored" in response.json()["detail"]

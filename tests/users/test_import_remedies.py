@@ -56,23 +56,11 @@ async def test_codes(users, file, code):
 
 
 @pytest.mark.parametrize("query", [{}, {"other_columns": "ignore"}])
-@pytest.mark.parametrize("more", ["", ",Promo opt in"])
-async def test_no_remedy_is_for_another_file(users, more, query):
+async def test_no_remedy_is_for_another_file(users, query):
     """The advice about listmonk's second file leads to no control that would opt out this file's users."""
-    file = f"uuid,email,name,attributes,status{more}\n,ADDRESS,Ada,,enabled"
+    file = "uuid,email,name,attributes,status\n,ADDRESS,Ada,,enabled"
     (fault,) = [one for one in await faults_of(users, file, **query) if "listmonk" in one["message"]]
     assert "means" not in [one["parameter"] for one in fault.get("remedies", [])]
-
-
-async def test_keys_get_no_corrections(users):
-    """Only tables have the parameter `column`, so a key in JSON must be renamed."""
-    response = await users.post(
-        "/users/import?dry_run=true&other_columns=ignore",
-        content=json.dumps({"email": fresh_address(), "Promo opt in": "no"}),
-        headers={"Content-Type": "application/x-ndjson"},
-    )
-    assert "rename it to 'subscribed'" in response.text
-    assert "remedies" not in response.text
 
 
 async def test_unused_fields_are_left_out(users):

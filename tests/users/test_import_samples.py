@@ -8,7 +8,16 @@ from uuid import uuid4
 import pytest
 
 from users.conftest import fresh_phone
-from users.test_import_consent import imported, stored
+from users.test_import_consent import (
+    ALL,
+    MARKETING,
+    REJECTED,
+    fresh_address,
+    imported,
+    refusal,
+    refused,
+    stored,
+)
 
 pytestmark = pytest.mark.expensive
 
@@ -32,7 +41,7 @@ class Sample:
     suppressed: int = 0
     adjustments: dict | None = None
     doubted: tuple = ()
-    """The columns that cause a warning, because they resemble consent."""
+    """The columns that cause a warning, because they may have the ids of accounts."""
     separator: str = ","
     quoting: int = csv.QUOTE_MINIMAL
 
@@ -137,9 +146,8 @@ SAMPLES = {
         Unsubscribed from all email | false | true
         """,
         "Email hard bounce reason,Invalid email address,Last Activity Date,Job Title,Associated Company",
-        {EMAILS, NEWS},
+        {EMAILS, NEWS, OFFERS},
         {"phone": "<ZOE>", "locale": "pt-BR", "time_zone": "America/Sao_Paulo"},
-        doubted=("Marketing contact status",),
         quoting=csv.QUOTE_ALL,
     ),
     "Brevo": Sample(
@@ -152,6 +160,8 @@ SAMPLES = {
         EXT_ID | <ID>-1 | <ID>-2
         ADDED_TIME | 22-01-2024 | 06-05-2024
         MODIFIED_TIME | 23-02-2025 | 06-05-2024
+        DOUBLE_OPT-IN | Yes
+        OPT_IN | | Yes
         _SUBSCRIBED | ['email_marketing', 'sms_marketing'] | ['sms_marketing']
         _BLOCKLISTED | ['whatsapp_marketing'] | ['email_marketing']
         """,
@@ -175,6 +185,8 @@ SAMPLES = {
         Email Suppressions | [] | [{"reason": "UNSUBSCRIBE", "timestamp": "2025-03-04T05:06:07+00:00"}]
         Email Suppressions Timestamp | | 2025-03-04 05:06:07
         SMS Marketing Consent | SUBSCRIBED | NEVER_SUBSCRIBED
+        SMS Transactional Consent | SUBSCRIBED | NEVER_SUBSCRIBED
+        Accepts Marketing | | true
         Profile Created On | 2024-01-22 09:15:00 | 2024-05-06 17:40:00
         Historic Customer Lifetime Value | 214.50 | 0
         """,
@@ -182,7 +194,6 @@ SAMPLES = {
         {EMAILS, OFFERS},
         {"phone": "<ZOE>", "locale": "en-US"},
         {"zip_code": "02134"},
-        doubted=("Email Suppressions Timestamp",),
     ),
     "listmonk": Sample(
         """
@@ -228,6 +239,39 @@ SAMPLES = {
         """,
         opt_outs={EMAILS},
         attributes={"active_subscription": "false", "email_disabled": "false"},
+    ),
+    "Kit": Sample(
+        """
+        first_name | Zoë Lark | Ben Okafor
+        email | zoe@<DOMAIN> | ben@<DOMAIN>
+        created_at | 2024-01-22 09:15:00 UTC | 2024-05-06 17:40:00 UTC
+        status | active | cancelled
+        tags | vip, fair
+        city | Boston
+        state | MA
+        country | US
+        """,
+        "referrer,utm_source,utm_medium,utm_campaign,utm_term,utm_content",
+        {EMAILS},
+        attributes={"status": "active", "state": "MA"},
+    ),
+    "beehiiv": Sample(
+        """
+        subscriber_id | 0b7e5a52-6f0c-4c55-9d1b-3f6a8c2e7d10 | 9a41c3de-27b8-4e06-8c7f-52d0e1b6a934
+        api_subscription_id | sub_0b7e5a52 | sub_9a41c3de
+        email | zoe@<DOMAIN> | ben@<DOMAIN>
+        tags | vip;fair
+        status | active | inactive
+        premium? | Yes | No
+        created_at | 2024-01-22 09:15:00 UTC | 2024-05-06 17:40:00 UTC
+        channel | website | import
+        total_sent | 41 | 12
+        open_rate | 62.5 | 0
+        Name | Zoë Lark | Ben Okafor
+        """,
+        "updated_at,unsubscribed_at,stripe_customer_id,referred_by,acquisition_source,last_opened_at",
+        {EMAILS},
+        attributes={"premium": "Yes"},
     ),
     "Buttondown": Sample(
         """
@@ -330,7 +374,9 @@ SAMPLES = {
         separator="\t",
     ),
 }
-NEED_AN_OPTION = {"Mailchimp, unsubscribed", "Mailchimp, cleaned", "listmonk"}
+RECOGNISED = ("Mailchimp", "Kit", "Brevo", "Klaviyo", "beehiiv", "Substack", "listmonk")
+"""Products whose exports need no option at all."""
+HAVE_A_HINT = {"Mailchimp, unsubscribed", "Mailchimp, cleaned", "listmonk"}
 """Exports whose first warning names `means` or `category`."""
 
 
@@ -350,12 +396,13 @@ async def test_whole_export_needs_no_changes(users, product):
             text = text.replace(name, value)
         return text
 
+    query = {} if product.startswith(RECOGNISED) else {"other_columns": "attributes"}
     for created in (2, 0):
-        result = await imported(users, filled(sample.text()), other_columns="attributes")
+        result = await imported(users, filled(sample.text()), **query)
         assert (result["created"], result["updated"], result["errors"]) == (created, 2 - created, [])
     assert (result.get("suppressed", 0), result.get("adjustments")) == (sample.suppressed, sample.adjustments)
     others = result["warnings"][: len(result["warnings"]) - len(sample.adjustments or {})]
-    if product in NEED_AN_OPTION:
+    if product in HAVE_A_HINT:
         assert others.pop(0).startswith("This looks like")
     assert tuple(one.split("'")[1] for one in others) == sample.doubted, others
     zoe, ben = [await stored(users, f"{login}@{domain}") for login in NAMES]
@@ -364,3 +411,47 @@ async def test_whole_export_needs_no_changes(users, product):
     assert {name: zoe["attributes"][name] for name in sample.attributes} == sample.attributes
     assert zoe["opt_outs"] == []
     assert {(one["channel"], one.get("category")) for one in ben["opt_outs"]} == sample.opt_outs
+
+
+@pytest.mark.parametrize(
+    ("header", "row", "statuses", "suppressed"),
+    [
+        (
+            "first_name,email,created_at,status",
+            "Ada,{},2024-01-22 09:15:00 UTC,{}",
+            {"active": [], "cold": [], "Unconfirmed": MARKETING, "inactive": ALL, "cancelled": ALL}
+            | {"bounced": [], "complained": ALL},
+            2,
+        ),
+        (
+            "subscriber_id,api_subscription_id,email,status",
+            "1,sub_1,{},{}",
+            {"active": [], "inactive": ALL, "invalid": [], "paused": REJECTED}
+            | dict.fromkeys(["pending", "validating", "needs_attention"], MARKETING),
+            1,
+        ),
+        (
+            "uuid,email,name,attributes,status",
+            "1,{},Ada,,{}",
+            {"enabled": [], "disabled": ALL, "blocklisted": ALL},
+            0,
+        ),
+    ],
+    ids=["Kit", "beehiiv", "listmonk"],
+)
+async def test_statuses_of_known_exports(users, header, row, statuses, suppressed):
+    """Without an option, only the readers who get the newsletter there are left without an obstacle."""
+    lines = {fresh_address(): status for status in statuses}
+    result = await imported(users, "\n".join([header, *(row.format(*one) for one in lines.items())]))
+    assert [await refused(users, address) for address in lines] == list(statuses.values())
+    assert result.get("suppressed", 0) == suppressed
+
+
+async def test_known_export_with_a_column_of_its_own(users):
+    """A custom field about consent is doubted as in any file, and `other_columns` still decides."""
+    address = fresh_address()
+    content = f"first_name,email,created_at,status,DNC\nAda,{address},2024-01-22,active,no"
+    assert [one.get("code") for one in await refusal(users, content)] == ["doubtful_column"]
+    assert len(await refusal(users, content, other_columns="refuse")) == 2
+    await imported(users, content, other_columns="ignore", column="DNC=unsubscribed")
+    assert (await stored(users, address))["attributes"] == {"first_name": "Ada"}

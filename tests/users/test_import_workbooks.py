@@ -269,7 +269,7 @@ async def test_dry_run_recognises_users_of_earlier_lines(users: httpx.AsyncClien
     content = "\n".join(["external_id,email,phone", *first, *[",nobody,"] * between, *later])
     plan = await imported(users, content, dry_run=True)
     assert await imported(users, content) == plan | {"columns": None}
-    assert plan["created"] == 4
+    assert plan["created"] == 7
 
 
 async def test_response_begins_while_columns_are_surveyed(users: httpx.AsyncClient) -> None:

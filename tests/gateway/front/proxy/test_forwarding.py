@@ -4,25 +4,18 @@ import asyncio
 import json
 from collections.abc import AsyncIterator
 from datetime import timedelta
-from typing import Any
 from urllib.parse import quote, unquote
 from uuid import uuid4
 
-import aiohttp
 import asyncpg
 import httpx
 import pytest
 from aiohttp import test_utils, web
 
-from gateway.conftest import API_KEY, NewBody, OpenGateway
+from gateway.conftest import NewBody, OpenGateway
 from gateway.keys import add_key
 from support.ports import free_port
-from support.serving import serving
-from support.timeouts import TIMEOUT
 from support.world import World, fresh_address
-from tidings.gateway.app import open_app
-from tidings.gateway.settings import GatewaySettings
-from tidings.kit.concurrency.timeouts import is_set_within
 from tidings.kit.ids import now
 
 
@@ -275,57 +268,14 @@ async def test_import_outlasts_a_pause_in_its_progress(open_gateway):
 
 
 @pytest.mark.expensive
-async def test_slow_import_with_a_length_is_streamed(settings: GatewaySettings) -> None:
-    """A slow upload gets its progress before its end, so that its client does not give up."""
-    port = free_port()
-    async with open_app(settings) as app, serving(app, port) as url:
-        lines = "".join(f'{{"external_id": "import-{uuid4()}"}}\n' for _ in range(600)).encode()
-        empty_lines = 10_000
-        progressed = asyncio.Event()
+async def test_import_is_streamed(gateway: httpx.AsyncClient) -> None:
+    """An upload without a length is forwarded, and its response has the progress of each batch."""
 
-        async def upload() -> AsyncIterator[bytes]:
-            yield lines
-            for left in range(empty_lines, 0, -1):
-                if await is_set_within(progressed, 0.2):  # the upload has to be slow
-                    yield b"\n" * left
-                    return
-                yield b"\n"
+    async def upload() -> AsyncIterator[bytes]:
+        for _ in range(600):
+            yield f'{{"external_id": "import-{uuid4()}"}}\n'.encode()
 
-        headers = {
-            "Content-Type": "application/x-ndjson",
-            "Content-Length": str(len(lines) + empty_lines),
-            "Authorization": f"Bearer {API_KEY}",
-        }
-        async with (
-            asyncio.timeout(TIMEOUT),
-            aiohttp.ClientSession() as session,
-            session.post(f"{url}/v1/users/import", data=upload(), headers=headers) as response,
-        ):
-            progressed.set()
-            assert json.loads((await response.text()).splitlines()[-1])["summary"]["created"] == 600
-
-
-@pytest.mark.expensive
-async def test_import_is_streamed(settings: GatewaySettings) -> None:
-    """Progress is returned while the upload is still running."""
-    port = free_port()
-    async with open_app(settings) as app, serving(app, port) as url:
-        lines = [f'{{"external_id": "import-{uuid4()}", "name": "Person {n}"}}\n' for n in range(1_200)]
-        progressed = asyncio.Event()
-
-        async def upload() -> AsyncIterator[bytes]:
-            yield "".join(lines[:600]).encode()
-            await progressed.wait()
-            yield "".join(lines[600:]).encode()
-
-        headers = {"Content-Type": "application/x-ndjson", "Authorization": f"Bearer {API_KEY}"}
-        found: list[dict[str, Any]] = []
-        async with (
-            aiohttp.ClientSession() as session,
-            session.post(f"{url}/v1/users/import", data=upload(), headers=headers) as answer,
-        ):
-            async for line in answer.content:
-                found.append(json.loads(line))
-                progressed.set()  # the rest is only sent after a response
-    assert found[0]["progress"]["lines"] == 500
-    assert found[-1]["summary"]["created"] == 1_200
+    headers = {"Content-Type": "application/x-ndjson"}
+    response = await gateway.post("/v1/users/import", content=upload(), headers=headers)
+    first, *_, last = map(json.loads, response.text.splitlines())
+    assert (first["progress"]["lines"], last["summary"]["created"]) == (500, 600)
