@@ -60,14 +60,15 @@ async def test_line_of_an_erased_person_keeps_its_opt_out(users):
 
 
 async def test_account_does_not_get_an_erased_address(users):
-    """The application has stored the id again, but not the address."""
+    """The application has stored the id again, but not the address. The account gets the opt-out."""
     name, phone = uuid4().hex, fresh_phone()
     await identify(users, name, phone=phone)
     await erase(users, name)
     await identify(users, name, email=fresh_address())
-    result = await tried_and_imported(users, f"external_id,phone\n{name},{phone}")
+    result = await tried_and_imported(users, f"external_id,phone,unsubscribed\n{name},{phone},yes")
     assert problems(result) == [(2, "$.phone", "erased_address")]
-    assert (await person(users, name))["phone"] is None
+    account = await person(users, name)
+    assert (account["phone"], {one["channel"] for one in account["opt_outs"]}) == (None, {"email", "sms"})
 
 
 async def test_person_who_came_back_joins_no_list_by_address(users):

@@ -42,16 +42,13 @@ class RejectionRule:
         self, connection: Connection, rows: Sequence[Row], erased: set[str], audience: str | None
     ) -> dict[int, Row]:
         """The rejected rows of the next batch, by line. `erased` has the addresses of erased users."""
-        people = {row.line: row.person for row in rows if row.person and not row.faults}
-        faults = await _find_erased_people(connection, people, erased, audience)
-        for line, person in people.items():
-            if line not in faults and (fault := self._check_addresses(line, person)):
-                faults[line] = fault
-        return {
-            row.line: _reject_row(row, people[row.line], faults[row.line])
-            for row in rows
-            if row.line in faults
-        }
+        valid = [(row, row.person) for row in rows if row.person and not row.faults]
+        rejected = await _reject_erased_people(connection, valid, erased, audience)
+        for row, person in valid:
+            if row.line not in rejected and (fault := self._check_addresses(row.line, person)):
+                # The id may be another person's.
+                rejected[row.line] = _reject_row(row, person, fault, keeps_id=False)
+        return rejected
 
     def _check_addresses(self, line: int, person: NewUser) -> FieldFault | None:
         """The error of a line whose id had another address in an earlier line."""
@@ -75,19 +72,20 @@ def list_addresses(rows: Iterable[Row]) -> list[str]:
     return [one for row in rows if row.person and not row.faults for one in row.person.addresses.values()]
 
 
-async def _find_erased_people(
-    connection: Connection, people: dict[int, NewUser], erased: set[str], audience: str | None
-) -> dict[int, FieldFault]:
-    """The errors of the lines that would undo an erasure, by line."""
-    doubted = {line: one for line, one in people.items() if not erased.isdisjoint(one.addresses.values())}
-    stored = await find_stored_users(connection, doubted)
+async def _reject_erased_people(
+    connection: Connection, valid: Sequence[tuple[Row, NewUser]], erased: set[str], audience: str | None
+) -> dict[int, Row]:
+    """The rows that would undo an erasure, by line."""
+    doubted = [(row, person) for row, person in valid if not erased.isdisjoint(person.addresses.values())]
+    stored = await find_stored_users(connection, {row.line: person for row, person in doubted})
     outside = await _find_non_members(connection, {user["id"] for user in stored.values()}, audience)
-    faults = {}
-    for line, person in doubted.items():
-        user = stored.get(line)
+    rejected = {}
+    for row, person in doubted:
+        user = stored.get(row.line)
         if fault := _describe_erasure(person, user, erased, joins=bool(user and user["id"] in outside)):
-            faults[line] = fault
-    return faults
+            # An unknown id would be stored again with its opt-outs.
+            rejected[row.line] = _reject_row(row, person, fault, keeps_id=user is not None)
+    return rejected
 
 
 async def _find_non_members(connection: Connection, user_ids: set[UUID], audience: str | None) -> set[UUID]:
@@ -114,11 +112,12 @@ def _describe_erasure(
     return None
 
 
-def _reject_row(row: Row, person: NewUser, fault: FieldFault) -> Row:
-    """The row with its error. Its opt-outs only stay at its addresses: the id may be another person's."""
+def _reject_row(row: Row, person: NewUser, fault: FieldFault, *, keeps_id: bool) -> Row:
+    """The row with its error. Its opt-outs stay at its addresses, and with its id if it `keeps_id`."""
     consent = row.consent
     if not (consent.refused or (consent.suppressed and person.email)):
         return at_fault(row.line, [fault])
-    addresses = {kind.name: one for kind, one in person.addresses.items()}
-    notes = [kept_note(row.line, addresses)]
-    return Row(row.line, replace(NewUser(), **addresses), [fault], notes, consent)
+    owner = {kind.name: one for kind, one in person.addresses.items()}
+    if keeps_id and person.external_id:
+        owner["external_id"] = person.external_id
+    return Row(row.line, replace(NewUser(), **owner), [fault], [kept_note(row.line, owner)], consent)
