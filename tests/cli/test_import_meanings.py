@@ -26,11 +26,11 @@ async def test_file_with_a_meaning(stack: Stack, tmp_path: Path) -> None:
     assert "add --category <id>" in (await run("--means", "complaints", "--dry-run"))[1]
     code, shown = await run("--means", "unsubscribes", "--category", "marketing")
     assert (code, "1 person no longer gets News and offers by email" in shown) == (0, True)
-    file.write_text(f"email,created,Marketing\n{uuid4().hex}@example.com,1,no\n")
+    file.write_text(f"email,created\n{uuid4().hex}@example.com,1\n")
     assert "If these people have unsubscribed, add --means unsubscribes" in (await run())[1]
-    users = ("--column", "created=attribute")
-    assert "add --column 'Marketing=category.marketing'" in (await run(*users))[1]
-    assert "imports 1 person without" in (await run(*users, "--column", "3=ignore", "--dry-run"))[1]
+    assert "imports 1 person without" in (await run("--column", "created=attribute", "--dry-run"))[1]
+    file.write_text(f"email,Marketing\n{uuid4().hex}@example.com,no\n")
+    assert "add --column 'Marketing=category.marketing'" in (await run())[1]
 
 
 @pytest.mark.parametrize(

@@ -96,7 +96,7 @@ async def test_ids_addresses_and_opt_outs_are_never_cleared(users):
     """An empty cell removes no id, address or opt-out, and kept addresses are counted."""
     name, address, phone = uuid4().hex, fresh_address(), fresh_phone()
     header = "external_id,email,phone,unsubscribed"
-    await imported(users, f"{header}\n{name},{address},{phone},yes")
+    await imported(users, f"{header}\n{name},{address},{phone},yes", confirmed=True)
     for line, kept in ((f"{name},,,", 2), (f",{address},,", 1)):
         result = await tried_and_imported(users, f"{header}\n{line}", empty_cells="clear")
         assert result["adjustments"] == {"kept_values": kept}
