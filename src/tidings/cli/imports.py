@@ -96,7 +96,7 @@ def users() -> None:
     "--other-columns",
     type=click.Choice(["refuse", "ignore", "attributes"]),
     help="What to do with unknown columns. Use `ignore` for a table of accounts, which may contain password "
-    "hashes and other secrets.  [default: refuse]",
+    "hashes and other secrets.  [default: refuse, but attributes for a known product's export]",
 )
 @click.option("--sheet", metavar="NAME", help="Sheet of an .xlsx file that has several with data.")
 @click.option("--encoding", metavar="NAME", help="Encoding of a CSV file, such as windows-1252.")

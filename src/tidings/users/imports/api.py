@@ -135,7 +135,8 @@ Confirmed = Annotated[
     bool | None,
     QueryParameter(
         description="Whether the accounts in the file have confirmed their addresses. A column or key "
-        "`confirmed` takes precedence. Confirming an address merges its guest into the account"
+        "`confirmed` takes precedence. Without either, a new address is unconfirmed. Confirming an address "
+        "merges its guest into the account"
     ),
 ]
 Rejected = Annotated[
@@ -202,6 +203,8 @@ async def import_users(
     key can import opt-outs.
 
     Fields that a line leaves out do not change. Nor do null or empty ones, unless `empty_cells` is `clear`.
+    A line is rejected if it would bring back an erased user, or if an earlier line has its `external_id` with
+    another address.
 
     The whole file is checked before its first line is stored. It is refused if a row is broken or hidden, or
     if a column may say who wants no messages and its meaning is not clear. Each error lists as `remedies` the
