@@ -78,15 +78,30 @@ CHANGED = {
     # A broadcast to a filter leaves out guests who only got single notifications.
     "mailbox tom": ["Subscribed to tom"],
     "guest tom": TEA | {"history": 1},
+    # `PUT` merges attributes.
+    "account ann at ann.new": RELEASED["account ann at ann.new"] | {"attributes": {"plan": "pro"}},
+    # An account gets nothing of the guest at an address that it has not confirmed.
+    "mailbox sue": ["Subscribed to sue"],
+    "guest sue": TEA | {"history": 1},
+    "account sue at sue": {},
+    "mailbox ada": ["News to ada", "Receipt to ada"],
+    "guest ada": {"devices": 1, "inbox": ["Hello Ada"], "history": 3},
+    "mailbox bob": None,
+    "account bob at bob": {},
+    "guest gus": {"name": "Gus", "history": 1},
+    "account gus at gus": {"history": 1},
 }
-"""The effects that differ now. The changelog must name each."""
+"""The effects that differ now, with None for those that are gone. The changelog must name each."""
 CHANGED_FIELDS = {
     "Broadcast": {"skip_one_off"},
     "CategoryRequest": {"name"},
     "DeadLetterDetail": {"text_hidden"},
+    "IdentifiedUser": {"paired_with"},
     "NotificationContent": {"text_hidden"},
     "Repeated": {"warnings"},
     "Replayed": {"warnings"},
+    "User": {"paired_with"},
+    "UserExport": {"paired", "related"},
 }
 """The fields that are gone, required or optional only now, by schema. The changelog must name each."""
 APPLICATIONS = ("shop.py", "newsletters.py", "orders.py")
@@ -98,12 +113,11 @@ def release_folder(tmp_path_factory, release):
     return extract_release(tmp_path_factory, release)
 
 
-async def test_effects_after_an_upgrade(installation, simulator, process_of_then, release_folder):
+async def test_effects_after_an_upgrade(installation, simulator, release_folder):
     """The release's client has the same effects with the current servers, apart from announced changes."""
-    await installation.start(process_of_then, "users")  # the origin of its schema decides what PUT does
-    await installation.stop()
     await installation.start(SERVICE_PROCESSES.start)
-    assert await find_effects(installation, simulator, release_folder) == RELEASED | CHANGED
+    expected = {place: effect for place, effect in (RELEASED | CHANGED).items() if effect is not None}
+    assert await find_effects(installation, simulator, release_folder) == expected
 
 
 @pytest.mark.long

@@ -215,7 +215,7 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
         await use_complaint(http)
     await assert_sent_once(http, simulator, ids, others)
     account = await call(http, "PUT", "users/external/grace", {"email": "grace@example.com"})
-    assert (account["id"] == user_id) == (release == FIFTH_FORMAT), "PUT keeps the effect that it had"
+    assert account["id"] != user_id, "PUT takes over no guest, whichever release has stored it"
     if release == SECOND_FORMAT:  # its workers neither report themselves, nor lack a diagnosis
         return
 
