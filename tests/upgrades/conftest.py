@@ -19,6 +19,7 @@ from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, SERVICE_SECRET, ValkeyNode, client_of, create_database, provision
 from support.serving import service_process
 from support.timeouts import TIMEOUT
+from tidings.kit.postgres.urls import connected
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 from upgrades.installation import open_installation
@@ -55,6 +56,7 @@ DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-a
 RABBITMQ = pytest.param("rabbitmq", marks=[pytest.mark.rabbitmq, pytest.mark.long])
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"
 PACKAGE = Path(tidings.__file__).parent
+USERS_BASELINE = PACKAGE / "users" / "migrations" / "0005_baseline.sql"
 
 
 def as_parameters(*releases, long):
@@ -68,14 +70,19 @@ async def database(postgres_admin_url):
     return await first_database(postgres_admin_url)
 
 
-async def first_database(postgres_admin_url):
-    """Create a database with the schema and the rows of the first release."""
-    database = await create_database(postgres_admin_url)
+async def create_first_schemas(database):
+    """Create the schemas of the first release, which would need Alembic to do that itself."""
     for script in PACKAGE.glob("*/migrations/*_baseline.sql"):
         service = script.parts[-3]
         owner = await asyncpg.connect(await provision(database, service))
         await owner.execute(f"set search_path to {service}; {script.read_text()}")
         await owner.close()
+
+
+async def first_database(postgres_admin_url):
+    """Create a database with the schema and the rows of the first release."""
+    database = await create_database(postgres_admin_url)
+    await create_first_schemas(database)
     admin = await asyncpg.connect(database)
     await admin.execute(ROWS.read_text())
     # The history of callbacks is deleted by its age, even without a retention period.
@@ -195,7 +202,7 @@ async def users_url(postgres_admin_url):
 async def users_connection(users_url):
     """A connection like those of the first release's processes."""
     opened = await asyncpg.connect(users_url, server_settings={"search_path": "users"})
-    await opened.execute((PACKAGE / "users" / "migrations" / "0005_baseline.sql").read_text())
+    await opened.execute(USERS_BASELINE.read_text())
     yield opened
     await opened.close()
 
@@ -230,6 +237,9 @@ def earlier_users_service(users_settings, tmp_path_factory, service_token):
 
     @asynccontextmanager
     async def started(release):
+        if release == RELEASE:
+            async with connected(users_settings.database_url) as owner:
+                await owner.execute(f"set search_path to users; {USERS_BASELINE.read_text()}")
         settings = msgspec.structs.replace(users_settings, port=free_port(), environment="development")
         headers = {"Authorization": f"Bearer {service_token('users')}"}
         url = f"http://127.0.0.1:{settings.port}"

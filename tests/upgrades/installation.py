@@ -12,6 +12,7 @@ from tidings.email.settings import EmailSettings
 from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.settings import InboxSettings
 from tidings.push.settings import PushSettings
+from tidings.sms.settings import SmsSettings
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.settings import UsersSettings
 
@@ -66,9 +67,12 @@ class Installation:
 
 
 @asynccontextmanager
-async def open_installation(database, broker_url, valkey, simulator, *, is_new=False):
-    """Services that are not running yet. A new installation also gets an inbox and its API key."""
-    services = ("users", "templates", "gateway", "email", "push", "inbox")
+async def open_installation(database, broker_url, valkey, simulator, *, is_new=False, sms_file=None):
+    """Services that are not running yet. A new installation also gets an inbox and its API key.
+
+    With `sms_file`, which names its providers, there is also an SMS service.
+    """
+    services = ("users", "templates", "gateway", "email", "push", "inbox", "sms")
     ports = {service: free_port() for service in services}
     async with AsyncExitStack() as stack:
         balancers = {
@@ -119,6 +123,9 @@ async def open_installation(database, broker_url, valkey, simulator, *, is_new=F
             settings["gateway"] = msgspec.structs.replace(
                 settings["gateway"], inbox_url=balancers["inbox"].url, bootstrap_api_key=API_KEY
             )
+        if sms_file:
+            settings["sms"] = SmsSettings(**worker, providers_file=str(sms_file), countries=("DE",))
+            settings["gateway"] = msgspec.structs.replace(settings["gateway"], sms_url=balancers["sms"].url)
         installation = Installation(settings, balancers)
         stack.push_async_callback(installation.stop)
         yield installation

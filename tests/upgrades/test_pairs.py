@@ -105,8 +105,9 @@ class Household:
             [switch, {"categories": {self._chance.choice(["general", "marketing"]): switch}}]
         )
         query = self._chance.choice(["", "?by=recipient"]) if self._format >= 2 else ""
+        method = "PATCH" if self._format >= 2 else "PUT"
         await call(
-            self._client, "PATCH", f"/users/{self._chance.choice(self.user_ids)}/preferences{query}", patch
+            self._client, method, f"/users/{self._chance.choice(self.user_ids)}/preferences{query}", patch
         )
 
     async def _mute(self):

@@ -101,6 +101,11 @@ async def find_effects(gateway, simulator, folder):
     }
     headers = {"Authorization": f"Bearer {API_KEY}"}
     async with httpx.AsyncClient(base_url=gateway, headers=headers, timeout=TIMEOUT) as http:
+        # Long before the site sends, because a worker remembers the categories that it has read.
+        await call(http, "PUT", "senders/shop", {"address": "shop@mail.example.com", "name": "Shop"})
+        await call(
+            http, "PUT", "categories/transactional", {"name": "Orders", "required": True, "sender": "shop"}
+        )
         scripts = [Script(way, http, simulator, environment) for way in ("piped", "terminal", "choices")]
         effects = {script.way: await script.run() for script in scripts}
         effects["django"] = await run_site(http, simulator, environment, folder)
@@ -197,10 +202,6 @@ def template_with(subject):
 
 async def run_site(http, simulator, environment, folder):
     """The result of the site's checks, and the sender of each email by the first word of its subject."""
-    await call(http, "PUT", "senders/shop", {"address": "shop@mail.example.com", "name": "Shop"})
-    await call(
-        http, "PUT", "categories/transactional", {"name": "Orders", "required": True, "sender": "shop"}
-    )
     site = await run_program([sys.executable, Path(__file__).with_name("accounts_site.py")], environment)
     assert site.returncode == 0, site.stderr
     result = json.loads(site.stdout)

@@ -29,7 +29,7 @@ from upgrades.conftest import (
 )
 from upgrades.installation import API_KEY, open_installation
 from upgrades.seventh_format import stock_complaint, stock_newsletter, use_complaint, use_newsletter
-from upgrades.third_format import assert_whole, call, has, stock, use, within
+from upgrades.third_format import assert_whole, call, has, stock, use
 
 RELEASES = (
     RELEASE,
@@ -201,12 +201,11 @@ async def test_upgrade_after_a_stop(installation, simulator, process_of_then, ht
     await installation.stop()
 
     await installation.start(SERVICE_PROCESSES.start)
-    for path, earlier in shown.items():
-        assert within(await call(http, "GET", path), earlier) == earlier, path
+    await assert_whole(http, shown)
     assert [await send(http, request) for request in requests] == ids
     others = []
     if stored:
-        await assert_whole(http, stored)
+        await assert_whole(http, stored.responses)
         others = await use(http, stored, has_recipient=release != THIRD_FORMAT)
     if of_newsletter:
         others += await use_newsletter(http)

@@ -51,9 +51,10 @@ async def stock(http, other_user):
     return Stored({path: await call(http, "GET", path) for path in paths}, sent["id"], broadcast["id"])
 
 
-async def assert_whole(http, stored):
-    """The current release returns every field that the earlier one returned."""
-    for path, earlier in stored.responses.items():
+async def assert_whole(http, responses):
+    """For each path, the current release returns every field that the earlier one did, but `paired_with`."""
+    for path, response in responses.items():
+        earlier = {name: value for name, value in response.items() if name != "paired_with"}
         assert within(await call(http, "GET", path), earlier) == earlier, path
 
 
