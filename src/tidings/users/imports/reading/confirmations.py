@@ -15,7 +15,7 @@ from tidings.users.imports.reading.consent import read_yes_or_no
 from tidings.users.imports.reading.names import field_of, plain
 
 CONFIRMED: Final = "confirmed"
-_UNREAD = "is not read as a confirmation, although it may say whose addresses are confirmed"
+_UNREAD = "may say whose addresses are confirmed, but is not read as a confirmation"
 
 _YES = "confirmed verified bestätigt verifiziert confirmé vérifié confirmado verificado"
 _NO = (
