@@ -421,7 +421,7 @@ async def _open_upload(
         async with spool(upload, MAX_PACKED, "An .xlsx file") as file:
             yield await workbooks.read(file.read(), sheet, report)
     elif media_type == JSON:
-        async with spool(upload, MAX_JSON_BYTES, "A JSON list") as file:
+        async with spool(upload, MAX_JSON_BYTES, "A JSON list, unlike CSV or NDJSON,") as file:
             yield await read_json_list(TextFile(file, parameters.get("charset")))
     elif media_type in {CSV, NDJSON}:
         async with spool(upload) as file:

@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Iterator
+from itertools import islice
 
 from tidings.kit.formats.surrogates import replace_lone_surrogates
 from tidings.users.imports.batches import MAX_TABLE_ROWS
@@ -26,7 +27,7 @@ async def read_json_list(file: TextFile) -> ListedGrid:
         TooLargeImport: the list has too many items, also empty ones.
         UnreadableImport: the file is not such a list.
     """
-    values = [value async for value in take_turns(_parse_values(file))]
+    values = [value async for value in take_turns(islice(_parse_values(file), MAX_TABLE_ROWS + 1))]
     keys: dict[str, None] = {}
     items = list[dict[str, object]]()
     async for number, item in take_turns(enumerate(_find_items(values), 1)):
