@@ -46,10 +46,10 @@ async def table(system, tmp_path_factory):
 
 @pytest.mark.parametrize("form", ["{}", "Ada Lovelace <{}>", "upper"])
 async def test_an_address_is_the_stored_user(table, form):
-    """An address reaches the user who has it, however it is written."""
+    """An address reaches the account that has confirmed it, however it is written."""
 
     async def check(visit):
-        user_id = await visit.store(visit.ada)
+        user_id = await visit.store(visit.ada, confirmed=True)
         await visit.send(to=visit.ada.upper() if form == "upper" else form.format(visit.ada), **NOTE)
         assert await visit.arrived() == {"ada": ["Hello"]}
         found = await visit.system.call("GET", f"/v1/notifications?user_id={user_id}")
@@ -101,12 +101,12 @@ async def test_several_addresses(table):
 
 
 async def test_an_address_before_the_own_id(table):
-    """A person who got an email before she was stored is one user, and erasure leaves no address."""
+    """A person who got an email before she confirmed her address is one user, and erasure leaves no address."""
 
     async def check(visit):
         await visit.send(to=visit.ada, **NOTE)
         await visit.notifications()
-        await visit.store(visit.ada)
+        await visit.store(visit.ada, confirmed=True)
         path = f"/v1/users/{visit.own_id(visit.ada)}"
         assert len((await visit.system.call("GET", f"{path}/export"))["notifications"]) == 1
         await visit.system.call("DELETE", path)

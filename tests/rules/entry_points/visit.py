@@ -38,10 +38,10 @@ class Visit:
         """The key of a person in the caller's database."""
         return self._number * 10 + NAMES.index(address.partition("@")[0])
 
-    async def store(self, address: str) -> str:
+    async def store(self, address: str, **fields: object) -> str:
         """Store a user under the own id. Returns the id of Tidings."""
         path = f"/v1/users/external/{self.own_id(address)}"
-        return (await self.system.call("PUT", path, {"email": address}))["id"]
+        return (await self.system.call("PUT", path, {"email": address, **fields}))["id"]
 
     async def follow(self, *addresses: str) -> None:
         """Store users who follow the topic."""
