@@ -101,7 +101,7 @@ async def test_several_addresses(table):
 
 
 async def test_an_address_before_the_own_id(table):
-    """A person who got an email before she confirmed her address is one user, and erasure leaves no address."""
+    """A guest who confirms her address as an account is one user, and erasure leaves no address."""
 
     async def check(visit):
         await visit.send(to=visit.ada, **NOTE)
