@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 from msgspec import UNSET, UnsetType
 
 from tidings.contracts.users.imports import ADDED_COLUMNS
-from tidings.users.imports.reading.names import is_added
 
 
 class RejectedRows:
@@ -35,5 +34,5 @@ class RejectedRows:
 def _add_cells(names: Sequence[str], cells: Sequence[str], added: Sequence[str]) -> list[str]:
     """The cells with `added` after the last column, and without those that an earlier import has added."""
     padded = [*cells, *[""] * (len(names) - len(cells))]
-    kept = [cell for name, cell in zip(names, padded, strict=False) if not is_added(name)]
+    kept = [cell for name, cell in zip(names, padded, strict=False) if name not in ADDED_COLUMNS]
     return [*kept, *added, *padded[len(names) :]]
