@@ -204,7 +204,7 @@ async def test_confirmed_option_does_not_override_an_unread_column(users, kind, 
     response = await users.post(
         "/users/import", content=content, headers={"Content-Type": kind}, params=query
     )
-    words = f"{column!r} is not read as a confirmation"
+    words = f"{column!r} may say whose addresses are confirmed, but is not read as a confirmation"
     assert words in response.text
     assert await stored(users, line["email"]) is None
     (warning,) = (await imported(users, content, kind=kind, other_columns="ignore"))["warnings"]
