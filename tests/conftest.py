@@ -58,6 +58,7 @@ LONGEST_FILES = (
     "tests/inbox/browser/test_frameworks.py",
     "tests/cli/test_prove.py",
     "tests/upgrades/test_upgrade.py",
+    "tests/upgrades/test_same_mail.py",
     "tests/deploy/test_server.py",
     "tests/journeys/test_mail_servers.py",
     "tests/deploy/test_dist.py",
