@@ -319,6 +319,25 @@ async def test_caps(system):
     await holds_everywhere(system, Case("capped", counts_what_was_sent, NO_PREFERENCES))
 
 
+async def test_metric_of_accepted_notifications(system):
+    """Each way to send raises `tidings_accepted_total` by the notifications that it stores."""
+    cells = []
+
+    async def read_counter():
+        _, metrics = await system.ask("GET", "/metrics")
+        return sum(map(float, re.findall(r"^tidings_accepted_total\S* (\S+)", metrics, re.MULTILINE)))
+
+    async def is_sent(cell):
+        cells.append(cell)
+        assert await cell.outcome() == SENT
+
+    before = await read_counter()
+    await holds_everywhere(system, Case("counted", is_sent, NO_NOTIFICATION))
+    stored = "select count(*) from gateway.notifications where user_id = any($1)"
+    count = await system.database.fetchval(stored, [cell.user_id for cell in cells])
+    assert await read_counter() - before == count
+
+
 async def test_dry_runs(system):
     """A dry run sends and counts nothing, and names the outcome that the same request then has."""
     groups_of_broadcasts = {

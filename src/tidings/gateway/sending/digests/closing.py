@@ -18,6 +18,7 @@ from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.states import NotificationStates
+from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.contents import add_digests
 from tidings.gateway.sending.digests.holding import DigestScheduler, category_of
@@ -120,19 +121,22 @@ class DigestCloser:
                     plan.add(together, category, contact, read)
             ending = chain(plan.left_out, *(events for _, events in plan.digests))
             await store.hold_fallbacks(connection, ending, policies)
-            dispatches = await self._apply_plan(connection, plan)
-        for dispatch in dispatches:
+            digests, released = await self._apply_plan(connection, plan)
+        self.dispatcher.hand_over(digests)
+        for dispatch in released:
             self.dispatcher.enqueue(dispatch)
         EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
         EVENTS.labels("alone").inc(len(plan.alone))
         EVENTS.labels("left_out").inc(len(plan.left_out))
         return plan != _ClosingPlan()
 
-    async def _apply_plan(self, connection: Connection, plan: _ClosingPlan) -> list[Dispatch]:
+    async def _apply_plan(
+        self, connection: Connection, plan: _ClosingPlan
+    ) -> tuple[list[NewRow], list[Dispatch]]:
+        """Store the plan; returns the new digests, and the released notifications that go alone."""
         if plan.postponed:
             await store.reschedule(connection, plan.postponed)
         rows = await add_digests(connection, plan.digests)
-        dispatches = [Dispatch.of(row) for row in rows if row]
         digest_ids: dict[UUID, UUID] = {}
         for row, (_, events) in zip(rows, plan.digests, strict=True):
             if row:
@@ -144,12 +148,11 @@ class DigestCloser:
         primaries = [one for _, events in plan.digests for one in events if one.fallback_id]
         if primaries:
             await store.reschedule(connection, dict.fromkeys(primaries, now()))
-        if plan.alone:
-            dispatches += await store.release_singly(connection, plan.alone)
+        released = await store.release_singly(connection, plan.alone) if plan.alone else []
         await self.states.finish(
             connection, _final_status_events(plan.left_out, digest_ids), digests=digest_ids
         )
-        return dispatches
+        return [row for row in rows if row], released
 
 
 def group_by_address(
