@@ -53,6 +53,11 @@ def shown(make_template: Make, expression: str, value: object, locale: str) -> s
         ("v|percent(1)", 0.256, "en", "25.6%"),
         ("v|currency('EUR')", 1234.5, "de", "1.234,50 €"),
         ("v|currency('JPY')", 1234, "en", "¥1,234"),
+        ("v|currency('eur', minor=true)", 4500, "en", "€45.00"),
+        ("v|currency('JPY', minor=true)", 4500, "en", "¥4,500"),
+        ("v|currency('KWD', minor=true)", "-4500", "en", "-KWD4.500"),
+        ("v|currency('RSD', minor=true)", 4500, "en", "RSD45"),
+        ("v|currency('EUR', minor=false)", 4500, "en", "€4,500.00"),
         ("v|upper", "minijinja's own", "en", "MINIJINJA'S OWN"),
     ],
 )
@@ -136,7 +141,12 @@ def test_each_render_has_its_own_locale(make_template: Make) -> None:
         ("v|number", "1e999999", "number: '1e999999' is too large to show"),
         ("v|number(99)", 1, "number: decimals is 99, but must be between 0 and 9"),
         ("v|currency('euro')", 1, "currency: 'euro' is not an ISO 4217 code such as EUR"),
-        ("v|currency", 1, 'currency: write currency("EUR")'),
+        ("v|currency", 1, 'currency: write currency("EUR"), or currency("EUR", minor=true) for cents'),
+        (
+            "v|currency('EUR', minor='no')",
+            1,
+            'currency: write currency("EUR"), or currency("EUR", minor=true) for cents',
+        ),
     ],
 )
 def test_value_that_does_not_fit_is_refused(
