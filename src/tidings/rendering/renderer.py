@@ -14,6 +14,7 @@ from tidings.contracts.contents import Form
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering.engine.coercion import WrappedValuesNeeded, may_have_zeros
 from tidings.rendering.engine.imported_cells import imported_cells, without_readings
+from tidings.rendering.engine.line_breaks import with_line_filters
 from tidings.rendering.engine.operators import CoercionNeeds, add_coercion
 from tidings.rendering.engine.sandbox import Engine, EngineError, null_error
 from tidings.rendering.engine.values import (
@@ -346,6 +347,8 @@ def _compile_form(engine: Engine, template: CompiledTemplate, channel: Channel, 
     sources = {name: source for name, source in chosen.fields().items() if not (text_late and name == "text")}
     joins_texts = template.joins_texts is True
     written = {name: written_field(chosen, name) for name in sources}
+    if written.get("html") == "markdown":
+        sources["html"] = with_line_filters(sources["html"])
     if chosen.text_made and written.get("html") == "markdown":
         written.pop("text", None)
     form = _CompiledForm(

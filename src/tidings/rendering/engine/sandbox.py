@@ -16,6 +16,7 @@ from tidings.rendering.engine.coercion import (
     WrappedValuesNeeded,
 )
 from tidings.rendering.engine.filters import FilterError, LocaleFilters, text
+from tidings.rendering.engine.line_breaks import LINES_FILTER, break_lines
 from tidings.rendering.engine.values import NullError
 from tidings.rendering.syntax.tags import NAME
 
@@ -99,6 +100,7 @@ class Engine:
             tests=ENGINE_TESTS,
             path_join_callback=_qualify_partial_name,
         )
+        self._environment.add_filter(LINES_FILTER, self._break_lines)
         self._environment.remove_global("debug")  # it would print all variables
 
     def compile(self, source: str, *, html: bool, partials: Mapping[str, str] | None = None) -> str:
@@ -168,6 +170,11 @@ class Engine:
     def variable_names(self, source: str) -> set[str]:
         """The names of the variables that a source reads."""
         return self._environment.undeclared_variables_in_str(source) - self._environment.globals.keys()
+
+    def _break_lines(self, printed: str) -> str:
+        """The filter's result is printed again, but must count against the limit only once."""
+        self._budget.left += len(printed)
+        return break_lines(printed)
 
 
 def null_error(error: NullError) -> EngineError:
