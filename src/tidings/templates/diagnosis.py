@@ -7,11 +7,17 @@ from tidings.kit.diagnosis.check_runner import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.rendering import TemplateReader
 from tidings.templates.catalogue.store import TemplateStore
+from tidings.templates.compiling.markdown.lost_cells import has_lost_cells
+from tidings.templates.processes import TemplateProcesses
 
 MAX_NAMED: Final = 10
 _EXPIRY_REMEDY: Final = (
     "Run `tidings templates pull`, add a line such as `expires_after: {minutes: valid_minutes}` to each"
     ' template.yaml, and run `tidings templates push`. Or set "Expires after" in the console\'s editor'
+)
+_TABLE_REMEDY: Final = (
+    "Publish each one again, which restores the cells: in the console's editor, or change its files and run"
+    " `tidings templates push`. Make sure that your requests contain the values in those cells"
 )
 _TIME_ZONE_REMEDY: Final = (
     "Run `tidings templates pull` and `tidings templates lint`, which shows each line. Add the zone, as in"
@@ -49,6 +55,27 @@ def time_zone_check(store: TemplateStore) -> DiagnosticCheck:
             return [subject.ok("Templates choose a time zone for each time of day")]
         message = f"Times have no time zone, and can show the hour in UTC, in {_format_template_ids(found)}"
         return [subject.warning(message, _TIME_ZONE_REMEDY)]
+
+    return DiagnosticCheck(subject, examine)
+
+
+def table_check(store: TemplateStore, processes: TemplateProcesses) -> DiagnosticCheck:
+    """A check for published templates whose tables lack cells that their Markdown has."""
+    subject = Subject(Area.SETTINGS, "tables in templates")
+
+    async def lacks_cells(template_id: str) -> bool:
+        source = await store.version(template_id, None)
+        compiled = source and await store.compiled(template_id, source.template.version)
+        if source is None or compiled is None:
+            return False
+        return await processes.run(has_lost_cells, source.template.content, compiled.forms, source.partials)
+
+    async def examine() -> Iterable[Finding]:
+        found = [one for one in await store.with_markdown_tables() if await lacks_cells(one)]
+        if not found:
+            return [subject.ok("Tables in Markdown have all their cells")]
+        message = f"Emails are sent without some cells of a table by {_format_template_ids(found)}"
+        return [subject.warning(message, _TABLE_REMEDY)]
 
     return DiagnosticCheck(subject, examine)
 

@@ -105,6 +105,10 @@ class TemplateStore(SqlStore):
         """The ids of templates in use that may have a filter `time` or `datetime`."""
         return [row["id"] for row in await self._database.fetch(_FORMATTING_TIMES)]
 
+    async def with_markdown_tables(self) -> list[str]:
+        """The ids of templates in use that may have a table in Markdown."""
+        return [row["id"] for row in await self._database.fetch(_WITH_MARKDOWN_TABLES)]
+
     async def sources(self, template_ids: Sequence[str], *, limit_bytes: int) -> dict[str, StoredSource]:
         """The newest versions of the given templates, in the same order.
 
@@ -222,6 +226,12 @@ _WITHOUT_EXPIRY = f"""
 _FORMATTING_TIMES = rf"""
     select id from templates join versions on template_id = id and version = newest
     where archived_at is null and concat(content, partials) ~ '\|(\s|\\[nrt])*(date)?time' and {IS_LISTED}
+    order by id
+"""
+_WITH_MARKDOWN_TABLES = f"""
+    select id from templates join versions on template_id = id and version = newest
+    where archived_at is null and {IS_LISTED}
+      and jsonb_path_exists(content, '$.*.email.markdown ? (@ like_regex "-[ :]*[|]|[|][ :]*-")')
     order by id
 """
 _HISTORY = """

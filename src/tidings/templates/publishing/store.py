@@ -4,6 +4,10 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
+import msgspec
+
+from tidings.contracts.contents import LocalForms
+from tidings.contracts.decoding import convert
 from tidings.contracts.templates import Publication, Template, TemplateContent
 from tidings.kit.audit.store import record
 from tidings.kit.ids import now
@@ -39,6 +43,11 @@ class HeldTemplate:
         """The newest version, or the draft if no version is published; None if there is neither."""
         source = self.newest or self.draft
         return source.template if source else None
+
+    async def has_newest_forms(self, forms: Mapping[str, LocalForms]) -> bool:
+        """Whether the newest version has these forms. An earlier release may have compiled it differently."""
+        stored = await self.connection.fetchval(_NEWEST_FORMS, self.id)
+        return bool(msgspec.to_builtins(convert(stored, dict[str, LocalForms])) == msgspec.to_builtins(forms))
 
     async def publish(
         self, content: TemplateContent, compiled: Compiled, detail: Mapping[str, object] | None = None
@@ -160,6 +169,9 @@ def _build_column_values(template_id: str, content: TemplateContent, compiled: C
 
 _ADD_TEMPLATE = "insert into templates (id, newest) values ($1, 0) on conflict do nothing returning true"
 _LOCK = "select newest, archived_at is not null as archived from templates where id = $1 for update"
+_NEWEST_FORMS = """
+    select forms from versions join templates on id = template_id and version = newest where id = $1
+"""
 _SET_NEWEST = "update templates set newest = $2 where id = $1"
 _SET_ARCHIVED = "update templates set archived_at = $2 where id = $1"
 _DROP_DRAFT = "delete from drafts where template_id = $1"

@@ -29,6 +29,7 @@ from tidings.templates.compiling.markdown.links import (
     with_encoded_labels,
 )
 from tidings.templates.compiling.markdown.references import parse_with_references
+from tidings.templates.compiling.markdown.rows import Line, count_cells, parse_with_whole_rows
 from tidings.templates.compiling.markdown.statements import JOINED, Block, joined, nesting
 from tidings.templates.compiling.tags import TOKEN_START, Tokens
 
@@ -43,6 +44,7 @@ _BLANK: Final = re.compile(r"^[^\S\n]++$", re.MULTILINE)
 _LITERAL: Final = re.compile(r"(?<=[^\W_])\*(?=[^\W_])|\*\|[\w:]++\|\*")
 """The star of `2*3`, and Mailchimp's merge tags, about which the author is warned later."""
 _BRACE: Final = re.compile(rf"\{{(?![A-Za-z])|\{{(?={TOKEN_START})")
+_LANGUAGE: Final = re.compile(r"[\w+#.-]*+", re.ASCII)
 _EMPHASIS: Final = re.compile(r"[*_]")
 _LONG_ADDRESS: Final = re.compile(r">(?:https?://|www\.)[^\s<]{20}", re.IGNORECASE)
 """The start of a link's label that is too wide for a column on a phone."""
@@ -56,7 +58,8 @@ def translate_markdown(source: str) -> str:
     """The HTML for a source whose tags compile. HTML in the source is text, and comments are left out.
 
     Raises:
-        MarkdownError: a statement stands where it cannot work, or the result is too long.
+        MarkdownError: a statement stands where it cannot work, a row has too many cells, or the result is
+            too long.
     """
     html = _Translator(source).html()
     _check_statements(html)
@@ -89,25 +92,36 @@ class _Translator:
         # The brackets are punctuation, so that `**` beside a statement still begins or ends bold text.
         self._statement = re.compile(f"⸨{self._tokens.pattern.pattern}⸩")
         self._statements = re.compile(rf"(?:{self._statement.pattern}\s*+)++")
-        self._lines = self._hide_tags_and_signs(source.replace("\r\n", "\n").replace("\r", "\n")).split("\n")
+        hidden = self._hide_tags_and_signs(source.replace("\r\n", "\n").replace("\r", "\n"))
+        self._lines, self._parsed = parse_with_whole_rows(
+            hidden.split("\n"), self._prints_nothing, self._parse
+        )
         self._line = 0
         self._length = 0
 
     def html(self) -> str:
-        parser = _Parser("js-default", {"maxNesting": MAX_DEPTH}).disable(_SURPRISING)
-        ends = ["paragraph", "blockquote"]
-        parser.block.ruler.before("table", "statements", self._read_statements, {"alt": ends})
-        # A definition counts everywhere, so one that depends on a condition would give others its link.
-        tokens = parse_with_references(parser, "\n".join(self._lines), self._find_enclosed_lines())
-        blocks = self._translate_blocks(iter(tokens))
+        blocks = self._translate_blocks(iter(self._parsed))
         html = "".join(block.html() for block in joined(blocks))
         return self._tokens.restore(self._statement.sub(lambda found: found[0][1:-1], html))
 
-    def _find_enclosed_lines(self) -> set[int]:
+    def _parse(self, lines: list[Line]) -> list[Token]:
+        parser = _Parser("js-default", {"maxNesting": MAX_DEPTH}).disable(_SURPRISING)
+        ends = ["paragraph", "blockquote"]
+        parser.block.ruler.before("table", "statements", self._read_statements, {"alt": ends})
+        texts = [line.text for line in lines]
+        # A definition counts everywhere, so one that depends on a condition would give others its link.
+        return parse_with_references(parser, "\n".join(texts), self._find_enclosed_lines(texts))
+
+    def _prints_nothing(self, hidden: str) -> bool:
+        """Whether a text consists of statements, of which none inserts a partial."""
+        words = (Statement(self._tokens.tag(found)).word for found in self._statement.finditer(hidden))
+        return bool(self._statements.fullmatch(hidden.strip())) and "include" not in words
+
+    def _find_enclosed_lines(self, lines: list[str]) -> set[int]:
         """The numbers of the lines that begin inside a statement, such as `if`."""
         enclosed = set()
         depth = 0
-        for number, line in enumerate(self._lines):
+        for number, line in enumerate(lines):
             if depth:
                 enclosed.add(number)
             depth += sum(nesting(self._tokens.tag(found)) for found in self._statement.finditer(line))
@@ -154,11 +168,12 @@ class _Translator:
         for token in tokens:
             if token.nesting < 0:
                 break
-            first, last = token.map or (self._line, self._line)
+            first, last = token.map or (0, 0)
+            number = max(self._lines[first].number, self._line)
             if token.nesting and token.level >= MAX_DEPTH - 1:
-                raise MarkdownError(f"line {first + 1}: its lists and quotations are nested too deeply")
-            lines = "\n" * (first - self._line)
-            self._line = max(first, self._line)
+                raise MarkdownError(f"line {number + 1}: its lists and quotations are nested too deeply")
+            lines = "\n" * (number - self._line)
+            self._line = number
             if token.type == "statements":
                 blocks += self._statement_blocks(token.content, lines, first)
             elif token.nesting:
@@ -178,8 +193,11 @@ class _Translator:
         self, token: Token, children: list[Block], lines: str, span: tuple[int, int]
     ) -> list[Block]:
         """The block of an element, followed by the statements that only seem to be its last rows."""
-        if token.tag == "tr" and self._statements.fullmatch(row := self._lines[span[0]].strip(" \t>|")):
+        line = self._lines[span[0]]
+        if token.tag == "tr" and self._statements.fullmatch(row := line.text.strip(" \t>|")):
             return list(self._statement_blocks(row, lines, span[0]))
+        if token.tag == "tr":
+            _check_cells(line, len(children))
         after = _cut_trailing_statements(children) if token.tag in {"tbody", "table"} else []
         inside = [child.html() for child in joined(children)]
         if token.tag in {"td", "th"} and _LONG_ADDRESS.search("".join(inside)):
@@ -199,7 +217,9 @@ class _Translator:
             return self._count_toward_limit("<hr>")
         if token.type == "fence":
             self._line += token.content.count("\n") + 1
-            return self._count_toward_limit(f"<pre>\n{_escape_text(token.content)}</pre>")
+            is_language = _LANGUAGE.fullmatch(self._tokens.restore(token.info).strip())
+            code = f"{'' if is_language else token.info.strip()}\n{token.content}"
+            return self._count_toward_limit(f"<pre>{_escape_text(code)}</pre>")
         inline = with_encoded_labels(with_bare_links(token.children or []), self._tokens)
         # Each piece is counted immediately, because references can repeat a long address many times.
         return "".join(self._count_toward_limit(self._translate_inline_token(piece)) for piece in inline)
@@ -235,6 +255,16 @@ class _Translator:
 def _escape_text(text: str) -> str:
     """Escape a text. A brace that the author has escaped must not begin a tag."""
     return _BRACE.sub("&#123;", escape(text, quote=False).replace('"', "&quot;"))
+
+
+def _check_cells(row: Line, columns: int) -> None:
+    """Reject a row whose last cells the parser has dropped."""
+    cells = count_cells(row.text)
+    if cells > columns:
+        raise MarkdownError(
+            f"line {row.number + 1}: the row has {cells} cells, but the table's heading has only {columns}. "
+            r"Add a heading, put each row on a line of its own, or write \| for a | in a cell"
+        )
 
 
 def _cut_trailing_statements(rows: list[Block]) -> list[Block]:
