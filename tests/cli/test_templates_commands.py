@@ -119,13 +119,15 @@ async def test_lint_expects_no_unsubscribe_link_in_own_category(folder: Path) ->
     assert "missing_unsubscribe_link" not in shown
 
 
-async def test_lint_warns_about_secrets(folder: Path) -> None:
-    """A reset link without an expiry gets a warning."""
-    _write(folder, "reset/template.yaml", GENERAL + "schema: {properties: {link: {writeOnly: true}}}\n")
+@pytest.mark.parametrize("category", ["security", "transactional"])
+async def test_lint_warns_about_secrets(folder: Path, category: str) -> None:
+    """A reset link without an expiry gets a warning. A receipt with a secret link must not expire."""
+    schema = "schema: {properties: {link: {writeOnly: true}}}\n"
+    _write(folder, "reset/template.yaml", f"category: {category}\n{schema}")
     _write(folder, "reset/email.en.txt", "---\nsubject: Reset\n---\n{{ link }}\n")
     code, shown = await _run("lint", "reset", "--folder", str(folder))
     assert code == 0
-    assert "(missing_expiry)" in shown
+    assert ("(missing_expiry)" in shown) == (category == "security")
 
 
 @pytest.mark.parametrize("command", [["lint"], ["render", "--file"]])

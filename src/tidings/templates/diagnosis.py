@@ -26,13 +26,13 @@ _TIME_ZONE_REMEDY: Final = (
 
 
 def expiry_check(store: TemplateStore) -> DiagnosticCheck:
-    """A check for templates that have secret variables, but no expiry."""
+    """A check for templates in `security` that have secret variables, but no expiry."""
     subject = Subject(Area.SETTINGS, "expiry of codes")
 
     async def examine() -> Iterable[Finding]:
         found = await store.without_expiry()
         if not found:
-            return [subject.ok("Templates with secret variables have an expiry")]
+            return [subject.ok("Security templates with secret variables have an expiry")]
         message = (
             f"After a delay, codes or links that no longer work can be sent by {_format_template_ids(found)}"
         )

@@ -98,7 +98,7 @@ class TemplateStore(SqlStore):
         return [_build_summary(row) for row in rows]
 
     async def without_expiry(self) -> list[str]:
-        """The ids of templates in use that have secret variables, but no expiry."""
+        """The ids of templates in use that have the category `security` and secrets, but no expiry."""
         return [row["id"] for row in await self._database.fetch(_WITHOUT_EXPIRY)]
 
     async def formatting_times(self) -> list[str]:
@@ -220,7 +220,7 @@ _PAGE = f"""
 _WITHOUT_EXPIRY = f"""
     select id from templates join versions on template_id = id and version = newest
     where archived_at is null and expires_after is null and strpos(schema::text, '"writeOnly": true') > 0
-      and {IS_LISTED}
+      and category = 'security' and {IS_LISTED}
     order by id
 """
 _FORMATTING_TIMES = rf"""

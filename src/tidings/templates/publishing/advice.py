@@ -7,6 +7,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
 from tidings.contracts.expiry import UNITS, UnusableExpiry
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
+from tidings.contracts.users.consent import SECURITY
 from tidings.rendering import Renderer, RenderError, TemplateReader
 from tidings.rendering.lint.source import field_path, iter_forms
 from tidings.rendering.schemas.secrets import has_secrets
@@ -42,9 +43,9 @@ def delivery_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
 
 
 def _expiry_warnings(content: TemplateContent) -> Iterator[RenderWarning]:
-    """Warnings about secrets that never expire, and about a fallback that would come after the expiry."""
+    """Warnings about security codes that never expire, and about a fallback that comes after the expiry."""
     if not content.expires_after:
-        if has_secrets(content.schema):
+        if content.category == SECURITY.id and has_secrets(content.schema):
             message = (
                 "the template has secret variables but no expiry, so a code or link can arrive when it no "
                 f"longer works. Add `expires_after: {_likely_expiry(content)}`"

@@ -103,7 +103,7 @@ async def test_postgresql_without_fsync(open_gateway):
 
 
 async def test_secrets_without_an_expiry(open_gateway, world):
-    """The diagnosis names a template that has secret variables but no expiry."""
+    """The diagnosis names a security template that has secret variables but no expiry."""
     content = {"en": {"email": {"subject": "Hi", "text": "{{ code }}"}}}
     code = {
         "category": "security",
@@ -113,8 +113,10 @@ async def test_secrets_without_an_expiry(open_gateway, world):
     # The diagnosis names only the first ids.
     await world.templates.add("/templates", code | {"id": "0-lasting"})
     await world.templates.add("/templates", code | {"id": "0-expiring", "expires_after": {"minutes": 5}})
+    await world.templates.add("/templates", code | {"id": "0-receipt", "category": "transactional"})
     async with open_gateway() as gateway:
         found = await finding(gateway, "expiry of codes")
+    assert "0-receipt" not in found.detail
     assert (found.severity, "0-lasting" in found.detail, "0-expiring" in found.detail) == (
         "warning",
         True,

@@ -9,6 +9,7 @@ import msgspec
 from tidings.cli.templates.convert.exports import Export
 from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.contracts.templates import ALWAYS_REQUIRED, GENERAL_CATEGORY, TemplateContent
+from tidings.contracts.users.consent import SECURITY
 from tidings.kit.errors import Unprocessable
 from tidings.rendering import TemplateReader
 from tidings.rendering.lint.contact_fields import POSTAL_ADDRESS_PARTS
@@ -69,7 +70,10 @@ class Purpose:
             yield f"Secret variables: {', '.join(map(dotted, self.secrets))}. Only the recipient sees them."
             if self.required:
                 yield f"Required: {', '.join(map(dotted, self.required))}. Requests without them get a 422."
-            yield "Expiry: none, so a code or link can arrive when it no longer works. Set `expires_after`."
+            if self.category == SECURITY.id:
+                yield (
+                    "Expiry: none, so a code or link can arrive when it no longer works. Set `expires_after`."
+                )
         else:
             yield "Secret variables: none. --secret hides a code or a link, and requires it in each request."
 
