@@ -13,11 +13,12 @@ from tidings.gateway.sending.dead_letters.store import CAUSE_CHARS, cause_of
         ("from 192.0.2.1:25 refused", "from 198.51.100.77:587 refused"),
         ("queued as 4Fz8xK0Q2c", "queued as 9Ab1cD2eF3"),
         ("at 2026-01-31T12:00:00Z", "at 2026-02-01 09:30:11.123+01:00"),
+        ("The attachment 'Ada 7.pdf' cannot be sent", 'The attachment "Bo\'s.pdf" cannot be sent'),
         ("after 12345 ms\n in all", "after 99999 ms in all"),
     ],
 )
 def test_ids_and_times_are_ignored(one: str, other: str) -> None:
-    """Ids, addresses, hosts, times and long numbers do not separate causes."""
+    """Ids, addresses, hosts, times, file names and long numbers do not separate causes."""
     assert cause_of(one) == cause_of(other)
 
 

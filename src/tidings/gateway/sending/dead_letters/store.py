@@ -315,6 +315,7 @@ CAUSE_CHARS = 300
 
 # Status codes such as 550 and 5.1.1 and the names of variables stay, because they distinguish causes.
 _VARYING: list[tuple[re.Pattern[str], str | Callable[[re.Match[str]], str]]] = [
+    (re.compile(r"""(?<=The attachment )(?:'(?:[^'\\]|\\.)*+'|"[^"]*+")"""), "(file)"),
     (re.compile(r"[0-9a-fA-F]{8}-(?:[0-9a-fA-F]{4}-){3}[0-9a-fA-F]{12}"), "(id)"),
     # Also match text that is not an address, so that each character is read only once, however long the text
     # is.
@@ -328,7 +329,7 @@ _VARYING: list[tuple[re.Pattern[str], str | Callable[[re.Match[str]], str]]] = [
 
 
 def cause_of(detail: str) -> str:
-    """The cause of a failure: its detail without ids, addresses, times and long numbers."""
+    """The cause of a failure: its detail without ids, addresses, times, file names and long numbers."""
     for pattern, word in _VARYING:
         detail = pattern.sub(word, detail)
     return detail.strip()[:CAUSE_CHARS]
