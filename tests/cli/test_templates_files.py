@@ -124,6 +124,13 @@ FAULTY: list[tuple[Mapping[str, str], str]] = [
     ({"template.yaml": ABOUT, "email.en.html": "", "email.en.mjml": ""}, "Keep only one of them"),
     ({"template.yaml": ABOUT, "push.en.yaml": "body: a\n"}, "push.en.yaml:1: Object missing"),
     ({"template.yaml": ABOUT, "push.en.yaml": "title: a\nbody: 5\n"}, "push.en.yaml:2: body: Expected `str`"),
+    ({"template.yaml": "category:\u00a0a\n\nsample: {}\n"}, "template.yaml:1: it has a no-break space"),
+    ({"template.yaml": "category: a\nsample:\u00a0{}\n"}, "template.yaml:2: it has a no-break space"),
+    ({"email.en.txt": "---\nsubject:\u00a0a\n---\n"}, "email.en.txt:2: it has a no-break space"),
+    (
+        {"email.en.txt": "---\nsubject:\u00a0a\npreheader: b\n---\n"},
+        "email.en.txt:2: it has a no-break space",
+    ),
     ({"template.yaml": ABOUT, "push.e_n.yaml": "title: a\n"}, "push.e_n.yaml: `e_n` is not a locale"),
 ]
 
@@ -134,6 +141,12 @@ def test_file_errors_name_the_line(files: Mapping[str, str], words: str) -> None
     with pytest.raises(InvalidFiles) as faulty:
         content_of(files)
     assert words in str(faulty.value)
+
+
+def test_badge_as_a_number() -> None:
+    """A badge needs no quotes."""
+    content = content_of({"template.yaml": ABOUT, "push.en.yaml": "title: a\nbadge: 1\n"})
+    assert content.content["en"].push.badge == "1"
 
 
 def test_invalid_files_are_named(tmp_path: Path) -> None:

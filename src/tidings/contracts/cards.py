@@ -8,7 +8,10 @@ from typing import Annotated, Any, Protocol, Self
 
 from msgspec import Meta, json, structs
 
-from tidings.contracts.base import Incoming, RenderedMessage
+from tidings.contracts.base import Incoming, Line, RenderedMessage
+
+LineOrNumber = Annotated[Line, Meta(extra={"spelling": "id"})]
+"""A text for which a whole number means its digits, as for an id."""
 
 
 class _Button(Protocol):

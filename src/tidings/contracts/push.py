@@ -10,7 +10,7 @@ import msgspec
 from msgspec import UNSET, Meta, UnsetType, structs
 
 from tidings.contracts.base import Incoming, Line, Outgoing, Slug, UnfitText
-from tidings.contracts.cards import InlineCard, RenderedCard, buttons_with, card_fields
+from tidings.contracts.cards import InlineCard, LineOrNumber, RenderedCard, buttons_with, card_fields
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.definitions import AddressKind, ChannelDefinition
 from tidings.contracts.results import Reaction
@@ -69,7 +69,7 @@ class PushContent(Incoming, frozen=True, kw_only=True):
     body: Annotated[str, Meta(max_length=10_000)] = ""
     image: Line | None = None
     link: Line | None = None
-    badge: Line | None = None
+    badge: LineOrNumber | None = None
     collapse_key: Line | None = None
     actions: Annotated[list[PushAction], Meta(max_length=3)] = []
     data: Annotated[dict[str, str], Meta(max_length=100)] = {}

@@ -9,6 +9,8 @@ import yaml
 _TEXT = "tag:yaml.org,2002:str"
 _OTHERS = yaml.resolver.Resolver()
 _LINE_ENDS = re.compile("[\r\x85\u2028\u2029\ufeff]")
+_NO_BREAK_SPACE = re.compile(r"[ \t]*+(?:-|[\w.-]++:)?[\u00a0\u2007\u202f]")
+"""A no-break space where YAML needs an ordinary one: in an indent, after a dash, or after a key."""
 _SCALARS = {
     "null": (r"~|null|", ["~", "n", ""]),
     "bool": (r"true|false", list("tf")),
@@ -35,12 +37,18 @@ def load(text: str) -> Any:  # noqa: ANN401 - YAML holds anything
         node = yaml.compose(text, Loader=_Loader)
         if node is None:
             return None
+        if isinstance(node, yaml.ScalarNode):  # a single key was read as a text
+            _refuse_no_break_space(text, node.end_mark.line + 1)
         for scalar in _collect_scalars(node):
             _refuse_lost_words(text, scalar)
         return yaml.load(text, Loader=_Loader)  # noqa: S506 - it is a safe loader
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
-        raise MalformedYaml(_explain_error(error, text), mark.line + 1 if mark else 1) from error
+        line = mark.line + 1 if mark else 1
+        _refuse_no_break_space(text, line)
+        raise MalformedYaml(_explain_error(error, text), line) from error
+    except MalformedYaml:
+        raise
     except (yaml.YAMLError, ValueError) as error:
         raise MalformedYaml(str(error), 1) from error
     except RecursionError as error:
@@ -131,6 +139,14 @@ def _refuse_lost_words(text: str, scalar: yaml.ScalarNode) -> None:
             problem="` #` begins a comment, so the text after it would be lost. Put the value in quotes",
             problem_mark=scalar.end_mark,
         )
+
+
+def _refuse_no_break_space(text: str, last_line: int) -> None:
+    for number, line in enumerate(text.split("\n")[:last_line], 1):
+        if _NO_BREAK_SPACE.match(line):
+            raise MalformedYaml(
+                "it has a no-break space, as pasting leaves it. Type an ordinary space", number
+            )
 
 
 def _explain_error(error: yaml.MarkedYAMLError, text: str) -> str:
