@@ -310,15 +310,43 @@ async def test_partial_republishes_its_templates(
     assert (await _pushing(authoring, tmp_path)).plan() == []
 
 
-async def test_faulty_template_does_not_stop_the_others(
-    authoring: AuthoringClient, template_id: str, tmp_path: Path
-) -> None:
-    """Each fault that the server finds has its file and line, and what is right is published."""
-    _write(tmp_path, f"{template_id}-a", _email(html="<p>\n{% if %}</p>"))
-    _write(tmp_path, f"{template_id}-b", _email())
+@pytest.mark.parametrize(
+    ("name", "text", "line"),
+    [
+        ("email.en.txt", "---\nsubject: Hi\n---\nOne\n{% if %}", 5),
+        ("email.en.txt", "---\nsubject: Hi\n---\n{{ total|currency('euro') }}", None),
+        ("push.en.yaml", "body: No title\n", 1),
+    ],
+)
+async def test_faulty_template_stops_the_push(authoring, template_id, tmp_path, *, name, text, line):
+    """A file that cannot be read, does not compile or fails with its sample is named, and nothing changes."""
+    for one in ("a", "b"):
+        _write(tmp_path, f"{template_id}-{one}", _email())
+    folder = Folder(tmp_path)
+    folder.write(f"partials/{template_id}.html", "Tea")
+    folder.write(f"{template_id}-b/template.yaml", "category: general\nsample: {total: 29}\n")
+    folder.write(f"{template_id}-b/{name}", text)
+
     pushed = await _push(authoring, tmp_path)
-    assert [(fault.path, fault.line) for fault in pushed.faults] == [(f"{template_id}-a/email.en.html", 5)]
-    assert pushed.done == 1
+
+    assert [(fault.path, fault.line) for fault in pushed.faults] == [(f"{template_id}-b/{name}", line)]
+    assert await authoring.template(f"{template_id}-a") is None
+    assert await authoring.partial(template_id) is None
+
+
+async def test_push_checks_with_the_partials_of_both_sides(authoring, template_id, tmp_path):
+    """A partial may exist only on the server. A changed one must fit the sample of an unchanged template."""
+    await authoring.put_partial(template_id, "{{ order.total }}")
+    _write(tmp_path, template_id, _email(html=f'{{% include "{template_id}" %}}'))
+    folder = Folder(tmp_path)
+    folder.write(f"{template_id}/template.yaml", "category: general\nsample: {order: {total: 29}}\n")
+    assert (await _push(authoring, tmp_path)).done == 1
+
+    folder.write(f"partials/{template_id}.html", "{{ order.totl }}")
+    pushed = await _push(authoring, tmp_path)
+
+    assert pushed.done == 0
+    assert "order.totl" in pushed.faults[0].message
 
 
 async def test_draft_without_a_version_is_published_over(

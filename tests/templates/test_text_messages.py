@@ -42,17 +42,21 @@ async def test_typographic_characters_can_be_kept(render):
     assert (rendered["sms"]["text"][:9], rendered["sms"]["parts"]) == ("It\u2019s here", 2)
 
 
-async def test_text_with_too_many_parts(render):
+async def test_text_with_too_many_parts(templates, fresh_id):
     """A text with more parts than allowed is rejected. The error contains both numbers."""
-    answer = await render("{{ name }}" + "x" * 400, max_parts=2)
+    content = {"en": {"sms": {"text": "{{ name }}" + "x" * 400, "manner": {"max_parts": 2}}}}
+    new = {"id": fresh_id(), "category": "general", "content": content, "sample": {"name": "Ada"}}
+    answer = await templates.post("/templates", json=new)
     (error,) = answer.json()["errors"]
     assert (answer.status_code, error["field"]) == (422, "$.content.en.sms.text")
     assert "3 parts. The limit is 2" in error["message"]
 
 
-@pytest.mark.parametrize(("length", "words"), [(200, "in 2 parts"), (400, "needs 3 parts")])
-async def test_publishing_shows_the_parts(templates, fresh_id, length, words):
-    """The response to a publication warns about several parts, also if there are more than allowed."""
+@pytest.mark.parametrize(
+    ("length", "draft", "words"), [(200, False, "in 2 parts"), (400, True, "needs 3 parts")]
+)
+async def test_publishing_shows_the_parts(templates, fresh_id, length, draft, words):
+    """Publishing warns about several parts. A draft gets the warning also if there are more than allowed."""
     text = {"text": "{{ name }}" + "x" * length, "manner": {"max_parts": 2}}
     new = {
         "id": fresh_id(),
@@ -60,7 +64,8 @@ async def test_publishing_shows_the_parts(templates, fresh_id, length, words):
         "content": {"en": {"sms": text}},
         "sample": {"name": "Ada"},
     }
-    (warning,) = (await templates.post("/templates", json=new)).raise_for_status().json()["warnings"]
+    saved = await templates.post("/templates", json=new, params={"draft": draft})
+    (warning,) = saved.raise_for_status().json()["warnings"]
     assert (warning["code"], warning["field"]) == ("several_parts", "$.content.en.sms.text")
     assert words in warning["message"]
 

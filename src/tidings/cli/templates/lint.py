@@ -8,17 +8,14 @@ import click
 from tidings.cli.errors import CannotContinue
 from tidings.cli.output import counted, exit_unless
 from tidings.cli.templates.files.faults import FileFault, InvalidFiles
-from tidings.cli.templates.files.folder import Contents, Folder, folder_option, only_argument
+from tidings.cli.templates.files.folder import Folder, folder_option, only_argument
 from tidings.cli.templates.files.names import ABOUT
 from tidings.cli.templates.files.requirements import FILE, Requirements, requirements_of, save_requirements
-from tidings.cli.templates.local_template import LocalTemplate, fault_of
+from tidings.cli.templates.local_template import LocalTemplate, fault_of, find_broken_partials
 from tidings.cli.templates.printer import Printer
 from tidings.contracts.codes import Channel
-from tidings.kit.errors import Unprocessable
 from tidings.rendering import TemplateReader
-from tidings.rendering.faults import split_line_number
 from tidings.rendering.locales import nearest_locale
-from tidings.templates.compiling.rules import check_partial
 from tidings.templates.previews.defaults import missing_defaults
 from tidings.templates.publishing.advice import delivery_warnings
 
@@ -34,7 +31,7 @@ def lint(*, only: tuple[str, ...], folder: Path) -> None:
     """
     printer = Printer(folder)
     contents = Folder(folder).read(only)
-    faults = dict.fromkeys([*contents.faults, *_broken_partials(contents)])
+    faults = dict.fromkeys([*contents.faults, *find_broken_partials(contents)])
     broken = {fault.path for fault in faults}
     warnings = list[FileFault]()
     requirements = dict[str, Requirements]()
@@ -43,6 +40,7 @@ def lint(*, only: tuple[str, ...], folder: Path) -> None:
             try:
                 template = LocalTemplate.compile(template_id, contents)
                 requirements[template_id] = requirements_of(template.compiled)
+                template.check_sample()
                 warnings += dict.fromkeys(
                     [*_find_missing_languages(template), *_find_render_warnings(template)]
                 )
@@ -65,16 +63,6 @@ def _update_requirements(folder: Folder, found: Mapping[str, Requirements], prin
             printer.print(f"changed  {FILE}")
     except CannotContinue as error:  # a read-only folder can still be checked
         printer.remark(f"{FILE} is out of date. {error}")
-
-
-def _broken_partials(contents: Contents) -> Iterator[FileFault]:
-    for name, source in contents.partials.items():
-        try:
-            check_partial(source)
-        except Unprocessable as error:
-            for fault in error.errors:
-                line, text = split_line_number(fault.message)
-                yield FileFault(contents.partial_files[name], text, line)
 
 
 def _find_render_warnings(template: LocalTemplate) -> Iterator[FileFault]:

@@ -56,7 +56,10 @@ async def add_template(
     *,
     draft: AsDraft = False,
 ) -> Response[Template]:
-    """Publishes version 1 of a new template, or stores it as a draft. The source must compile."""
+    """Publishes version 1 of a new template, or stores it as a draft.
+
+    The source must compile. To be published, it must also render with its `sample`, if it has one.
+    """
     check_new_id(data.id)
     return _build_created_response(await publishing.add(data, draft=draft, actor=request.user.owner))
 
@@ -184,7 +187,7 @@ async def save_draft(
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Template]:
-    """Stores the content for the next version. It is checked like a version, but not used for sending.
+    """Stores the content for the next version. It must compile, but is not used for sending.
 
     A field that you leave out stays, and null removes it. If there is no draft yet, `If-Match` names the
     version that the draft is based on.

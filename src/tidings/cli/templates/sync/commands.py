@@ -61,34 +61,36 @@ async def push(
 ) -> None:
     """Publish the templates that you have changed.
 
-    Unchanged templates get no new version. If a template has errors, the others are still published, and the
-    exit code is 1. Templates and partials that exist only on the server do not change.
+    Unchanged templates get no new version. If a file has an error, or a template fails with its sample,
+    nothing is published, and the exit code is 1. Templates and partials that exist only on the server do not
+    change.
 
     An edit in the console stays as long as its files do not change. If both have changed, a working copy that
     has pulled or pushed before rejects the template. But a fresh checkout, as in CI, overwrites the edit even
     without --force. It then warns, shows the lost lines, and exits with code 0.
     """
-    async with _prepare_push(target, folder, only, force=force, note=note) as (contents, run, printer):
+    async with _prepare_push(target, folder, only, force=force, note=note) as (_, run, printer):
         plan = run.plan()
         if dry_run:
             for change in plan:
                 run.announce(change)
                 for warning in run.losses(change):
                     printer.warning(warning)
-            faults = [fault for change in plan if (fault := run.overwrites(change))]
-            summary = f"{sum(change.publishes for change in plan)} would change"
+            faults = run.find_faults(plan)
+            summary = f"{0 if faults else sum(change.publishes for change in plan)} would change"
+            faults += [fault for change in plan if (fault := run.overwrites(change))]
             overwritten = [change.path for change in plan if run.replaced_edit(change)]
         else:
             pushed = await run.run(plan)
             save_requirements(Folder(folder), pushed.requirements)
             faults, summary, overwritten = pushed.faults, f"{pushed.done} changed", pushed.overwritten
-    printer.faults([*contents.faults, *faults])
-    summary += f", {counted(len(contents.faults) + len(faults), 'error')}"
+    printer.faults(faults)
+    summary += f", {counted(len(faults), 'error')}"
     if overwritten:
         verb = "would be overwritten" if dry_run else "overwritten"
         summary += f", {counted(len(overwritten), 'edit')} on the server {verb}: {', '.join(overwritten)}"
     printer.remark(summary)
-    exit_unless(not (contents.faults or faults))
+    exit_unless(not faults)
 
 
 @click.command()

@@ -1,15 +1,16 @@
 """`tidings templates push`: publishes the templates in a folder."""
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import msgspec
 
 from tidings.cli.templates.files.content import files_of
-from tidings.cli.templates.files.faults import FileFault
+from tidings.cli.templates.files.faults import FileFault, InvalidFiles
 from tidings.cli.templates.files.folder import PARTIALS, Contents
 from tidings.cli.templates.files.locations import fault_at
 from tidings.cli.templates.files.requirements import Requirements, requirements_of
+from tidings.cli.templates.local_template import LocalTemplate, find_broken_partials
 from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.changes import Change, Kind, changes, show_change, template_change
 from tidings.cli.templates.sync.hashes import hash_of, save_hashes, with_working_copy
@@ -84,9 +85,28 @@ class TemplatePush:
                 self.synced.record(f"{PARTIALS}/{name}", partial.etag)
         return found
 
+    def find_faults(self, plan: Sequence[Change]) -> list[FileFault]:
+        """The errors in the files, and those for which the server would reject a template of the plan."""
+        changed = [change for change in plan if change.publishes]
+        partials = {name: one.value.source for name, one in self.server.partials.items()}
+        partials |= {one.partial: self.contents.partials[one.partial] for one in changed if one.partial}
+        templates = {one.path: self._content_for(one) for one in changed if not one.partial}
+        after_push = replace(self.contents, templates=templates, partials=partials)
+        faults = [*self.contents.faults, *find_broken_partials(self.contents)]
+        broken = {fault.path for fault in faults}
+        for template_id in templates:
+            try:
+                LocalTemplate.compile(template_id, after_push).check_sample()
+            except InvalidFiles as found:
+                faults += [fault for fault in found.faults if fault.path not in broken]
+        return [*dict.fromkeys(faults)]
+
     async def run(self, plan: Sequence[Change]) -> Pushed:
-        """Print and push each change. If one is rejected, the others continue."""
-        pushed = Pushed(requirements=self.server.requirements())
+        """Print and push each change, unless a file has an error. A conflict only stops its own change."""
+        pushed = Pushed(faults=self.find_faults(plan), requirements=self.server.requirements())
+        if pushed.faults:
+            self.printer.remark("Nothing was pushed, because the files have errors.")
+            return pushed
         differing = {change.path for change in plan if change.kind is not Kind.OUTDATED}
         try:
             for change in plan:
