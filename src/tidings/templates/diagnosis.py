@@ -65,7 +65,7 @@ def table_check(store: TemplateStore, processes: TemplateProcesses) -> Diagnosti
 
     async def lacks_cells(template_id: str) -> bool:
         source = await store.version(template_id, None)
-        compiled = source and await store.compiled(template_id, source.template.version)
+        compiled = await store.compiled(template_id, source.template.version) if source else None
         if source is None or compiled is None:
             return False
         return await processes.run(has_lost_cells, source.template.content, compiled.forms, source.partials)
