@@ -296,6 +296,8 @@ async def test_breaking_changes_are_named_before_publishing(page, stack, authori
     await page.goto(f"/templates/{template_id}/edit")
     await source_in(page).fill(f'<p>Hello {{{{ name }}}} in {{{{ city }}}}{{% include "{partial}" %}}</p>')
     await page.get_by_text("`city` has no value").or_(page.get_by_text("city has no value")).wait_for()
+    await page.get_by_role("button", name="Fill in sample values").click()
+    await page.get_by_text("Each variable has a sample value").wait_for()
     await page.get_by_role("button", name="Review and publish").click()
     await page.get_by_text("One change can affect").wait_for()
     await page.get_by_text("city is required: requests without it are rejected").wait_for()
