@@ -16,10 +16,10 @@ pytestmark = [pytest.mark.usefixtures("service"), pytest.mark.expensive]
 LISTING = "{% for one in events %}{{ one.variables.text }} {% endfor %}"
 
 
-async def post_digest(posting, provider, length, title="{{ count }}", **fields):
+async def post_digest(posting, provider, length, title="{{ count }}", chat=None, **fields):
     """Post three events; returns the digest's outcome and the arrivals as text."""
     template_id, address = f"digest-{uuid4()}", posting.address(provider)
-    await posting.world.add_template(template_id, {"chat": {"title": title, "body": LISTING}})
+    await posting.world.add_template(template_id, {"chat": {"title": title, **(chat or {"body": LISTING})}})
     events = [{"variables": {"text": one * length}} for one in "xyz"]
     digest = {"template_id": template_id, "variables": {"count": 3, "events": events}, **fields}
     message = new_message(
@@ -46,6 +46,13 @@ async def test_long_digest_lists_its_newest_events(posting, provider, length, li
     end, arrived = await post_digest(posting, provider, length, title="T" * 600, of_events=EventFacts())
     assert end.status is Status.SENT
     assert [one for one in "xyz" if one * length in arrived] == list(listed)
+
+
+async def test_digest_in_a_field(posting):
+    """A field is not cut either, so the digest lists as many events as fit into it."""
+    chat = {"fields": [{"name": "Events", "value": LISTING}]}
+    _, arrived = await post_digest(posting, "discord", 400, chat=chat, of_events=EventFacts())
+    assert [one for one in "xyz" if one * 400 in arrived] == ["y", "z"]
 
 
 async def test_digest_is_replaced_if_no_event_fits(posting):

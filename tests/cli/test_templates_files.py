@@ -49,7 +49,8 @@ PUSH = _mapping(
     actions=st.lists(ACTION, max_size=3),
     data=st.dictionaries(LINE, LINE, max_size=3),
 )
-LOCAL = _mapping(email=EMAIL) | _mapping(push=PUSH) | _mapping(email=EMAIL, push=PUSH)
+CHAT = _mapping(title=FILLED, fields=st.lists(_mapping(name=FILLED, value=LINE), min_size=1, max_size=2))
+LOCAL = _mapping(email=EMAIL) | _mapping(push=PUSH) | _mapping(chat=CHAT) | _mapping(email=EMAIL, push=PUSH)
 CONTENT = _mapping(
     default_locale=st.sampled_from(["en", "no", "pt-BR"]),
     category=st.sampled_from(["transactional", "off", "0"]),

@@ -34,14 +34,20 @@ async def test_message_to_the_channel_of_a_team(stack, page, check):
         await page.get_by_label("Button 1", exact=True).fill("Open {{ name }}")
         await page.get_by_label("Link of button 1").fill("https://shop.example/orders/7")
         await expect(page.locator(".post .button")).to_have_text("Open Ada")
+        await page.locator('[name="en.chat.more"]').fill(
+            '{"fields": [{"name": "To", "value": "{{ name }}"}]}'
+        )
+        await expect(page.locator(".post dd")).to_have_text("Ada")
 
         other = NewDestination(provider="webhook", address=f"{stack.simulator}/chat/webhook/{secret}")
         await tidings.users.add_destination(team.id, other)
-        content = {"chat": {"title": "Order 7 has shipped"}}
+        content = {"chat": {"title": "Order 7 has shipped", "fields": [{"name": "Parcels", "value": "2"}]}}
         sent = await tidings.notifications.send(
             convert({"user_id": str(team.id), "category": "general", "content": content}, NewNotification)
         )
         await stack.wait_settled(str(sent.id))
+        await page.goto(f"/notifications/{sent.id}")
+        await expect(page.locator(".post dd")).to_have_text("2")
         await page.goto(f"/notifications/{sent.id}?view=attempts")
         await expect(page.get_by_role("row", name="slack")).to_contain_text("to #orders <b>")
         assert secret not in await page.content()

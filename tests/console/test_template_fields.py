@@ -59,6 +59,16 @@ def test_buttons_of_a_chat_message_have_fields():
     assert field_at("$.content.en.chat.actions[1].link") == "en.chat.button_2_link"
 
 
+def test_fields_of_a_chat_message_are_kept():
+    """They are edited as JSON under their name in the API, and an error about one names that field."""
+    chat = {"title": "Hi", "fields": [{"name": "Amount", "value": "{{ total }}"}]}
+    content = msgspec.convert({"content": {"en": {"chat": chat}}}, TemplateContent)
+    fields = fields_of(content)
+    assert msgspec.json.decode(fields["en.chat.more"]) == {"fields": chat["fields"]}
+    assert content_of(fields) == content
+    assert field_at("$.content.en.chat.fields[0].value") == "en.chat.more"
+
+
 def test_channels_of_a_template_have_fields():
     """The channels keep their order and their fallback. Empty fields remove both, and errors name a field."""
     fallback = {"channel": "email", "after_seconds": 90, "unless": "clicked"}

@@ -77,3 +77,21 @@ async def test_empty_title(render):
     """A message whose title is rendered empty is rejected."""
     (error,) = (await render({"title": "{{ name }}"}, name=" ")).json()["errors"]
     assert error["field"] == "$.content.en.chat.title"
+
+
+async def test_fields(render):
+    """Names and values are templates, a number is its digits, and a field that renders empty is left out."""
+    fields = [
+        {"name": "Order {{ name }}", "value": "{{ cents|currency('JPY', minor=true) }}"},
+        {"name": "Coupon", "value": "{{ coupon|default('') }}"},
+        {"name": "Seats", "value": 3},
+    ]
+    chat = {"title": "Paid", "fields": fields}
+    shown = (await render(chat, cents=4500)).json()["chat"]["fields"]
+    assert shown == [{"name": "Order 7", "value": "¥4,500"}, {"name": "Seats", "value": "3"}]
+
+
+async def test_value_without_a_name(render):
+    """A value is not dropped because its name renders empty. The error names the field."""
+    answer = await render({"title": "Paid", "fields": [{"name": "{{ name }}", "value": "3"}]}, name=" ")
+    assert answer.json()["errors"][0]["field"] == "$.content.en.chat.fields[0].name"

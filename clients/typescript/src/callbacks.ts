@@ -27,6 +27,7 @@ interface ChatEvent {
     body: string;
     link: string | null;
     actions: { title: string; link: string }[];
+    fields?: { name: string; value: string }[];
   };
 }
 

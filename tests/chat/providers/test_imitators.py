@@ -145,6 +145,14 @@ async def test_ordinary_text_needs_no_escaping(server):
     assert sent["text"] == f"Order 7\n{body}\n[shop.example]({URLS[0]})"
 
 
+async def test_fields_are_lines_that_a_long_body_does_not_displace():
+    """A server without blocks gets a line for each field, escaped like the body."""
+    _, sent = await exchange("Mattermost", body="word " * 2_000, fields=[{"name": "Plan", "value": "*Pro*"}])
+
+    assert sent["text"].endswith("…\n\nPlan: \\*Pro\\*")
+    assert len(sent["text"]) <= 4_000
+
+
 async def test_rocket_chat_loads_no_preview():
     """A preview would open a link that may only work once."""
     _, sent = await exchange("Rocket.Chat", link=URLS[0])

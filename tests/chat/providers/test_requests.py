@@ -155,6 +155,7 @@ async def test_webhook_is_signed_like_a_callback():
     """Our client and the official library verify each attempt. Only another message has another id."""
     content = {
         "title": "<b>Zoë</b> @everyone",
+        "fields": [{"name": "Amount", "value": "€45.00"}],
         "actions": [{"title": "Pay", "link": "https://shop.example/"}],
     }
     async with answering(ACCEPTED) as server:

@@ -79,6 +79,36 @@ async def test_text_stays_text(imitation, provider, name):
     assert message["buttons"] == [{"text": title, "url": LINK}]
 
 
+@services
+async def test_fields_arrive_as_text(imitation, provider):
+    """Names and values follow the body, unchanged and in their order. A field without a value is left out."""
+    fields = [{"name": name, "value": name} for name in NAMES]
+    detail, message = await shown(
+        imitation, provider, body="Paid", fields=[*fields, {"name": "Gift", "value": " "}]
+    )
+
+    separator = "\n" if provider in {"slack", "discord"} else ": "
+    assert message["text"].endswith("\n".join(f"{name}{separator}{name}" for name in NAMES))
+    assert "Paid\n" in message["text"]
+    assert message["mentions"] == []
+    assert [one for one in message["links"] if one["text"] != one["url"]] == []
+    assert "shortened" not in detail
+
+
+@pytest.mark.parametrize("provider", ["slack", "teams", "discord", "telegram"])
+@pytest.mark.parametrize("body", ["", "word " * 4_000], ids=["alone", "beside a body"])
+@pytest.mark.parametrize("filler", ["&*", "{{DATE", "😀"])
+async def test_long_fields_leave_room_for_short_ones(imitation, provider, body, filler):
+    """The longest texts are shortened until the service accepts the message, and every field stays."""
+    long = [{"name": f"N{at} {filler * 30}", "value": filler * 300} for at in range(9)]
+    fields = [*long, {"name": "Amount", "value": "€45.00"}]
+    link = "https://shop.example/" + "a" * 1_400
+    actions = [{"title": "Pay", "link": link}] * 2
+    _, message = await shown(imitation, provider, title="😀" * 600, body=body, fields=fields, actions=actions)
+
+    assert all(text in message["text"] for text in ("€45.00", body[:200], *(f"N{at}" for at in range(9))))
+
+
 @pytest.mark.expensive
 @services
 @pytest.mark.parametrize("character", [FAMILY, "&", "*", '"', "e\u0301"])

@@ -13,6 +13,11 @@ from tidings.delivery.providers.http import AcceptedMessage, ApiReply
 
 TITLE_CHARS = 256
 DESCRIPTION_CHARS = 4_096
+NAME_CHARS, VALUE_CHARS = 256, 1_024
+EMBED_CHARS = 6_000
+"""The title, the description, and the names and values of the fields together."""
+INLINE_CHARS = 40
+"""Fields whose texts are this short stand side by side."""
 BUTTON_CHARS = 80
 TITLE_URL_CHARS = 2_048
 BUTTON_URL_CHARS = 512
@@ -60,14 +65,23 @@ class DiscordProvider(JsonChatProvider):
         return f"{path}?{'&'.join([*kept, 'wait=true', 'with_components=true'])}"
 
     def _build_payload(self, draft: Draft, _outbound: OutboundChat) -> object:
-        embed = {"title": draft.escaped("title", draft.title, TITLE_CHARS, _escape_markdown)}
+        title = draft.escaped("title", draft.title, TITLE_CHARS, _escape_markdown)
+        embed: dict[str, object] = {"title": title}
         if draft.link and draft.opens(draft.link, TITLE_URL_CHARS):
             embed["url"] = draft.link
         buttons = [one for one in draft.actions if draft.opens(one.link, BUTTON_URL_CHARS)]
         others = [] if "url" in embed else draft.untitled_link()
         others += [one for one in draft.actions if one not in buttons]
         lines = draft.link_lines(others, lambda label, url: f"{_escape_markdown(label)}<{url}>")
-        room = DESCRIPTION_CHARS - sum(len(line) + 1 for line in lines)
+        for_links = sum(len(line) + 1 for line in lines)
+        room = EMBED_CHARS - len(title) - for_links
+        facts = draft.fit_facts(
+            draft.body, room, _count_escaped, longest_name=NAME_CHARS, longest_value=VALUE_CHARS
+        )
+        if facts:
+            embed["fields"] = [_build_field(name, value) for name, value in facts]
+        room -= sum(_count_escaped(name) + _count_escaped(value) for name, value in facts)
+        room = min(room, DESCRIPTION_CHARS - for_links)
         if description := "\n".join(
             [draft.escaped("body", draft.body, room, _escape_markdown), *lines]
         ).strip():
@@ -99,6 +113,15 @@ class DiscordProvider(JsonChatProvider):
         if reply.status == HTTPStatus.TOO_MANY_REQUESTS:
             return rejection(ErrorOwner.THROTTLE, error.message, error.retry_after)
         return None
+
+
+def _build_field(name: str, value: str) -> object:
+    is_short = max(len(name), len(value)) <= INLINE_CHARS
+    return {"name": _escape_markdown(name), "value": _escape_markdown(value), "inline": is_short}
+
+
+def _count_escaped(text: str) -> int:
+    return len(_escape_markdown(text))
 
 
 def _escape_markdown(text: str) -> str:

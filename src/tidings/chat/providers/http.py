@@ -12,7 +12,7 @@ import msgspec
 from multidict import CIMultiDict
 
 import tidings
-from tidings.chat.providers.texts import Draft
+from tidings.chat.providers.texts import FIELD, Draft
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.chat import RenderedChat
 from tidings.contracts.codes import ErrorOwner
@@ -94,9 +94,10 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
         return target.provider == self.name
 
     def fits(self, outbound: OutboundChat) -> bool:
-        """Only the main text counts: the body, or the title of a message without a body."""
+        """Only the main texts count: the body and the `fields`, or the title of a message without them."""
         self._write_request(draft := Draft(outbound.content), outbound)
-        return f"the {'body' if draft.body.strip() else 'title'} was shortened" not in draft.changes
+        main = "body" if draft.body.strip() or draft.facts else "title"
+        return not any(f"the {part} was shortened" in draft.changes for part in (main, FIELD))
 
     async def probe(self) -> ProbeResult | Refused:
         """Always succeed: the address of each destination is its own credential."""

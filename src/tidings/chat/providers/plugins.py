@@ -17,7 +17,7 @@ from tidings.chat.providers.http import (
     Verdict,
     redact_text,
 )
-from tidings.chat.providers.texts import Draft
+from tidings.chat.providers.texts import Draft, with_fact_lines
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import ProbeResult
@@ -159,7 +159,7 @@ def _convert_message(outbound: OutboundChat) -> providers.Chat:
         id=str(uuid5(outbound.message.notification_id, str(outbound.target.id))),
         to=outbound.target.address,
         title=content.title,
-        body=content.body,
+        body=with_fact_lines(content.body, Draft(content).facts),
         link=content.link,
         actions=[(one.title, one.link) for one in content.actions],
     )

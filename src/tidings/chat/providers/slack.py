@@ -9,7 +9,7 @@ from http import HTTPStatus
 
 from tidings.chat.providers.http import JsonChatProvider, OutboundChat, Verdict, gone, is_success, rejection
 from tidings.chat.providers.slack_forms import SLACK, Slack, form_at
-from tidings.chat.providers.texts import Draft, host_of
+from tidings.chat.providers.texts import FIELD, Draft, host_of
 from tidings.chat.targets import OpenDestination, Pace
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.providers.http import AcceptedMessage, ApiReply
@@ -18,6 +18,10 @@ from tidings.delivery.providers.statuses import owner_of_status
 HEADER_CHARS = 150
 SECTION_CHARS = 3_000
 BUTTON_CHARS = 75
+NAME_CHARS, VALUE_CHARS = 200, 1_799
+"""With a line break between them, these are the 2,000 characters of a section's field."""
+FIELDS_AND_BODY_CHARS = 8_000
+"""Slack rejects long blocks, but does not document their limit."""
 TEXT_CHARS = 4_000
 _GONE = frozenset(
     {
@@ -38,7 +42,7 @@ _NO_HOOK = frozenset({"web.incoming_webhook.invalid.app_error", "web.incoming_we
 
 
 class SlackProvider(JsonChatProvider):
-    """Posts a header, a section, the link and buttons."""
+    """Posts a header, a section, one with the `fields`, the link and buttons."""
 
     name = "slack"
     documented = _GONE | _FORBIDDEN | {"invalid_blocks", "invalid_payload", "no_text", "rate_limited"}
@@ -62,6 +66,15 @@ class SlackProvider(JsonChatProvider):
         blocks: list[object] = [{"type": "header", "text": plain("title", draft.title, HEADER_CHARS)}]
         if draft.body.strip():
             blocks.append({"type": "section", "text": plain("body", draft.body, SECTION_CHARS)})
+        facts = draft.fit_facts(
+            draft.body,
+            FIELDS_AND_BODY_CHARS,
+            lambda one: len(SLACK.escaped(one)),
+            longest_name=NAME_CHARS,
+            longest_value=VALUE_CHARS,
+        )
+        if fields := [plain(FIELD, f"{name}\n{value}", SECTION_CHARS) for name, value in facts]:
+            blocks.append({"type": "section", "fields": fields})
         blocks += [
             {"type": "section", "text": {"type": "mrkdwn", "text": line, "verbatim": True}}
             for line in draft.link_lines(draft.untitled_link(), lambda _, url: SLACK.link(host_of(url), url))
@@ -95,4 +108,5 @@ def _format_without_blocks(draft: Draft, form: Slack) -> str:
     )
     room = TEXT_CHARS - sum(len(line) + 1 for line in links)
     words = f"{draft.title}\n{draft.body}".strip()
-    return "\n".join([draft.escaped("body", words, room, form.inert), *links])
+    text = draft.fit_with_facts(words, room, lambda one: len(form.inert(one)))
+    return "\n".join([form.inert(text), *links])

@@ -22,6 +22,8 @@ MESSAGE_BYTES = 27_000
 """The limit is "approximately 28 KB"."""
 TITLE_CHARS, BUTTON_CHARS = 500, 80
 """Teams has no such limits. They leave room for the body."""
+LINKS_BYTES = 8_000
+"""The room that the `fields` leave for links and buttons."""
 _NOT_RUNNING = frozenset({"WorkflowNotFound", "WorkflowTriggerIsNotEnabled"})
 _OWN_HOST = re.compile(r"\.(office(365)?|logic\.azure|powerplatform)\.com$")
 _CONNECTOR_ERROR = re.compile(r"Microsoft Teams endpoint returned HTTP error ([45][0-9]{2})")
@@ -29,7 +31,7 @@ _BETWEEN_BRACES = re.compile(r"(?<=\{)(?=\{(?:DATE|TIME))")
 
 
 class TeamsProvider(JsonChatProvider):
-    """Posts an Adaptive Card. Its texts are in a `TextRun`, because a `TextBlock` would read Markdown."""
+    """Posts an Adaptive Card. Each text is a `TextRun`, because `TextBlock` and `FactSet` read Markdown."""
 
     name = "teams"
     documented = _NOT_RUNNING | {"InvalidRequestContent", "WorkflowRequestsThrottled"}
@@ -44,13 +46,16 @@ class TeamsProvider(JsonChatProvider):
         links += [
             (draft.fit("title of a button", one.title, BUTTON_CHARS), one.link) for one in draft.actions
         ]
+        room = MESSAGE_BYTES - LINKS_BYTES - _count_bytes(title)
+        facts = draft.fit_facts(draft.body, room, lambda text: _count_bytes(_build_fact(text, "")))
+        fields = [_build_fact(name, value) for name, value in facts]
 
         def message(body: str) -> object:
             card = {
                 "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
                 "type": "AdaptiveCard",
                 "version": "1.4",
-                "body": [title, _build_paragraph(body)] if body.strip() else [title],
+                "body": [title, _build_paragraph(body), *fields] if body.strip() else [title, *fields],
                 "actions": [{"type": "Action.OpenUrl", "title": label, "url": url} for label, url in links],
             }
             attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
@@ -77,9 +82,17 @@ class TeamsProvider(JsonChatProvider):
 
 
 def _build_paragraph(text: str, **style: str) -> object:
+    return {"type": "RichTextBlock", "inlines": _build_runs(text, **style)}
+
+
+def _build_fact(name: str, value: str) -> object:
+    runs = [*_build_runs(f"{name}: ", weight="Bolder"), *_build_runs(value)]
+    return {"type": "RichTextBlock", "spacing": "Small", "inlines": runs}
+
+
+def _build_runs(text: str, **style: str) -> list[object]:
     # A run would replace `{{DATE(…)}}` with a date, but not across two runs.
-    runs = [{"type": "TextRun", "text": part, **style} for part in _BETWEEN_BRACES.split(text)]
-    return {"type": "RichTextBlock", "inlines": runs}
+    return [{"type": "TextRun", "text": part, **style} for part in _BETWEEN_BRACES.split(text)]
 
 
 def _count_bytes(message: object) -> int:

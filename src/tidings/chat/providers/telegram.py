@@ -110,7 +110,8 @@ class TelegramProvider(JsonChatProvider):
         def text(body: str) -> str:
             return "\n\n".join(filter(None, (title, body, links)))
 
-        whole = text(draft.fit("body", draft.body.strip(), TEXT_UNITS, lambda body: utf16_units(text(body))))
+        room = TEXT_UNITS - utf16_units(text("")) - len("\n\n")
+        whole = text(draft.fit_with_facts(draft.body.strip(), room, utf16_units))
         keyboard = [
             [{"text": draft.fit("title of a button", one.title, BUTTON_CHARS), "url": one.link}]
             for one in buttons

@@ -30,7 +30,7 @@ class WebhookProvider(JsonChatProvider):
         return [self._pace]
 
     def _build_payload(self, draft: Draft, outbound: OutboundChat) -> object:
-        data = {
+        data: dict[str, object] = {
             "notification_id": outbound.message.notification_id,
             "user_id": outbound.contact.user_id,
             "external_id": outbound.contact.external_id,
@@ -40,6 +40,8 @@ class WebhookProvider(JsonChatProvider):
             "link": draft.link,
             "actions": draft.actions,
         }
+        if facts := outbound.content.shown_facts():
+            data["fields"] = facts
         return {"type": EVENT_TYPE, "timestamp": outbound.message.begins_at, "data": data}
 
     def _build_headers(self, outbound: OutboundChat, body: bytes) -> Mapping[str, str]:

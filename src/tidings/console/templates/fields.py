@@ -238,7 +238,7 @@ def _read_email_content(fields: Fields, prefix: str) -> EmailContent | None:
 def in_json(channel: str) -> list[str]:
     """The parts of a channel's content that have no field of their own."""
     own = {*OTHERS[Channel(channel)].fields, *([ACTIONS] if buttons_of(channel) else [])}
-    return [field.name for field in msgspec.structs.fields(SOURCE[Channel(channel)]) if field.name not in own]
+    return [name for name in SOURCE[Channel(channel)].__struct_encode_fields__ if name not in own]
 
 
 def _build_channel_fields(channel: Channel, part: Incoming | None) -> dict[str, str]:

@@ -190,7 +190,9 @@ def _without_defaults(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
         return [_without_defaults(item) for item in value]
     if not isinstance(value, msgspec.Struct):
         return _sort_keys(value)
-    given = {field.name: (getattr(value, field.name), field) for field in msgspec.structs.fields(value)}
+    given = {
+        field.encode_name: (getattr(value, field.name), field) for field in msgspec.structs.fields(value)
+    }
     return {
         name: _without_defaults(item) for name, (item, field) in given.items() if item != default_of(field)
     }

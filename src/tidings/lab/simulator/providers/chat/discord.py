@@ -42,10 +42,17 @@ class DiscordFault(ChatFault, frozen=True, kw_only=True, tag_field="provider", t
     error: Annotated[int, Meta(description="the code of the error, with `status`")] | None = None
 
 
+class _Field(msgspec.Struct, frozen=True):
+    name: Annotated[str, Meta(pattern=r"\S", max_length=256)]
+    value: Annotated[str, Meta(pattern=r"\S", max_length=1024)]
+    inline: bool = False
+
+
 class _Embed(msgspec.Struct, frozen=True, omit_defaults=True):
     title: Annotated[str, Meta(max_length=256)] | None = None
     description: Annotated[str, Meta(max_length=4096)] | None = None
     url: _Url | None = None
+    fields: Annotated[list[_Field], Meta(max_length=25)] = []
 
 
 class _LinkButton(msgspec.Struct, frozen=True):
@@ -181,6 +188,7 @@ def _parse_message(body: bytes) -> _Message:
     except MisshapenBody as error:
         raise _build_validation_error(error.path, error.words) from error
     length = sum(len(embed.title or "") + len(embed.description or "") for embed in message.embeds)
+    length += sum(len(one.name) + len(one.value) for embed in message.embeds for one in embed.fields)
     if length > _MAX_IN_EMBEDS:
         raise _build_validation_error("embeds", f"Embed size exceeds maximum size of {_MAX_IN_EMBEDS}")
     return message
@@ -195,6 +203,9 @@ def _render_paragraphs(message: _Message) -> Iterator[Paragraph]:
             yield Paragraph([Piece(title.text, "link", embed.url)], is_heading=True) if embed.url else title
         if embed.description:
             yield Paragraph(read_markup(embed.description, _MARKUP))
+        for one in embed.fields:
+            yield Paragraph(read_markup(one.name, _MARKUP), is_heading=True)
+            yield Paragraph(read_markup(one.value, _MARKUP))
 
 
 def _describe_created_message(

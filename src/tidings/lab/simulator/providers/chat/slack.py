@@ -24,6 +24,7 @@ from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBo
 # One message a second. Slack allows short bursts, and does not document their size.
 _LIMITS: Final = [RateLimit(5, 4)]
 _LONGEST_TEXT: Final = 40_000
+_LONGEST_FIELD: Final = 2_000
 _ERRORS: Final = {
     400: "invalid_payload",
     403: "action_prohibited",
@@ -77,8 +78,13 @@ class _Header(_Part, frozen=True, tag="header"):
 
 
 class _Section(_Part, frozen=True, tag="section"):
-    text: _Text
+    text: _Text | None = None
+    fields: Annotated[list[_Text], Meta(max_length=10)] = []
     accessory: _Button | None = None
+
+    def __post_init__(self) -> None:
+        if not (self.text or self.fields) or any(len(one.text) > _LONGEST_FIELD for one in self.fields):
+            raise ValueError(f"Expected a text, or fields of at most {_LONGEST_FIELD} characters")
 
 
 class _Context(_Part, frozen=True, tag="context"):
@@ -200,8 +206,8 @@ def _render_block(block: _Block) -> Iterator[Paragraph]:
     match block:
         case _Header(text=text):
             yield Paragraph([Piece(_unescape_entities(text.text))], is_heading=True)
-        case _Section(text=text):
-            yield _text_object(text)
+        case _Section():
+            yield from (_text_object(one) for one in (block.text, *block.fields) if one)
         case _Context(elements=texts):
             yield from map(_text_object, texts)
         case _RichText(elements=sections):
