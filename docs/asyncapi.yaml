@@ -1505,6 +1505,10 @@ components:
           items:
             $ref: '#/components/schemas/RenderedChatAction'
           default: []
+        fields:
+          type: array
+          items:
+            $ref: '#/components/schemas/RenderedChatField'
       required:
       - title
     RenderedChatAction:
@@ -1519,6 +1523,18 @@ components:
       required:
       - title
       - link
+    RenderedChatField:
+      title: RenderedChatField
+      description: A name with a value in a chat message, as it is stored and sent.
+      type: object
+      properties:
+        name:
+          type: string
+        value:
+          type: string
+      required:
+      - name
+      - value
     EventFacts:
       title: EventFacts
       description: Facts about all events of a digest, including those that it does not list.
