@@ -141,3 +141,29 @@ async def test_accepted_work_goes_out_once(installation, simulator, process_of_t
     await eventually(partial(has, http, f"broadcasts/{started['id']}", "status", "finished"))
     await eventually(partial(is_finished, http))
     assert await arrivals(simulator) == dict.fromkeys(expected, 1)
+
+
+async def test_running_broadcast_reads_person(installation, simulator, process_of_then, http):
+    """A broadcast whose list has copies of `person` goes on, and prints the present names."""
+    await installation.start(process_of_then)
+    for name in ("ada", "bob"):
+        await call(http, "PUT", f"users/external/{name}", {"email": f"{name}@example.com", "name": "Old"})
+    content = {"en": {"email": {"subject": "Hello {{ person.name }}", "text": "News"}}}
+    await call(http, "POST", "templates", {"id": "news", "category": "marketing", "content": content})
+    news = {"channel": "email", "template_id": "news"}
+    broadcast = {"request_id": "all", "audience": "everyone", "notification": news}
+    broadcast["warm_up"] = {"limit": 1, "per": "day"}
+    started = await call(http, "POST", "broadcasts", broadcast)
+    await eventually(partial(arrivals, simulator))
+    await eventually(partial(is_finished, http))
+    ((first, _),) = await arrivals(simulator)
+    (second,) = {"ada", "bob"} - {first}
+    await installation.stop()
+
+    await installation.start(SERVICE_PROCESSES.start)
+    await call(http, "PATCH", f"users/{second}", {"name": "New"})
+    async with connected(installation.settings["gateway"].database_url) as connection:
+        await connection.execute(LET_TIME_PASS)
+
+    await eventually(partial(has, http, f"broadcasts/{started['id']}", "status", "finished"))
+    assert await arrivals(simulator) == {(first, "Hello Old"): 1, (second, "Hello New"): 1}

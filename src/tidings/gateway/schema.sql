@@ -150,7 +150,6 @@ CREATE TABLE broadcast_recipients (
     due_at timestamptz,
     round integer,
     skipped text,
-    details jsonb,
     cancelled_by_pause uuid,
     shared_address uuid,
     shared_due_at timestamptz,
@@ -164,7 +163,6 @@ CREATE INDEX broadcast_recipients_cancelled ON broadcast_recipients (cancelled_b
     WHERE (cancelled_by_pause IS NOT NULL);
 CREATE INDEX broadcast_recipients_due ON broadcast_recipients (broadcast_id, due_at, user_id)
     WHERE (due_at IS NOT NULL);
-CREATE INDEX broadcast_recipients_personal ON broadcast_recipients (broadcast_id) WHERE (details IS NOT NULL);
 CREATE INDEX broadcast_recipients_sharing ON broadcast_recipients (broadcast_id, shared_address)
     WHERE (shared_address IS NOT NULL);
 CREATE INDEX broadcast_recipients_skipped ON broadcast_recipients (broadcast_id, user_id)
@@ -1112,7 +1110,7 @@ CREATE FUNCTION leave_broadcast() RETURNS trigger
     SET search_path TO 'gateway'
     AS $$
 begin
-    if make_due_again(new.id, new.user_id::uuid, new.broadcast_id, new.message #> '{variables,person}') then
+    if make_due_again(new.id, new.user_id::uuid, new.broadcast_id) then
         insert into broadcast_changes values (old.broadcast_id, 'created', '', -1), (old.broadcast_id, 'pending', '', 1);
         new.retried_in := old.broadcast_id;
         new.broadcast_id := null;
@@ -1122,15 +1120,15 @@ end
 $$;
 
 
-CREATE FUNCTION make_due_again(notification uuid, recipient uuid, of_broadcast uuid, person jsonb) RETURNS
-        boolean
+CREATE FUNCTION make_due_again(notification uuid, recipient uuid, of_broadcast uuid) RETURNS boolean
     LANGUAGE plpgsql
+    SET search_path TO 'gateway'
     SET plan_cache_mode TO 'force_custom_plan'
     AS $$
 begin
-    update gateway.broadcast_recipients r
-    set due_at = b.started_at, details = person, cancelled_by_pause = notification
-    from gateway.broadcasts b
+    update broadcast_recipients r
+    set due_at = b.started_at, cancelled_by_pause = notification
+    from broadcasts b
     where r.user_id = recipient
         and (r.user_id, r.broadcast_id) >= (recipient, of_broadcast)
         and (r.user_id, r.broadcast_id) <= (recipient, of_broadcast)
@@ -1261,7 +1259,7 @@ $$;
 
 
 CREATE FUNCTION recipient_in(broadcast uuid, of_user text) RETURNS TABLE(round integer, revision bigint,
-        details jsonb, shared_address uuid, holder_notification uuid)
+        shared_address uuid, holder_notification uuid)
     LANGUAGE sql STABLE PARALLEL SAFE
     AS $$
     select r.round,
@@ -1269,7 +1267,7 @@ CREATE FUNCTION recipient_in(broadcast uuid, of_user text) RETURNS TABLE(round i
             select count(*) from broadcast_revisions
             where broadcast_id = recipient_in.broadcast and last_round < r.round
         ) end as revision,
-        r.details, r.shared_address, r.holder_notification
+        r.shared_address, r.holder_notification
     from (select case when length(recipient_in.of_user) = 36 then recipient_in.of_user end::uuid as user_id) as wanted
     join broadcast_recipients r on r.user_id = wanted.user_id
         and (r.user_id, r.broadcast_id) >= (wanted.user_id, recipient_in.broadcast)

@@ -260,7 +260,7 @@ async def test_cancelled_recipients_are_found_by_their_key(watched):
     assert work.pages < AT_ONCE
 
 
-MAKE_DUE_AGAIN = "select make_due_again(gen_random_uuid(), $2::uuid, $1::uuid, null)"
+MAKE_DUE_AGAIN = "select make_due_again(gen_random_uuid(), $2::uuid, $1::uuid)"
 DUE = "select count(*) from broadcast_recipients where broadcast_id = $1 and due_at is not null"
 NEW_BROADCAST = """
 insert into broadcasts

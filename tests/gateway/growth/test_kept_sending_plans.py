@@ -101,7 +101,7 @@ async def run_broadcast_jobs(users, database):
 
 async def choose_recipients(database):
     user_id = id_of(DEAD)
-    due = [DueRecipient(user_id, address=user_id, details=None)]
+    due = [DueRecipient(user_id, address=user_id)]
     async with database.transaction() as connection:
         await recipients.peek_due(connection, BROADCAST, limit=5)
         await recipients.find_recipients_without_details(connection, BROADCAST, [user_id])
@@ -114,7 +114,7 @@ async def choose_recipients(database):
 async def call_functions(database):
     await database.execute("select broadcast_of($1)", id_of(REPEAT))
     await database.execute("select is_cancelled($1)", id_of(OTHERS[-1]))
-    await database.execute("select make_due_again($1, $1, $2, null)", id_of(SENT), BROADCAST)
+    await database.execute("select make_due_again($1, $1, $2)", id_of(SENT), BROADCAST)
 
 
 async def find_held_events(database):

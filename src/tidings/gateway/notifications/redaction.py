@@ -89,14 +89,6 @@ class RedactionStore(SqlStore):
             await redact_dead_letter_rows(connection, rows, erased=False)
         return len(rows)
 
-    async def redact_recipients(self, older_than: datetime, *, limit: int) -> int:
-        """Clear the personal details of up to `limit` broadcast recipients who got no notification.
-
-        It applies to broadcasts that ended before `older_than`, and returns the number of recipients.
-        """
-        async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
-            return len(await connection.fetch(_RECIPIENTS, older_than, limit))
-
     async def redact_broadcasts(self, older_than: datetime, *, limit: int) -> int:
         """Redact the content of broadcasts that ended before a time; returns how many."""
         async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
@@ -240,13 +232,6 @@ order by id for update
 _CALLBACKS = """
 update callback_deliveries d set body = r.body, log = r.log::jsonb
 from unnest($1::uuid[], $2::bytea[], $3::text[]) as r (id, body, log) where d.id = r.id
-"""
-_RECIPIENTS = """
-update broadcast_recipients set details = null where ctid = any(array(
-    select r.ctid from broadcasts b join broadcast_recipients r on r.broadcast_id = b.id
-    where b.finished_at < $1 and r.details is not null limit $2 for update of r skip locked
-))
-returning 1
 """
 _BROADCASTS = """
 update broadcasts

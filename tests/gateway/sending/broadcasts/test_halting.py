@@ -165,7 +165,7 @@ async def test_callbacks(caster: Caster, audience: Audience):
 async def test_pause_of_a_large_broadcast(caster: Caster, admin: asyncpg.Connection):
     """Each cancelled notification finds its recipient by key, although the table was small before."""
     del caster  # its gateway makes the tables
-    cancel = "select make_due_again(gen_random_uuid(), gen_random_uuid(), $1, null)"
+    cancel = "select make_due_again(gen_random_uuid(), gen_random_uuid(), $1)"
     read = "select seq_tup_read from pg_stat_xact_user_tables where relid = 'broadcast_recipients'::regclass"
     broadcast_id = uuid4()
     changes = admin.transaction()

@@ -160,6 +160,37 @@ async def test_personal_text(caster: Caster, audience: Audience, world: World, a
     await caster.wait_for(broadcast_id, "finished")
 
 
+@pytest.mark.parametrize("waits_for", ["its time", "a pause"])
+async def test_person_changes_while_waiting(
+    *, caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection, waits_for: str
+):
+    """A recipient who changes their details after the start gets a text with the new ones."""
+    newsletter = f"newsletter-{audience.id}"
+    text = "Hello {{ person.name }}, you like {{ person.likes }}"
+    await add_newsletter(world, newsletter, {"email": {"subject": "News", "text": text}})
+    attributes = {"group": audience.id, "likes": "tea"}
+    (user_id,) = await audience.join(*people(1, name="Ada", time_zone="UTC", attributes=attributes))
+    in_an_hour = f"{datetime.now(UTC) + timedelta(hours=1):%Y-%m-%dT%H:%M:%S}"
+    when = {"send_at_local": in_an_hour} if waits_for == "its time" else {}
+    notification = {"content": None, "template_id": newsletter}
+    broadcast_id = await caster.send(audience, notification=notification, **when)
+    await caster.wait_for(broadcast_id, "running", people=1, complete=True)
+    await caster.created(broadcast_id, 0 if when else 1)
+    await caster.change(broadcast_id, "pause")
+    await caster.created(broadcast_id, 0)
+
+    changes = {"name": "Ada King", "attributes": {"likes": "milk"}}
+    assert (await world.users.http.patch(f"/users/{user_id}", json=changes)).is_success
+    due = "update broadcast_recipients set due_at = now() where broadcast_id = $1"
+    await admin.execute(due, UUID(broadcast_id))
+    await caster.change(broadcast_id, "resume")
+
+    made = await caster.created(broadcast_id, 1)
+    assert await _likes(admin, broadcast_id) == {("Ada King", "milk")}
+    await caster.report(made)
+    await caster.wait_for(broadcast_id, "finished")
+
+
 async def _likes(admin: asyncpg.Connection, broadcast_id: str) -> set[tuple[str, str]]:
     """The personal text in the messages that workers get."""
     statement = """

@@ -21,8 +21,6 @@ async def test_old_broadcasts(opened: OpenGateway, stored: Stored, world: World)
             assert answer.status_code == 202, answer.text
         await eventually(lambda: _finished(stored, 2))
     await stored.connection.execute("update broadcasts set finished_at = $1 where key = 'old'", days_ago(40))
-    # As if both had been stopped before the notification was created.
-    await stored.connection.execute("update broadcast_recipients set details = '{}', due_at = now()")
     await stored.connection.execute(
         """
         insert into broadcast_revisions
@@ -36,9 +34,6 @@ async def test_old_broadcasts(opened: OpenGateway, stored: Stored, world: World)
     assert old["progress"]["skipped"] == 1
     revisions = "select count(*) from broadcast_revisions where notification ? 'content'"
     assert await stored.connection.fetchval(revisions) == 1
-    personal = "select key from broadcasts b join broadcast_recipients r on r.broadcast_id = b.id"
-    kept = await stored.connection.fetch(f"{personal} where details is not null")
-    assert [row["key"] for row in kept] == ["new"]
     async with opened(retention_days=30) as gateway:
         await gateway.run("retention", "redaction")
     left = "select array(select key from broadcasts), (select count(*) from broadcast_recipients)"

@@ -249,7 +249,7 @@ async def test_redacting_dead_letters(rows):
 
 
 async def test_redacting_broadcasts(rows):
-    """Young and unfinished ones keep their content and their recipients' details. None is counted twice."""
+    """Young and unfinished ones keep their content. None is counted twice."""
     content = {"channel": "email", "content": "Sale"}
     cases = await rows.add(
         "broadcasts",
@@ -259,14 +259,11 @@ async def test_redacting_broadcasts(rows):
         request={"notification": content},
     )
     revisions = await rows.add_for(cases, "broadcast_revisions", "broadcast_id", notification=content)
-    recipients = await rows.add_for(cases, "broadcast_recipients", "broadcast_id", details={"name": "Ada"})
     await rows.lock(cases)
-    await rows.lock(recipients)
     store = RedactionStore(rows.database)
 
-    for redact in (store.redact_recipients, store.redact_broadcasts):
-        assert [await redact(BOUND, limit=99) for _ in range(2)] == [1, 0]
-    assert [await one.changed() for one in (cases, revisions, recipients)] == [{"old"}] * 3
+    assert [await store.redact_broadcasts(BOUND, limit=99) for _ in range(2)] == [1, 0]
+    assert [await one.changed() for one in (cases, revisions)] == [{"old"}] * 2
 
 
 async def test_redacting_destinations(rows):

@@ -333,7 +333,7 @@ where r.user_id = cancelled.user_id
 _REPLACE_NO_MORE = """
 with skipped as (
     update broadcast_recipients
-    set due_at = null, details = null, skipped = 'cancelled', cancelled_by_pause = null
+    set due_at = null, skipped = 'cancelled', cancelled_by_pause = null
     where cancelled_by_pause = any($1::uuid[]) and due_at is not null
     returning broadcast_id
 )

@@ -101,7 +101,6 @@ class RetentionWorker:
                     ("notifications", store.redact_notifications, BATCH),
                     ("notifications", lambda _, limit: store.redact_deferred(limit=limit), BATCH),
                     ("dead_letters", store.redact_dead_letters, BATCH),
-                    ("broadcast_recipients", store.redact_recipients, RECIPIENTS_BATCH),
                     ("broadcasts", store.redact_broadcasts, BATCH),
                 )
             ]

@@ -153,8 +153,7 @@ with sharing as materialized (
 )
 insert into broadcast_recipients (broadcast_id, user_id, holder_notification) select $1, * from sharing
 on conflict (user_id, broadcast_id) do update
-set shared_address = null, shared_due_at = null, holder_notification = excluded.holder_notification,
-    details = null
+set shared_address = null, shared_due_at = null, holder_notification = excluded.holder_notification
 """
 _IS_RETRYING = "select retry_up_to is not null from broadcasts where id = $1"
 DUE_IN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"
