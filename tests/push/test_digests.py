@@ -38,11 +38,10 @@ async def test_digest_that_reached_a_device_is_not_replaced(
         ]
 
 
-@pytest.mark.parametrize("shorten", [False, True])
-async def test_large_digest(*, settings, world, broker, reports, simulator, user_id, token, shorten):
+async def test_large_digest(*, settings, world, broker, reports, simulator, user_id, token):
     """It lists the newest events that fit. If none does, it is replaced, so that its events go singly."""
     template_id, body = f"digest-{uuid4()}", "{% for one in events %}{{ one.variables.text }}{% endfor %}"
-    push = {"title": "{{ count }}", "body": body, "manner": {"shorten": shorten}}
+    push = {"title": "{{ count }}", "body": body}
     await world.add_template(template_id, {"push": push})
 
     async def outcome(length):

@@ -46,8 +46,7 @@ class PushAction(Incoming, frozen=True, kw_only=True):
 class PushManner(Incoming, frozen=True, kw_only=True):
     """How a push notification behaves on the device and during delivery.
 
-    `silent` wakes the app and shows nothing. With `shorten`, a body that is too long for a provider is cut;
-    otherwise the notification is rejected, with its size.
+    `silent` wakes the app and shows nothing. `shorten` has no effect, because long texts are always cut.
     """
 
     sound: Annotated[str, Meta(max_length=100, examples=["default"])] | None = None

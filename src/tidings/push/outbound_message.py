@@ -31,7 +31,7 @@ class PushTooLarge(Exception):
     """The notification is larger than the provider allows, and cannot be shortened enough."""
 
     def __init__(self, size: int, limit: int) -> None:
-        super().__init__(f"The push notification has {size} bytes. The provider's limit is {limit}")
+        super().__init__(f"The push notification has {size} bytes without its texts. The limit is {limit}")
 
 
 def urgency(outbound: OutboundPush) -> Urgency:
@@ -96,24 +96,26 @@ def fitted(
     limit: int,
     size: Callable[[bytes], int] = len,
 ) -> bytes:
-    """Call `build` with the message. If the template allows it, the body is shortened to fit `limit` bytes.
+    """Call `build` with the message. To fit `limit` bytes, the body is cut, and then the title.
 
     Raises:
-        PushTooLarge: the message does not fit.
+        PushTooLarge: the message does not fit even without them.
     """
     whole = build(outbound)
     if size(whole) <= limit:
         return whole
-    content = outbound.content
-    if not content.manner.shorten:
-        raise PushTooLarge(size(whole), limit)
-
-    shortest = build(_with_body(outbound, ""))
-    if size(shortest) > limit:
-        raise PushTooLarge(size(shortest), limit)
-    body = shortened(content.body, lambda body: size(build(_with_body(outbound, body))) <= limit)
-    return build(_with_body(outbound, body))
+    for part in ("body", "title"):
+        without = _with_text(outbound, part, "")
+        if size(build(without)) <= limit:
+            return build(_cut(outbound, part, lambda shorter: size(build(shorter)) <= limit))
+        outbound = without
+    raise PushTooLarge(size(build(outbound)), limit)
 
 
-def _with_body(outbound: OutboundPush, body: str) -> OutboundPush:
-    return replace(outbound, content=msgspec.structs.replace(outbound.content, body=body))
+def _cut(outbound: OutboundPush, part: str, fits: Callable[[OutboundPush], bool]) -> OutboundPush:
+    text = shortened(getattr(outbound.content, part), lambda text: fits(_with_text(outbound, part, text)))
+    return _with_text(outbound, part, text)
+
+
+def _with_text(outbound: OutboundPush, part: str, text: str) -> OutboundPush:
+    return replace(outbound, content=msgspec.structs.replace(outbound.content, **{part: text}))

@@ -107,7 +107,7 @@ async def test_one_claim_per_push(way: Way) -> None:
     assert isinstance(await way.send(before_body=claims), ProviderAccepted)
     assert claims.count == 1
     await way.send(to=way.malformed, before_body=claims)
-    await way.send(RenderedPush(title="x" * 5_000), before_body=claims)
+    await way.send(RenderedPush(title="Hi", data={"x": "x" * 5_000}), before_body=claims)
     assert claims.count == 1
 
 
@@ -213,33 +213,28 @@ async def test_unreachable_provider_is_an_outage(outside: Outside, kind: str) ->
 
 
 async def test_too_large_push_is_rejected(way: Way, simulator: Simulator) -> None:
-    """It is rejected before it is sent, and the error contains both sizes."""
+    """Data is never cut. The push is rejected before it is sent, and the error contains both sizes."""
     device = await way.device()
-    answer = refused(await way.send(RenderedPush(title="Hi", body="ö" * 3_000), to=device))
+    answer = refused(await way.send(RenderedPush(title="Hi", data={"x": "ö" * 3_000}), to=device))
     assert answer.owner is ErrorOwner.CONTENT
     assert "bytes" in answer.detail
     assert await pushes_to(simulator, device.token) == []
 
 
-async def test_long_body_is_shortened(way: Way, simulator: Simulator) -> None:
-    """If the template allows it, the body is shortened between whole characters."""
+@pytest.mark.parametrize("part", ["body", "title"])
+async def test_long_text_is_shortened(way: Way, simulator: Simulator, part: str) -> None:
+    """It is cut between whole characters, even if a stored template has `shorten: false`."""
     family, flag, accented = "👨\u200d👩\u200d👧\u200d👦", "🇩🇪", "o\u0308"
     for character in ("ö", family, flag, accented):
         device = await way.device()
-        body = character * (6_000 // len(character.encode()))
-        long = RenderedPush(title="Hi", body=body, manner=StoredManner(shorten=True))
+        texts = {"title": "Hi", "body": "Hello", part: character * (6_000 // len(character.encode()))}
+        long = RenderedPush(**texts, manner=StoredManner(shorten=False))
         assert isinstance(await way.send(long, to=device), ProviderAccepted)
         (push,) = await pushes_to(simulator, device.token)
         text = msgspec.json.encode(push["message"]).decode()
         cut = re.search(f'"((?:{character})+)…"', text)
         assert cut, text[-200:]
         assert 2_000 < len(cut[1].encode()) < 4_096
-
-
-async def test_too_long_title_is_rejected(way: Way) -> None:
-    """Titles are not shortened, so the rest of the push must fit without its body."""
-    long = RenderedPush(title="ö" * 3_000, body="b", manner=StoredManner(shorten=True))
-    assert refused(await way.send(long)).owner is ErrorOwner.CONTENT
 
 
 async def test_repeated_push(way: Way, simulator: Simulator) -> None:

@@ -16,7 +16,7 @@ from push.outside import misbehave_as
 from push.ways import Outside, open_way
 from support.provider_kinds import list_kinds
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.push import RenderedPush, StoredManner
+from tidings.contracts.push import RenderedPush
 from tidings.delivery.outcome import Evidence, ProviderAccepted, ProviderResponse, Refused
 from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.webpush.encryption import BRIDGED_BYTES
@@ -277,8 +277,7 @@ async def test_documented_webpush_errors(
     assert answer.retry_after == wait
 
 
-@pytest.mark.parametrize("shorten", [True, False])
-async def test_push_to_firefox_on_android_is_shortened(outside: Outside, *, shorten: bool) -> None:
+async def test_push_to_firefox_on_android_is_shortened(outside: Outside) -> None:
     """Mozilla's service accepts more than it can forward, so a shorter push is sent again."""
     sizes = []
 
@@ -289,14 +288,10 @@ async def test_push_to_firefox_on_android_is_shortened(outside: Outside, *, shor
 
     async with serving(bridge) as url, open_way("webpush", outside, reaching=url[7:]) as way:
         browser = msgspec.structs.replace(await way.device(), token=f"{url}/x")
-        long = RenderedPush(title="Hi", body="ö" * 1_900, manner=StoredManner(shorten=shorten))
+        long = RenderedPush(title="Hi", body="ö" * 1_900)
         answer = await way.send(long, to=browser)
-    if shorten:
-        assert isinstance(answer, ProviderAccepted)
-        assert BRIDGED_BYTES - 2 <= sizes[1] <= BRIDGED_BYTES < sizes[0]
-    else:
-        assert meaning(answer) == (CONTENT, ONE, False)
-        assert len(sizes) == 1
+    assert isinstance(answer, ProviderAccepted)
+    assert BRIDGED_BYTES - 2 <= sizes[1] <= BRIDGED_BYTES < sizes[0]
 
 
 @pytest.mark.parametrize(

@@ -145,7 +145,7 @@ async def test_fcm_data_messages_for_android(outside: Outside, simulator: Simula
     async with open_way("fcm", outside, android_data_messages=True) as way:
         message = new_message(Channel.PUSH)
         assert isinstance(await way.send(content, to=device("fcm", token), message=message), ProviderAccepted)
-        large = RenderedPush(title="Hi", body="x" * 5_000, manner=StoredManner(shorten=True, urgency="low"))
+        large = RenderedPush(title="Hi", body="x" * 5_000, manner=StoredManner(urgency="low"))
         assert isinstance(await way.send(large, to=device("fcm", token)), ProviderAccepted)
     shortened, push = [push["message"] for push in await pushes_to(simulator, token)]
     notification_id = str(message.notification_id)
@@ -253,7 +253,7 @@ async def test_fcm_errors_have_an_owner(
     [
         (CONTENT, "unregistered-" + "x" * 20, ErrorOwner.RECIPIENT),
         (CONTENT, "too short", ErrorOwner.RECIPIENT),
-        (RenderedPush(title="x" * 5_000), "device-" + "x" * 20, ErrorOwner.CONTENT),
+        (RenderedPush(title="Hi", data={"x": "x" * 5_000}), "device-" + "x" * 20, ErrorOwner.CONTENT),
     ],
     ids=["unregistered", "no token", "too big"],
 )

@@ -5,7 +5,7 @@ import pytest
 from push.ways import ALL, open_way
 from support.outbound_messages import new_message
 from tidings.contracts.codes import Channel
-from tidings.contracts.push import RenderedPush, StoredManner
+from tidings.contracts.push import RenderedPush
 from tidings.delivery.channel import OutboundMessage
 
 
@@ -15,7 +15,7 @@ async def test_provider_measures_the_whole_text(outside, kind):
     async with open_way(kind, outside) as way:
         device = await way.device()
         for length, expected in ((1_000, True), (5_000, False)):
-            content = RenderedPush(title="News", body="x" * length, manner=StoredManner(shorten=True))
+            content = RenderedPush(title="News", body="x" * length)
             assert (
                 way.provider.fits(OutboundMessage(new_message(Channel.PUSH), None, device, content))
                 is expected

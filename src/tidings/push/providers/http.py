@@ -1,10 +1,7 @@
 """The common part of all push providers with an HTTP API at one address."""
 
 from abc import abstractmethod
-from dataclasses import replace
 from typing import ClassVar
-
-from msgspec import structs
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.push import RenderedPush
@@ -35,14 +32,6 @@ class HttpPushProvider(HttpProvider[RenderedPush, PushToken]):
 
     def can_reach(self, target: PushToken) -> bool:
         return target.provider == self.kind
-
-    def fits(self, outbound: OutboundPush) -> bool:
-        manner = structs.replace(outbound.content.manner, shorten=False)
-        try:
-            self._write_request(replace(outbound, content=structs.replace(outbound.content, manner=manner)))
-        except (MalformedToken, PushTooLarge) as error:
-            return isinstance(error, MalformedToken)  # such a device gets nothing, so it sets no limit
-        return True
 
     async def ping(self) -> None:
         """Raise unless the provider responds. This uses no credentials, and so none of their rate limit."""

@@ -59,6 +59,9 @@ class OneSignalProvider(HttpPushProvider):
         self._headers = {**JSON, "Authorization": f"Key {config.api_key}"}
         self._probe_detail = "The key is valid for the app"
 
+    def fits(self, outbound: OutboundPush) -> bool:
+        return len(_encode_content(outbound)) <= MAX_PAYLOAD_BYTES
+
     def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if str(uuid_of(outbound.target.token)) != outbound.target.token.lower():
             raise MalformedToken("This is not a subscription id, because it is not a UUID")

@@ -83,6 +83,9 @@ class ExpoProvider(HttpPushProvider):
         found = {ticket: self._interpret_receipt(ticket, fields) for ticket, fields in receipts.data.items()}
         return {ticket: response for ticket, response in found.items() if response is not None}
 
+    def fits(self, outbound: OutboundPush) -> bool:
+        return len(_encode_body(outbound)) <= MAX_PAYLOAD_BYTES
+
     def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if not _TOKEN.fullmatch(outbound.target.token):
             raise MalformedToken("This cannot be an Expo push token, which is as ExponentPushToken[...]")

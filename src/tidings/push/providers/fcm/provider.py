@@ -90,6 +90,9 @@ class FcmProvider(HttpPushProvider):
             return self._refusal_from_reply(reply, rejection(reply))
         return ProbeResult("The key is valid for the project", clock_in(reply.headers))
 
+    def fits(self, outbound: OutboundPush) -> bool:
+        return payload_bytes(self._body(outbound)) <= MAX_PAYLOAD_BYTES
+
     def _write_request(self, outbound: OutboundPush) -> ApiRequest:
         if not TOKEN.fullmatch(outbound.target.token):
             raise MalformedToken(

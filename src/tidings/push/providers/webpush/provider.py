@@ -111,7 +111,7 @@ class WebPushProvider(PushProvider):
             body = encrypt(plaintext, receiver)
             await before_body()
             reply = await self._post_to_endpoint(outbound.target.token, headers, body)
-            is_cuttable = outbound.content.manner.shorten and len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
+            is_cuttable = len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
             is_too_large = isinstance(reply, Fetched) and reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE
             if is_too_large and is_cuttable:
                 # The endpoint does not show which browser it belongs to. Only the error does.
