@@ -87,9 +87,10 @@ returning outbox.id, outbox.attempts, free.status = 'waiting' as was_waiting,
     extract(epoch from outbox.created_at::timestamptz)::float as created_at,
     extract(epoch from statement_timestamp())::float as clock
 """
-# A `send_at` near `created_at` is the default, or only gives rows an order.
+# A `send_at` near `created_at` is the default, or only gives rows an order. The default is the start of the
+# transaction, while Rails and Sequelize fill in `created_at` later, by the application's clock.
 _HAS_OWN_TIME: Final = """
-abs(extract(epoch from send_at::timestamptz) - extract(epoch from created_at::timestamptz)) >= 1
+abs(extract(epoch from send_at::timestamptz) - extract(epoch from created_at::timestamptz)) >= 60
 """
 # With a `replace_key`, the real time tells a reminder that has moved from a duplicate.
 _OWN_TIME: Final = f"""
