@@ -3,6 +3,7 @@
 from base64 import b64decode
 from collections.abc import Iterator
 from datetime import timedelta
+from email.message import MIMEPart
 from email.mime.image import MIMEImage
 from email.mime.message import MIMEMessage
 from email.mime.text import MIMEText
@@ -326,6 +327,29 @@ async def test_types_of_files(remote: Remote, attached: Any, content: bytes, kin
     message = mail.EmailMessage("Hello", "Hello", to=["bob@example.com"], attachments=[attached])
     (file,) = (await sent(remote, message))["email"]["attachments"]
     assert (b64decode(file["content"]), file["content_type"]) == (content, kind)
+
+
+async def test_last_html_alternative(remote: Remote) -> None:
+    """It replaces an HTML body, as in mail programs. An empty one replaces nothing."""
+    message = mail.EmailMultiAlternatives("Order", "Thank you.", to=["bob@example.com"])
+    message.content_subtype = "html"
+    message.attach_alternative("<p>Track it</p>", "text/html")
+    message.attach_alternative("", "text/html")
+    assert (await sent(remote, message))["content"]["email"]["html"] == "<p>Track it</p>"
+
+
+async def test_multipart_alternative(remote: Remote) -> None:
+    """Its HTML is the email's, and its pictures keep the ids with which the HTML shows them."""
+    html = '<p>Grüße</p><img src="cid:logo">'
+    related = MIMEPart()
+    related.set_content(html, "html", charset="iso-8859-1")
+    related.add_related(b"picture", "image", "png", cid="<logo>")
+    message = mail.EmailMultiAlternatives("Order", "Thank you.", to=["bob@example.com"])
+    message.attach_alternative(related, "multipart/related")
+    request = await sent(remote, message)
+    assert request["content"] == {"email": {"subject": "Order", "text": "Thank you.", "html": f"{html}\n"}}
+    (file,) = request["email"]["attachments"]
+    assert (b64decode(file["content"]), file["content_id"]) == (b"picture", "logo")
 
 
 async def test_alternatives(remote: Remote) -> None:

@@ -1,5 +1,7 @@
 """Django's messages as notifications."""
 
+from collections.abc import Iterator
+from email.message import Message
 from email.utils import getaddresses, quote
 from typing import Any, cast
 from uuid import uuid4
@@ -154,13 +156,15 @@ def _read_content(message: EmailMessage, *, keep_types: bool) -> tuple[NewNotifi
         subject = on_one_line(subject)  # other subjects stay as they are, for the fingerprint
     text: NewNotification = {"subject": subject[:MAX_SUBJECT_CHARS] or "(no subject)"}
     files = [attachment_of(one, keep_type=keep_types) for one in message.attachments]
-    body = (message.body, "text/html" if message.content_subtype == "html" else "text/plain")
-    for content, given in (body, *(getattr(message, "alternatives", None) or ())):
+    # Mail programs show the last alternative that they can read (RFC 2046, section 5.1.4).
+    for content, given in _list_alternatives(message):
         kind = given.partition(";")[0].strip().lower()
-        if kind == "text/html":
-            text.setdefault("html", str(content).replace("\0", ""))
+        if isinstance(content, Message):
+            files.append(attachment_of(content, keep_type=keep_types))
+        elif kind == "text/html":
+            text["html"] = str(content).replace("\0", "") or text.get("html") or ""
         elif kind == "text/plain":
-            text.setdefault("text", str(content).replace("\0", ""))
+            text["text"] = str(content).replace("\0", "") or text.get("text") or ""
         elif kind == "text/calendar" or not kind.startswith("text/"):  # others say the same for few programs
             files.append(file_of(None, content, given))
     if text.get("html") and not text.get("text"):
@@ -168,6 +172,28 @@ def _read_content(message: EmailMessage, *, keep_types: bool) -> tuple[NewNotifi
     if len(subject) > MAX_SUBJECT_CHARS:
         files.append(file_of("subject.txt", subject, "text/plain"))
     return text, files
+
+
+def _list_alternatives(message: EmailMessage) -> Iterator[tuple[object, str]]:
+    """The body and its alternatives with their types. A multipart one gives its texts and its pictures."""
+    yield message.body, "text/html" if message.content_subtype == "html" else "text/plain"
+    for content, kind in getattr(message, "alternatives", None) or ():
+        if isinstance(content, Message):
+            yield from _list_parts(content)
+        else:
+            yield content, kind
+
+
+def _list_parts(part: Message) -> Iterator[tuple[object, str]]:
+    kind = part.get_content_type()
+    if part.get_content_maintype() == "multipart":
+        for inner in cast("list[Message]", part.get_payload()):
+            yield from _list_parts(inner)
+    elif kind in {"text/html", "text/plain"} and part.get_content_disposition() != "attachment":
+        encoded = cast("bytes", part.get_payload(decode=True))
+        yield encoded.decode(part.get_content_charset("utf-8"), "replace"), kind
+    else:
+        yield part, kind
 
 
 def _build_email_options(
