@@ -421,3 +421,26 @@ async def test_markdown_in_the_api(templates, fresh_id):
 def test_letters_can_set_the_direction(markdown, is_mirrored):
     """A text also runs from right to left if its footer is in English."""
     assert ('dir="rtl"' in form(markdown=markdown).html) == is_mirrored
+
+
+@pytest.mark.parametrize(
+    ("locale", "word"),
+    [
+        ("pl", "Anuluj subskrypcję"),
+        ("ja", "配信を停止する"),
+        ("pt-BR", "Cancelar inscrição"),
+        ("zh-CN", "退订"),
+        ("zh-TW", "取消訂閱"),
+        ("zh-HK", "取消訂閱"),
+        ("fi", "Unsubscribe"),
+    ],
+)
+async def test_language_of_the_link_to_unsubscribe(templates, locale, word):
+    """The link has the language and the script of the text. English stands in for unknown languages."""
+    content = {locale: {"email": {"subject": "Tea", "markdown": "Tea"}}}
+    name = f"link-in-{locale.lower()}"
+    template = {"id": name, "category": "marketing", "default_locale": locale, "content": content}
+    (await templates.post("/templates", json=template)).raise_for_status()
+    shown = (await templates.post(f"/templates/{name}/render", json={})).json()["email"]
+    assert f">{word}</a>" in shown["html"]
+    assert word in shown["text"]

@@ -20,9 +20,19 @@ UNSUBSCRIBE_WORDS = {
     "en": "Unsubscribe",
     "es": "Darse de baja",
     "fr": "Se désabonner",
+    "it": "Annulla l’iscrizione",  # noqa: RUF001 - as the language writes it
+    "ja": "配信を停止する",
+    "ko": "수신 거부",
+    "nl": "Uitschrijven",
+    "pl": "Anuluj subskrypcję",
     "pt": "Cancelar inscrição",
+    "ru": "Отписаться",
+    "tr": "Abonelikten çık",  # noqa: RUF001 - as the language writes it
+    "uk": "Відписатися",
+    "zh": "退订",
+    "zh-Hant": "取消訂閱",
 }
-"""The link in the footer of a Markdown email, by language."""
+"""The link in the footer of a Markdown email, and the button on the page behind it, by language."""
 
 _NO_LANGUAGE = frozenset({"", "und", "mul", "mis", "zxx"})
 
@@ -71,6 +81,11 @@ def nearest_locale(wanted: str, available: Sequence[str]) -> str | None:
         return None
     reader = _canonical_subtags(wanted)
     return min(related, key=lambda locale: tuple_distance_cached(reader, _canonical_subtags(locale)))
+
+
+def unsubscribe_word(locale: str) -> str:
+    """The word for unsubscribing in the nearest language that has one, otherwise in English."""
+    return UNSUBSCRIBE_WORDS[nearest_locale(locale, tuple(UNSUBSCRIBE_WORDS)) or "en"]
 
 
 def format_locale(locale: str, wanted: Sequence[str | None]) -> str:

@@ -10,7 +10,7 @@ from typing import Final
 
 from tidings.rendering.engine.filters import babel_locale
 from tidings.rendering.lint.source import PREFERENCE_LINKS
-from tidings.rendering.locales import UNSUBSCRIBE_WORDS
+from tidings.rendering.locales import unsubscribe_word
 from tidings.rendering.plaintext.conversion import text_from_html
 from tidings.rendering.syntax.markup import scan_markup
 from tidings.rendering.syntax.tags import TAGS, tag_contents
@@ -136,7 +136,7 @@ class MarkdownPages:
         if self._required or _has_link(text):
             return text
         address = self._expand_missing_address(text)
-        link = f"{_unsubscribe_word(locale)}: {{{{ unsubscribe_url }}}}"
+        link = f"{unsubscribe_word(locale)}: {{{{ unsubscribe_url }}}}"
         lines = "\n".join(filter(None, (link, address and text_from_html(address)[0].strip())))
         return f"{text.rstrip()}\n{_IF_OPTIONAL}\n--\n{lines}\n{{% endif %}}"
 
@@ -157,7 +157,7 @@ class MarkdownPages:
     def _html_foot(self, page: str, locale: str) -> str:
         if self._required:
             return ""
-        link = f'<a href="{{{{ unsubscribe_url }}}}">{_unsubscribe_word(locale)}</a>'
+        link = f'<a href="{{{{ unsubscribe_url }}}}">{unsubscribe_word(locale)}</a>'
         lines = "<br>".join(
             filter(None, ("" if _has_link(page) else link, self._expand_missing_address(page)))
         )
@@ -181,10 +181,6 @@ def _style_sheet(styles: Mapping[str, str]) -> str:
         f"{', '.join(f'.markdown {one}' for one in selectors.split(', '))} {{ {rules} }}"
         for selectors, rules in styles.items()
     )
-
-
-def _unsubscribe_word(locale: str) -> str:
-    return UNSUBSCRIBE_WORDS.get(locale.partition("-")[0].lower(), UNSUBSCRIBE_WORDS["en"])
 
 
 def _has_link(source: str) -> bool:

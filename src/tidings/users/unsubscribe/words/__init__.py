@@ -14,7 +14,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.topics import is_prefix
 from tidings.contracts.users import Category, CategoryWords
 from tidings.kit.http.negotiation import list_accepted
-from tidings.rendering.locales import nearest_locale
+from tidings.rendering.locales import UNSUBSCRIBE_WORDS, nearest_locale
 
 DEFAULT = "en"
 _TRADITIONAL_CHINESE = re.compile(r"zh(?!-hans).*-(?:hant|tw|hk|mo)\b")
@@ -223,7 +223,9 @@ def _load_languages() -> Mapping[str, Language]:
         tag: Language(
             tag=tag,
             direction="rtl" if Locale.parse(tag).text_direction == "rtl" else "ltr",
-            words=msgspec.toml.decode(entry.read_bytes(), type=Words),
+            words=msgspec.convert(
+                msgspec.toml.decode(entry.read_bytes()) | {"unsubscribe": UNSUBSCRIBE_WORDS[tag]}, Words
+            ),
             channels={channel: one.names_for_recipients[tag] for channel, one in CHANNELS.items()},
         )
         for entry in found
