@@ -171,7 +171,7 @@ async def test_person_changes_while_waiting(
     attributes = {"group": audience.id, "likes": "tea"}
     (user_id,) = await audience.join(*people(1, name="Ada", time_zone="UTC", attributes=attributes))
     in_an_hour = f"{datetime.now(UTC) + timedelta(hours=1):%Y-%m-%dT%H:%M:%S}"
-    when = {"send_at_local": in_an_hour, "time_zone": "UTC"} if waits_for == "its time" else {}
+    when = {"send_at_local": in_an_hour, "late": "skip"} if waits_for == "its time" else {}
     notification = {"content": None, "template_id": newsletter}
     broadcast_id = await caster.send(audience, notification=notification, **when)
     await caster.wait_for(broadcast_id, "running", people=1, complete=True)
