@@ -41,7 +41,7 @@ _FILTERS = [
     click.option("--channel", type=EnumChoice(Channel), help="Channel they were sent on."),
     click.option("--template", "template_id", metavar="ID", help="Template they were sent with."),
     click.option("--provider", metavar="NAME", help="Provider of the last attempt."),
-    user_option("Id or external id of the recipient."),
+    user_option("Id, external id or address of the recipient."),
     click.option("--since", metavar="TIME", help=f"Recorded at or after {_MOMENT}"),
     click.option("--until", metavar="TIME", help="Recorded before this time."),
     click.option(

@@ -21,7 +21,7 @@ _FILTERS = [
     click.option("--group", "group_id", type=click.UUID, metavar="ID", help="Only those of one request."),
     click.option("--request-id", metavar="ID", help="Only those with this request id."),
     click.option("--replace-key", metavar="KEY", help="Only those with this replace key."),
-    user_option("Only those to this id or external id."),
+    user_option("Only those to this id, external id or address."),
     click.option("--channel", type=CHANNELS, help="Only this channel."),
     click.option("--template", "template_id", metavar="ID", help="Only this template."),
 ]

@@ -37,7 +37,7 @@ TEXT = r"^[^\x00]{1,255}(?!\n)$"
 User = Annotated[
     str | None,
     QueryParameter(
-        pattern=TEXT, description="Only notifications to the user with this `id` or `external_id`"
+        pattern=TEXT, description="Only notifications to the user with this `id`, `external_id` or address"
     ),
 ]
 States = Annotated[

@@ -1,4 +1,4 @@
-"""Replaces a caller's own id of a user with ours. The gateway and the inbox only store ours."""
+"""Resolves an `external_id` or an address to our id of a user. The gateway and the inbox only store ours."""
 
 from dataclasses import dataclass
 from typing import TypeVar
@@ -10,9 +10,10 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.followers import ParticipantQuery
 from tidings.contracts.notifications import NotificationFilter
+from tidings.contracts.recipients import WantedRecipient
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.history.search.store import SearchStore
-from tidings.kit.errors import Unavailable
+from tidings.kit.errors import Unavailable, invalid_field
 from tidings.kit.ids import may_be_ours, normalize_id, uuid_of
 
 UNAVAILABLE = "`database_unavailable`, or `users_unavailable`: The gateway cannot look up the `user_id`"
@@ -23,7 +24,7 @@ Filter = TypeVar("Filter", NotificationFilter, DeadLetterFilter)
 
 @dataclass(frozen=True, slots=True)
 class UserIdResolver:
-    """Finds the users that filters and paths name by `id` or `external_id`."""
+    """Finds the users that filters and paths name by `id` or `external_id`. Filters also take an address."""
 
     users: UsersClient
     notifications: SearchStore
@@ -41,12 +42,11 @@ class UserIdResolver:
             user_id = uuid_of(name)
             # An `external_id` can be a UUID too, but no notification is stored under it.
             if user_id is None or not await self._has_notifications(str(user_id)):
-                message = f"Cannot look up the user, because the user service is not responding: {error}"
-                raise Unavailable(message, code="users_unavailable", retry_after=2) from error
+                raise _users_unavailable_error(error) from error
         return None if user_id is None else str(user_id)
 
     async def find_for_filter(self, name: str) -> str | None:
-        """Resolve the `id` or `external_id` in a search filter to the user's `id`; None if it is unknown.
+        """Resolve the `id`, `external_id` or address in a filter to the user's `id`; None if it is unknown.
 
         The user is looked up, unless `name` looks like one of our ids and has notifications. If the user
         service is down, a name that only looks like one of our ids gives None instead of an error. New
@@ -54,19 +54,20 @@ class UserIdResolver:
 
         Raises:
             Unavailable: as `find`, if the name cannot be our id.
+            Unprocessable: `shared_address`.
         """
         await self.merged_users.feed.try_to_catch_up()
         if may_be_ours(name) and await self._has_notifications(normalize_id(name)):
             return normalize_id(name)
         try:
-            return await self.find(name)
+            return await self.find(name) or await self._find_by_address(name)
         except Unavailable:
             if may_be_ours(name):
                 return None
             raise
 
     async def in_filter(self, wanted: Filter) -> Filter:
-        """Replace an `external_id` in a filter with the user's `id`.
+        """Replace an `external_id` or an address in a filter with the user's `id`.
 
         An unknown id stays, because erased users still have notifications.
 
@@ -80,6 +81,27 @@ class UserIdResolver:
         is_own = found is not None and uuid_of(found) != uuid_of(wanted.user_id)
         return replace(wanted, user_id=found) if is_own else wanted
 
+    async def _find_by_address(self, name: str) -> str | None:
+        """The user whom `to` would name with this email address or phone number. No user is stored."""
+        address = name.strip()
+        if "@" not in address and not address.startswith("+"):
+            return None
+        try:
+            found = await self.users.recipients.find(
+                WantedRecipient(to=address, actor="filter"), dry_run=True
+            )
+        except (RemoteUnavailable, RemoteProblem) as error:
+            raise _users_unavailable_error(error) from error
+        if found.shares_address:
+            message = "Several users have this address or phone number. Give an `external_id` or an `id`"
+            raise invalid_field("$.user_id", message, code="shared_address")
+        return None if found.user_id is None else str(found.user_id)
+
     async def _has_notifications(self, user_id: str) -> bool:
         wanted = NotificationFilter(user_id=user_id)
         return bool(await self.notifications.page(wanted, None, before=None, limit=1))
+
+
+def _users_unavailable_error(error: Exception) -> Unavailable:
+    message = f"Cannot look up the user, because the user service is not responding: {error}"
+    return Unavailable(message, code="users_unavailable", retry_after=2)

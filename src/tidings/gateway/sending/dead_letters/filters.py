@@ -42,7 +42,7 @@ class DeadLetterQuery:
         str | None,
         QueryParameter(
             pattern=r"^[^\x00]{1,255}(?!\n)$",
-            description="Only dead letters to the user with this `id` or `external_id`",
+            description="Only dead letters to the user with this `id`, `external_id` or address",
         ),
     ] = None
     since: Annotated[

@@ -95,7 +95,8 @@ InState = Annotated[BroadcastStatus | None, QueryParameter(description="Only bro
 OfUser = Annotated[
     str | None,
     QueryParameter(
-        description="Only broadcasts to the user with this `id` or `external_id`, each with its `recipient`",
+        description="Only broadcasts to the user with this `id`, `external_id` or address, "
+        "each with its `recipient`",
         pattern=TEXT,
     ),
 ]

@@ -1,0 +1,82 @@
+"""An address in the filter `user_id` names the same user as in `to`."""
+
+from uuid import uuid4
+
+import pytest
+
+from support.world import fresh_address
+
+
+@pytest.fixture
+def send(gateway, new_body):
+    """Sends a notification to a recipient, and returns its id."""
+
+    async def send_to(to):
+        body = new_body() | {"to": to}
+        del body["user_id"]
+        return (await gateway.post("/v1/notifications", json=body)).raise_for_status().json()["id"]
+
+    return send_to
+
+
+async def search(gateway, name):
+    response = await gateway.get("/v1/notifications", params={"user_id": name})
+    return [one["id"] for one in response.raise_for_status().json()["notifications"]]
+
+
+async def identify(gateway, **user):
+    user = {"external_id": uuid4().hex} | user
+    (await gateway.post("/v1/users/identify", json=user)).raise_for_status()
+    return {"external_id": user["external_id"]}
+
+
+async def test_address_finds_a_guest(gateway, send):
+    """Capitals, spaces and a name around the address do not matter."""
+    address = fresh_address()
+    receipt = await send(address)
+    await send(fresh_address())
+    for written in (address, address.upper(), f" {address} ", f"Zoe <{address}>"):
+        assert await search(gateway, written) == [receipt]
+
+
+async def test_address_finds_an_account_once_it_is_confirmed(gateway, send):
+    """Until then, it only finds the guest. Afterwards it finds the notifications of both."""
+    address = fresh_address()
+    as_guest = await send(address)
+    account = await identify(gateway, email=address)
+    as_account = await send(account)
+    assert await search(gateway, address) == [as_guest]
+    await identify(gateway, **account, email=address, confirmed=True)
+    assert await search(gateway, address) == [as_account, as_guest]
+
+
+async def test_phone_number_finds_its_user(gateway, send):
+    """It finds the user's notifications on every channel."""
+    phone = "+4915123456789"
+    sent = await send(await identify(gateway, email=fresh_address(), phone=phone, confirmed=True))
+    assert await search(gateway, phone) == [sent]
+
+
+async def test_external_id_comes_before_an_address(gateway, send):
+    """An application whose ids are addresses still finds its account."""
+    address = fresh_address()
+    await send(address)
+    sent = await send(await identify(gateway, external_id=address, email=fresh_address()))
+    assert await search(gateway, address) == [sent]
+
+
+async def test_unknown_address_matches_nothing(gateway, send):
+    """The search stores no guest. An invalid address matches nothing either."""
+    await send(fresh_address())
+    address = fresh_address()
+    assert [await search(gateway, one) for one in (address, "zoe@", "+1")] == [[], [], []]
+    assert (await gateway.get("/v1/users", params={"email": address})).json()["users"] == []
+
+
+async def test_shared_address_is_rejected(gateway):
+    """If two accounts have confirmed it, the notifications of one would look like all."""
+    address = fresh_address()
+    for _ in range(2):
+        await identify(gateway, email=address, confirmed=True)
+    response = await gateway.get("/v1/notifications", params={"user_id": address})
+    assert (response.status_code, response.json()["code"]) == (422, "shared_address")
