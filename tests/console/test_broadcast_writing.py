@@ -664,7 +664,8 @@ async def test_footer_languages(stack, page, audience):
     """Only translated languages are offered. A draft in another language keeps it, and can be sent."""
     options = page.get_by_label("Footer language").get_by_role("option")
     await write(page, audience, audience, "Hello")
-    await expect(options).to_have_text(["Arabic", "English", "French", "German", "Portuguese", "Spanish"])
+    await expect(options).to_have_count(16)
+    await expect(options).to_contain_text(["Arabic", "English", "German", "Polish", "Ukrainian"])
     await page.get_by_label("Footer language").evaluate("list => list.add(new Option('', 'nl'))")
     await page.get_by_label("Footer language").select_option("nl")
     await press(page, "Continue")

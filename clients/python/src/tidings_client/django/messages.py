@@ -156,7 +156,7 @@ def _read_content(message: EmailMessage, *, keep_types: bool) -> tuple[NewNotifi
         subject = on_one_line(subject)  # other subjects stay as they are, for the fingerprint
     text: NewNotification = {"subject": subject[:MAX_SUBJECT_CHARS] or "(no subject)"}
     files = [attachment_of(one, keep_type=keep_types) for one in message.attachments]
-    # Mail programs show the last alternative that they can read (RFC 2046, section 5.1.4).
+    # The first text and the last HTML, which mail programs show (RFC 2046, section 5.1.4).
     for content, given in _list_alternatives(message):
         kind = given.partition(";")[0].strip().lower()
         if isinstance(content, Message):
@@ -164,7 +164,7 @@ def _read_content(message: EmailMessage, *, keep_types: bool) -> tuple[NewNotifi
         elif kind == "text/html":
             text["html"] = str(content).replace("\0", "") or text.get("html") or ""
         elif kind == "text/plain":
-            text["text"] = str(content).replace("\0", "") or text.get("text") or ""
+            text["text"] = text.get("text") or str(content).replace("\0", "")
         elif kind == "text/calendar" or not kind.startswith("text/"):  # others say the same for few programs
             files.append(file_of(None, content, given))
     if text.get("html") and not text.get("text"):
