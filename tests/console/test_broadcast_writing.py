@@ -666,12 +666,12 @@ async def test_footer_languages(stack, page, audience):
     await write(page, audience, audience, "Hello")
     await expect(options).to_have_count(16)
     await expect(options).to_contain_text(["Arabic", "English", "German", "Polish", "Ukrainian"])
-    await page.get_by_label("Footer language").evaluate("list => list.add(new Option('', 'nl'))")
-    await page.get_by_label("Footer language").select_option("nl")
+    await page.get_by_label("Footer language").evaluate("list => list.add(new Option('', 'fi'))")
+    await page.get_by_label("Footer language").select_option("fi")
     await press(page, "Continue")
     await page.get_by_role("heading", name="When they get it").wait_for()
     await page.goto("/broadcasts")
     await page.get_by_role("link", name=f"Continue {audience}").click()
-    await expect(page.get_by_label("Footer language")).to_have_value("nl")
+    await expect(page.get_by_label("Footer language")).to_have_value("fi")
     await press(page, "Continue", "Check before sending", "Send to")
-    assert 'lang="nl"' in (await only_email(stack, f"ada@{audience}.example"))["html"]
+    assert 'lang="fi"' in (await only_email(stack, f"ada@{audience}.example"))["html"]
