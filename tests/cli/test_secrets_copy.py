@@ -6,6 +6,8 @@ import pytest
 
 from support.commands import output_of, run_command, start_command
 from support.polling import eventually
+from tidings.gateway.settings import GatewaySettings
+from tidings.kit.settings import load_settings
 
 CERTIFICATE = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
 FILES = {
@@ -41,6 +43,24 @@ async def copy(source, target, *service):
 
 def names_in(folder):
     return {path.name for path in folder.glob("[!.]*")}
+
+
+async def test_gateway_gets_the_hosts_of_attachments(source, tmp_path):
+    """The gateway downloads attachments, so it reads that setting under the name of the email service."""
+    (source / "service_secret").write_text("s" * 32)
+    (source / "metrics_token").unlink()
+    (source / "email_attachment_hosts").write_text("files.internal:8080\n")
+    (tmp_path / "copy").mkdir()
+    assert (await copy(source, tmp_path / "copy", "gateway"))[0] == 0
+    urls = {
+        "DATABASE": "postgresql://db",
+        "BROKER": "amqp://mq",
+        "USERS": "http://u",
+        "TEMPLATES": "http://t",
+    }
+    environ = {f"TIDINGS_{name}_URL": url for name, url in urls.items()}
+    environ["TIDINGS_SECRETS_FOLDER"] = str(tmp_path / "copy")
+    assert load_settings(GatewaySettings, "gateway", environ).attachment_hosts == ("files.internal:8080",)
 
 
 async def test_who_gets_which_file(source, tmp_path):

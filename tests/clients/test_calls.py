@@ -256,6 +256,16 @@ async def test_conflict_is_not_retried(ask: Both, remote: Remote, code: str) -> 
     assert len(remote.asked) == 1
 
 
+async def test_failed_download_is_no_outage(ask: Both, remote: Remote) -> None:
+    """A file server that is down does not use up the patience of other calls."""
+    no_file = Reply(problem(503, "attachment_unavailable").body, 503, headers={"Retry-After": "3600"})
+    remote.replies(no_file, DOWN, ACCEPTED)
+    with pytest.raises(Unavailable, match="attachment_unavailable"):
+        await ask("send", "ada@example.com", "receipt")
+    await ask("send", "ada@example.com", "code")
+    assert len(remote.asked) == 3
+
+
 async def test_a_limit(ask_hastily: Both, remote: Remote) -> None:
     """If the gateway asks for a wait beyond the client's patience, the call fails and says how long."""
     limited = problem(429, "rate_limited")

@@ -91,6 +91,14 @@ def test_gateway_checks_console_and_intake(replicas):
     )
 
 
+def test_gateway_gets_the_hosts_of_attachments():
+    """The gateway downloads attachments, so it mounts that key of the email service, and no other."""
+    keys = [*values_of("minimal")["secrets"]["values"], "email_attachment_hosts"]
+    resources = render(values_of("minimal") | {"secrets": {"existing": "mine", "keys": keys}})
+    variables = [one["name"] for one in pods_of(resources)["gateway"]["containers"][0]["env"]]
+    assert [name for name in variables if "EMAIL" in name] == ["TIDINGS_EMAIL_ATTACHMENT_HOSTS_FILE"]
+
+
 def test_optional_channels(rendered):
     """Without the inbox, text messages and the outbox, there are neither their services nor addresses."""
     resources = rendered["minimal"]

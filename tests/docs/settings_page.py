@@ -20,7 +20,7 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.settings import InboxSettings
 from tidings.intake.settings import IntakeSettings
 from tidings.kit.security.openid import OpenIdSettings
-from tidings.kit.settings import HttpSettings, Settings, StorageSettings
+from tidings.kit.settings import OF_EMAIL, HttpSettings, Settings, StorageSettings
 from tidings.lab.simulator.settings import SimulatorSettings
 from tidings.outbox.settings import OutboxSettings
 from tidings.push.settings import PushSettings
@@ -140,6 +140,8 @@ def _rows(kind: type[Settings], *, prefix: str) -> Iterator[str]:
         if kind in SHARED.values() if name in OWN else (name, hint, default) in known:
             continue
         variable = f"{'TIDINGS_' if name in BORROWED else prefix}{name.upper()}"
+        if (meta := _meta(hint)) and meta.extra == OF_EMAIL:
+            variable = f"TIDINGS_EMAIL_{name.upper()}"
         cells = [f"`{variable}`", _meaning(hint, default), _value(hint), default]
         yield "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |\n"
 

@@ -9,7 +9,15 @@ import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from gateway.conftest import API_KEY, TEST_API_KEY, settings, shared_world, user_id, world  # noqa: F401 - fixtures
+from gateway.conftest import (  # noqa: F401 - fixtures
+    API_KEY,
+    TEST_API_KEY,
+    files,
+    settings,
+    shared_world,
+    user_id,
+    world,
+)
 from support.ports import free_port
 from support.serving import serving
 from tidings.gateway.app import open_app

@@ -18,6 +18,7 @@ import pytest
 from litestar import Litestar
 
 from delivery.situations import add_templates
+from support.file_server import FileServer, serving_files
 from support.migrated import create_migrated_database
 from support.patience import patient
 from support.servers import PATIENCE, SERVICE_SECRET, drop_database, provision
@@ -118,8 +119,15 @@ async def written_world(shared_world: World) -> World:
     return shared_world
 
 
+@pytest.fixture(scope="session")
+async def files() -> AsyncIterator[FileServer]:
+    """The server from which gateways may download attachments."""
+    async with serving_files() as server:
+        yield server
+
+
 @pytest.fixture(scope="module")
-async def settings(world: World) -> GatewaySettings:
+async def settings(world: World, files: FileServer) -> GatewaySettings:
     """The gateway's settings, as the environment would set them."""
     return patient(
         GatewaySettings,
@@ -131,6 +139,7 @@ async def settings(world: World) -> GatewaySettings:
         templates_url=world.templates.url,
         bootstrap_api_key=API_KEY,
         bootstrap_test_api_key=TEST_API_KEY,
+        attachment_hosts=(files.host,),
         window_size=0,  # most tests have no worker that would make room
         pool_size=4,  # PostgreSQL reads the description of all partitions for each new connection
     )

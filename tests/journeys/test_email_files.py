@@ -40,7 +40,7 @@ def content() -> bytes:
 
 @pytest.fixture(scope="module")
 async def shop(shared_email_world: EmailWorld, content: bytes) -> AsyncIterator[str]:
-    """A server with files, such as `content`, which the email service can download."""
+    """A server with files, such as `content`, which the gateway can download."""
 
     @get("/{name:str}")
     async def file(name: FromPath[str]) -> Response[bytes]:
@@ -100,7 +100,7 @@ async def test_files_arrive_unchanged(world: EmailWorld, shop: str, content: byt
 
 
 async def test_private_urls_are_not_downloaded(world: EmailWorld) -> None:
-    """The email service never opens internal addresses, and the timeline says so."""
+    """Tidings never opens internal addresses, and the response says so."""
     asked = []
 
     @get("/secrets")
@@ -111,10 +111,10 @@ async def test_private_urls_are_not_downloaded(world: EmailWorld) -> None:
     app = Litestar([secrets_of_ours], openapi_config=None, logging_config=None)
     async with serving(app, free_port()) as inside:
         attachment = {"filename": "a.txt", "url": f"{inside}/secrets"}
-        sent = await world.send(someone(), email={"attachments": [attachment]})
-        settled = await world.stack.wait_settled(sent)
-    assert (settled["status"], settled["reason"]) == ("failed", "attachment_refused")
-    assert "a.txt" in settled["timeline"][-1]["detail"]
+        user_id = await world.person(someone())
+        refused = await world.stack.post_notification(user_id=user_id, email={"attachments": [attachment]})
+    assert (refused.status_code, refused.json()["code"]) == (422, "attachment_refused")
+    assert "a.txt" in refused.json()["detail"]
     assert (await world.stack.inbox(), asked) == ([], [])
 
 

@@ -47,7 +47,7 @@ export class HttpGateway implements Gateway {
     while (true) {
       call.signal?.throwIfAborted();
       try {
-        const result = await this.#attempt(target, call, attempts.seconds() + uploadSeconds(call));
+        const result = await this.#attempt(target, call, attempts.seconds() + extraSeconds(call));
         outage.end();
         return result;
       } catch (error) {
@@ -106,10 +106,11 @@ function withWrittenAt(call: Call, at: Date): Call {
 
 /**
  * Extra time for a large request, such as a batch with attachments, on a slow connection. An import needs more, because
- * the gateway checks the whole file before it responds.
+ * the gateway checks the whole file before it responds. It may also download attachments for 20 s.
  */
-function uploadSeconds({ body = "" }: Call): number {
-  return typeof body === "string" ? body.length / 250_000 : 60 + body.size / 25_000;
+function extraSeconds({ body = "" }: Call): number {
+  if (typeof body !== "string") return 60 + body.size / 25_000;
+  return body.length / 250_000 + (body.includes('"attachments":') ? 20 : 0);
 }
 
 function isOtherContent(response: Response): boolean {

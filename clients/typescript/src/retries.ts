@@ -70,7 +70,8 @@ export class Attempts {
   /** The pause before the next attempt. Throws `trouble` if that would be too late. */
   pauseAfter(trouble: Unavailable): number {
     const at = now();
-    const isWell = trouble.status > 0 && trouble.status < 500; // it only asks for patience
+    // The gateway only asks for patience, or it is a file's server that is down.
+    const isWell = (trouble.status > 0 && trouble.status < 500) || trouble.code === "attachment_unavailable";
     if (isWell) this.outage.end();
     const until = isWell ? this.#until : Math.min(this.#until, this.outage.failed(at));
     const pause = trouble.retry_after || this.#pause * (0.5 + Math.random() / 2);

@@ -62,6 +62,13 @@ test("After a call has given up, others fail immediately until the gateway respo
   await send(client);
 });
 
+test("A file server that is down does not use up the patience of other calls", async () => {
+  const noFile = problem(503, "attachment_unavailable", { "retry-after": "3600" });
+  const { client } = remote([noFile, problem(503, "starting"), accepted]);
+  await assert.rejects(send(client), { code: "attachment_unavailable" });
+  await send(client);
+});
+
 test("A gateway that never responds does not hold up a call", async () => {
   const silent: Reply = ({ signal }) => new Promise((_, reject) => signal!.onabort = () => reject(signal!.reason));
   await assert.rejects(send(remote([silent], 0).client), { code: "no_answer", message: /timeout/ });

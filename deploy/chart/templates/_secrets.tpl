@@ -55,7 +55,8 @@ with two forms of `secrets.values` from release 1.0 that would not work with the
 {{- range include "tidings.namedKeys" .root | fromJsonArray -}}
   {{- $owner := regexFind "^(gateway|users|templates|email|push|console|intake|inbox|sms|chat|outbox)_" . | trimSuffix "_" -}}
   {{- $unused := or (and (eq . "broker_url") (has $service (list "users" "templates"))) (and (has $service (list "console" "intake" "outbox")) (has . (list "service_secret" "broker_url" "cache_url"))) -}}
-  {{- if and (has $owner (list "" $service)) (not $unused) -}}
+  {{- $borrowed := and (eq $service "gateway") (eq . "email_attachment_hosts") -}}
+  {{- if or $borrowed (and (has $owner (list "" $service)) (not $unused)) -}}
     {{- $keys = append $keys . -}}
   {{- end -}}
 {{- end -}}

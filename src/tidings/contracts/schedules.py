@@ -86,8 +86,8 @@ class Schedule(Outgoing, frozen=True, kw_only=True):
 
     `made` counts the occurrences that were sent, each on all its channels. `skipped` counts the others, which
     were rejected, or missed because no gateway was running in time. `last_problem` explains the last
-    rejection. `paused_because` is a text for people. Only the response to creating a schedule has
-    `warnings`.
+    rejection or failed download. `paused_because` is a text for people. Only the response to creating a
+    schedule has `warnings`.
     """
 
     id: UUID

@@ -4,21 +4,19 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from http import HTTPStatus
 from time import monotonic
 from typing import Final
 from uuid import UUID
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.codes import Priority, Reason
-from tidings.contracts.email import Attachment, EmailParts
+from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.composed_email import LARGE_BYTES, AttachedFile
 from tidings.email.file_memory import Admission, FileMemory, MemoryFull
-from tidings.kit.security.outbound import Fetched, ForbiddenAddress, Outbound, TooLarge, Unreachable
+from tidings.kit.mail.downloads import DOWNLOAD_SECONDS, download_file
+from tidings.kit.security.outbound import Outbound, TooLarge
 
-LIMIT_BYTES: Final = 10 * 1024 * 1024
-FETCH_SECONDS: Final = 20.0
 LONG_WAIT_SECONDS: Final = 1.0
 """After a longer wait for memory, a broken download uses no attempt. The wait may be its cause."""
 SHARED_DOWNLOADS: Final = 30
@@ -31,8 +29,6 @@ Raises:
     RemoteProblem: the gateway has no such file.
     RemoteUnavailable: the gateway is not responding.
 """
-
-_PASSING = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_EARLY, HTTPStatus.TOO_MANY_REQUESTS})
 
 
 class _EmailLoad:
@@ -57,7 +53,7 @@ class _EmailLoad:
     def is_abandoned(self) -> bool:
         """Whether further downloads are useless. A permanent failure saves a retry, if it shows soon."""
         if isinstance(self.failure, Retry):
-            return monotonic() - self._began > FETCH_SECONDS
+            return monotonic() - self._began > DOWNLOAD_SECONDS
         return self.failure is not None
 
     async def admit(self) -> None:
@@ -92,6 +88,7 @@ class _EmailLoad:
 class Attachments:
     """Loads the files that `EmailParts` names: stored files from the gateway, others from their URLs.
 
+    Only messages from before 2.0 have URLs, because the gateway takes the files when it accepts an email.
     All files of an email together have at most `limit_bytes`. Each is fetched within 20 seconds.
     """
 
@@ -100,7 +97,7 @@ class Attachments:
         outbound: Outbound,
         fetch_kept: FetchKept,
         memory: Mapping[Priority, FileMemory],
-        limit_bytes: int = LIMIT_BYTES,
+        limit_bytes: int = MAX_FILE_BYTES,
     ) -> None:
         self._outbound = outbound
         self._fetch_kept = fetch_kept
@@ -162,7 +159,7 @@ class Attachments:
                 await email.note_size(index, len(loaded.content), len(loaded.content))
                 return loaded
             email.note_failure(loaded)
-        except (ForbiddenAddress, TooLarge) as error:
+        except TooLarge as error:
             email.note_failure(_build_failure(attachment, str(error)))
         except MemoryFull as full:
             email.note_failure(_park_email(full))
@@ -186,26 +183,16 @@ class Attachments:
         if attachment.url is None:
             return _build_failure(attachment, "it has neither content nor a URL")
         on_size = partial(email.note_size, index)
-        try:
-            fetched = await self._outbound.request(
-                "GET", attachment.url, limit_bytes=self._limit_bytes, seconds=FETCH_SECONDS, on_size=on_size
-            )
-        except Unreachable as error:
-            if email.waited_seconds > LONG_WAIT_SECONDS:
-                raise MemoryFull(LONG_WAIT_SECONDS) from error
-            return _build_retry(attachment, str(error))
-        return _interpret_download(attachment, fetched)
-
-
-def _interpret_download(attachment: Attachment, fetched: Fetched) -> AttachedFile | Failed | Retry:
-    if HTTPStatus.OK <= fetched.status < HTTPStatus.MULTIPLE_CHOICES:
-        return _build_attached_file(attachment, fetched.body)
-    why = f"its server responded with {fetched.status}"
-    if fetched.status >= HTTPStatus.INTERNAL_SERVER_ERROR or fetched.status in _PASSING:
-        return _build_retry(attachment, why)
-    if fetched.status < HTTPStatus.BAD_REQUEST:
-        return _build_failure(attachment, f"{why}, and redirects are not followed")
-    return _build_failure(attachment, why)
+        found = await download_file(
+            self._outbound, attachment.url, limit_bytes=self._limit_bytes, on_size=on_size
+        )
+        if isinstance(found, bytes):
+            return _build_attached_file(attachment, found)
+        if not found.is_temporary:
+            return _build_failure(attachment, found.why)
+        if email.waited_seconds > LONG_WAIT_SECONDS:
+            raise MemoryFull(LONG_WAIT_SECONDS)
+        return _build_retry(attachment, found.why)
 
 
 def _build_attached_file(attachment: Attachment, content: bytes) -> AttachedFile:

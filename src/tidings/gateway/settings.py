@@ -9,7 +9,16 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.queues import RETRY_DELAYS, RetryDelays
 from tidings.contracts.scopes import Role, Scope
 from tidings.kit.security.openid import OpenIdClientId, OpenIdIssuer, check_openid
-from tidings.kit.settings import CACHE_SCHEME, SECRET, BrokerUrl, Port, TemplatesUrl, UsersUrl, about
+from tidings.kit.settings import (
+    CACHE_SCHEME,
+    OF_EMAIL,
+    SECRET,
+    BrokerUrl,
+    Port,
+    TemplatesUrl,
+    UsersUrl,
+    about,
+)
 
 RabbitMqApiUrl = Annotated[
     str,
@@ -187,6 +196,15 @@ class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
             le=86_400,
         ),
     ] = 3_600.0
+    attachment_hosts: Annotated[
+        tuple[str, ...],
+        about(
+            "`host:port` of internal servers from which attachments may be downloaded; "
+            "the public Internet is always allowed",
+            "files.internal:8080",
+            extra=OF_EMAIL,
+        ),
+    ] = ()
     callback_hosts: Annotated[
         tuple[str, ...],
         about(

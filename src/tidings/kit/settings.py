@@ -26,6 +26,8 @@ SHARED = {"shared": True}
 """`Meta.extra` of a setting that usually has the same value for every service."""
 OWN = {"own": True}
 """`Meta.extra` of a setting whose name without the service means something else."""
+OF_EMAIL = {"of": "email"}
+"""`Meta.extra` of a setting that another service reads under the names of the email service."""
 SECRET = {"secret": True}
 """`Meta.extra` of a setting whose value is used with its quotes and spaces. Only a line end is removed."""
 _EXACT = {"secret": True, "exact": True}
@@ -366,7 +368,9 @@ def file_names(kind: type[Settings], service: str) -> list[str]:
 
 def _setting_names(service: str, field: str, hint: Any) -> list[str]:  # noqa: ANN401 - a setting may have any type
     """The names of a setting, the one that takes precedence first."""
-    return [f"{service}_{field}"] if "own" in _setting_flags(hint) else [f"{service}_{field}", field]
+    flags = _setting_flags(hint)
+    name = f"{flags.get('of', service)}_{field}"
+    return [name] if "own" in flags else [name, field]
 
 
 def _file_names(names: list[str]) -> list[str]:

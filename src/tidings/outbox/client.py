@@ -19,7 +19,8 @@ from tidings.contracts.scopes import Scope
 from tidings.kit.diagnosis.clocks import NOTICED, clock_in
 from tidings.kit.telemetry.logs import log_request_warning
 
-CALL_SECONDS: Final = 20.0
+CALL_SECONDS: Final = 25.0
+"""The gateway may download attachments for 20 s."""
 SCOPES: Final = (Scope.NOTIFICATIONS_WRITE, Scope.NOTIFICATIONS_READ)
 CALL_FAILED: Final = (RemoteProblem, RemoteUnavailable)
 _FOREIGN: Final = "unknown"

@@ -166,6 +166,7 @@ def try_operation(
     def send(case: schemathesis.Case[Any], *, deliverable: bool, there: bool) -> None:
         if deliverable:
             case.body = to_somebody(case.body, new_body())
+        case.body = with_refused_links(case.body)
         if there and case.path_parameters:
             case.path_parameters = {
                 name: some_ids.get(name, value) for name, value in case.path_parameters.items()
@@ -186,6 +187,18 @@ def try_operation(
 def tomorrow() -> str:
     """This time tomorrow, without an offset."""
     return f"{now() + timedelta(days=1):%Y-%m-%dT%H:%M:%S}"
+
+
+def with_refused_links(body: Any) -> Any:
+    """Replace the links of attachments with a private one, so that the gateway downloads nothing."""
+    match body:
+        case {"filename": _, "url": str()}:
+            return {**body, "url": ENDPOINT.geturl()}
+        case dict():
+            return {name: with_refused_links(value) for name, value in body.items()}
+        case list():
+            return list(map(with_refused_links, body))
+    return body
 
 
 def to_somebody(body: Any, known: Mapping[str, Any]) -> Any:

@@ -34,7 +34,6 @@ CONTENT = {
 EMAIL_OPTIONS = {
     "reply_to": "desk@example.com",
     "headers": {"X-Order": "17"},
-    "attachments": [{"filename": "a.pdf", "url": "https://example.com/a.pdf"}],
     "sender": "default",
     "from_name": "Shop",
     "from_name_for": "shop@example.com",
@@ -72,6 +71,8 @@ class Shop:
     """This user has had a notification with each `dedupe_key`."""
     name: str
     """The id of an audience with all users, of a category, and of a template for offers."""
+    attached: Body
+    """The email options with a file."""
 
     async def post(self, path: str, body: Body, key: str | None = None) -> Body | None:
         """The response to a body with new keys; None if it is refused."""
@@ -111,7 +112,7 @@ class Shop:
         return {(scope, claims["sub"]) for scope in token["scope"].split()}
 
 
-async def open_shop(gateway: Gateway, admin: asyncpg.Connection, world: World) -> Shop:
+async def open_shop(gateway: Gateway, admin: asyncpg.Connection, world: World, attached: Body) -> Shop:
     """Store the users, an audience with all of them, and two notifications that wait."""
 
     async def call(method: str, path: str, body: Body) -> Body:
@@ -135,7 +136,7 @@ async def open_shop(gateway: Gateway, admin: asyncpg.Connection, world: World) -
     await call("PUT", f"audiences/{name}", {"name": name, "filter": {"field": "attributes.shop", "is": name}})
     await call("PUT", f"categories/{name}", {"name": "News"})
     await call("PATCH", f"users/{notified}/preferences", {"categories": {name: {"email": False}}})
-    return Shop(gateway, admin, crowd.topic, ada, ada_id, actor, muted, notified, name)
+    return Shop(gateway, admin, crowd.topic, ada, ada_id, actor, muted, notified, name, attached)
 
 
 def operations_of(shop: Shop) -> dict[str, Operation]:
@@ -200,7 +201,7 @@ def _addressed(shop: Shop) -> list[Body]:
             "user_id": shop.ada_id,
             "topic": shop.topic,
             "fallback": fallback,
-            "email": EMAIL_OPTIONS | COPIES,
+            "email": EMAIL_OPTIONS | shop.attached | COPIES,
         },
     ]
 
@@ -237,7 +238,8 @@ def _schedules(shop: Shop) -> list[Body]:
 
 
 def _broadcasts(shop: Shop) -> list[Body]:
-    own_text = {"content": CONTENT, "category": shop.name, "topic": shop.topic, "email": EMAIL_OPTIONS}
+    email = EMAIL_OPTIONS | shop.attached
+    own_text = {"content": CONTENT, "category": shop.name, "topic": shop.topic, "email": email}
     options = {
         "name": "News",
         "send_at": _in(days=1),

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from gateway.widening.fields import LEFT_OUT, NULL, name_of, optional_fields, paths_in, without
 from gateway.widening.operations import open_shop, operations_of
+from support.file_server import attaching
 
 pytestmark = pytest.mark.expensive
 
@@ -42,8 +43,8 @@ NEVER_ALLOWED = {
 
 
 @pytest.fixture(scope="module")
-async def operations(gateway, admin, world):
-    return operations_of(await open_shop(gateway, admin, world))
+async def operations(gateway, admin, world, files):
+    return operations_of(await open_shop(gateway, admin, world, attaching(files.add())))
 
 
 def reason_for(name, path, how):

@@ -12,12 +12,18 @@ from tidings_client.errors import Unavailable
 
 FIRST_PAUSE, LONGEST_PAUSE = 0.1, 2.0
 LONGEST_ATTEMPT = 10.0
+DOWNLOAD_SECONDS = 20.0
 
 _KEYS = frozenset({"request_id", "dedupe_key", "replace_key"})
 """The fields with which a caller has decided what a second call does."""
 
 _log = logging.getLogger("tidings_client")
 _random = random.SystemRandom()
+
+
+def download_seconds(body: bytes | None) -> float:
+    """Extra time for a request with attachments, whose files the gateway may have to download."""
+    return DOWNLOAD_SECONDS if body and b'"attachments":' in body else 0
 
 
 class Outage:
@@ -69,7 +75,8 @@ class Attempts:
             Unavailable: that would be too late.
         """
         at = monotonic()
-        is_well = 0 < trouble.problem.status < 500  # noqa: PLR2004 - it asks for patience
+        # The gateway only asks for patience, or it is a file's server that is down.
+        is_well = 0 < trouble.problem.status < 500 or trouble.code == "attachment_unavailable"  # noqa: PLR2004 - HTTP
         if is_well:
             self._outage.over()
             until = self._until

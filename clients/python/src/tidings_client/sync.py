@@ -66,7 +66,7 @@ from tidings_client.options import (
     for_followers,
     needs_channel,
 )
-from tidings_client.repeating import Attempts, Outage, explaining_duplicates
+from tidings_client.repeating import Attempts, Outage, download_seconds, explaining_duplicates
 from tidings_client.users import LastNotification, as_erasure, as_identification, as_subscription, as_user_id
 from tidings_client.values import as_filters, as_id, with_numbers
 from tidings_client.warning_log import log_rejected, log_unknown, log_warnings
@@ -663,7 +663,7 @@ class Tidings:
     ) -> T:
         call = make_call(self._target, method, path, body, once=once, own_headers=headers)
         attempts = Attempts(self._outage)
-        extra_seconds = UPLOAD_SECONDS if isinstance(body, Upload) else 0
+        extra_seconds = UPLOAD_SECONDS if isinstance(body, Upload) else download_seconds(call.body)
         while True:
             try:
                 answer = self._connections.ask(call, attempts.seconds() + extra_seconds)

@@ -8,7 +8,9 @@ from tidings.kit.secrets_folder import SecretFiles, plain_name, read_content
 
 _OUTSIDERS = frozenset({"console", "intake", "outbox"})
 """The services that only use the public API, and so need none of the shared secrets."""
-_FOR_EVERYONE = frozenset({"metrics_token", "email_sender", *(f"{service}_url" for service in TOGETHER)})
+_FOR_EVERYONE = frozenset(
+    {"metrics_token", "email_sender", "email_attachment_hosts", *(f"{service}_url" for service in TOGETHER)}
+)
 """Settings that any service may read, although most begin with the name of one."""
 _FOR_NO_SERVICE = frozenset({"admin_database_url", "old_database_url"})
 """An administrator's logins, with which a service could read the data of all others."""

@@ -30,6 +30,8 @@ _OURS = frozenset(
     # These describe another installation, whose providers `up` must not use.
     | {"TIDINGS_SECRETS_FOLDER", "TIDINGS_OPTIONAL_SERVICES", "TIDINGS_SERVICES_HOST"}
 )
+_READ_BY_OTHERS = frozenset({"TIDINGS_EMAIL_SENDER", "TIDINGS_EMAIL_ATTACHMENT_HOSTS", "TIDINGS_CHAT_HOSTS"})
+"""The variables of one service that others read too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,7 +148,7 @@ def _choose_sender(environ: Mapping[str, str]) -> str:
 def environment_of(service: str, environment: Mapping[str, str]) -> dict[str, str]:
     """The variables of one service: the addresses of the others, but not their logins and secrets."""
     others = [f"TIDINGS_{other.upper()}_" for other in SERVICES if other != service]
-    addresses = {f"{other}URL" for other in others} | {"TIDINGS_EMAIL_SENDER", "TIDINGS_CHAT_HOSTS"}
+    addresses = {f"{other}URL" for other in others} | _READ_BY_OTHERS
     return {
         name: value
         for name, value in environment.items()

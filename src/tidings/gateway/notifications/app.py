@@ -34,6 +34,7 @@ class NotificationParts(Parts):
     states: NotificationStates
     dispatcher: NotificationDispatcher
     callbacks: Callbacks
+    attachments: AttachmentStore
 
 
 @asynccontextmanager
@@ -48,6 +49,7 @@ async def open_notifications(
         database, broker, bundled=settings.bundle_notifications, window_size=settings.window_size
     )
     recovery = LossRecovery(OverdueStore(database), QueueInspector(broker, settings.cache_url))
+    attachments = AttachmentStore(database)
     delete_secrets = SecretsStore(database).delete_due
     async with open_callbacks(settings, database) as callbacks:
         states = NotificationStates(database, callbacks.recorder)
@@ -59,7 +61,8 @@ async def open_notifications(
             states=states,
             dispatcher=dispatcher,
             callbacks=callbacks,
-            provides=[callbacks, AttachmentStore(database)],
+            attachments=attachments,
+            provides=[callbacks, attachments],
             consumers=[QueueConsumer(CALLBACKS_QUEUE, callbacks.dispatcher.take_over, concurrency=1)],
             jobs=[
                 *dispatch_jobs(dispatcher),
@@ -72,6 +75,7 @@ async def open_notifications(
                 ),
                 *_callback_jobs(callbacks, changes),
                 Job("secrets", delete_secrets, due=NEXT_SECRET, retry=10, waits="secrets_wait"),
+                Job("unused_files", attachments.delete_unused, every=600, waits="cleaning_failed"),
             ],
         )
 

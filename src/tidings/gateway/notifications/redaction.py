@@ -92,7 +92,9 @@ class RedactionStore(SqlStore):
     async def redact_broadcasts(self, older_than: datetime, *, limit: int) -> int:
         """Redact the content of broadcasts that ended before a time; returns how many."""
         async with self._database.transaction(timeout=BATCH_TIMEOUT) as connection:
-            return len(await connection.fetch(_BROADCASTS, older_than, limit))
+            ids = [row["id"] for row in await connection.fetch(_BROADCASTS, older_than, limit)]
+            await connection.execute(_ATTACHMENTS, ids)
+        return len(ids)
 
 
 async def redact(connection: Connection, ids: Sequence[UUID], *, erased: bool) -> None:
@@ -241,5 +243,5 @@ set message = '{}',
 where id = any(array(
     select id from broadcasts where finished_at < $1 and message <> '{}' limit $2 for update skip locked
 ))
-returning 1
+returning id
 """

@@ -18,7 +18,7 @@ from tidings.contracts.notifications import Accepted
 from tidings.gateway.notifications.replacing.rules import ReplaceDecision, ReplacePlan, receipt_of
 from tidings.gateway.notifications.replacing.store import Replacer, find_renewable, lock_keys, read_plan
 from tidings.gateway.notifications.states import NotificationStates
-from tidings.gateway.notifications.storage.attachments import add_files
+from tidings.gateway.notifications.storage.attachments import use_files
 from tidings.gateway.notifications.storage.business_keys import claim_business_keys, find_holders
 from tidings.gateway.notifications.storage.resolved import (
     NewRow,
@@ -189,7 +189,7 @@ class NotificationStore:
 
         If any request has files, a `dedupe_key` or a response to store, it commits none.
         """
-        if any(one.files or one.dedupe_key or one.keeps_response for one in ordered):
+        if any(one.dedupe_key or one.keeps_response or one.has_attachments for one in ordered):
             return ordered
         requests = _in_lock_order(ordered)
         # The first rows come first, so that each stands beside its key.
@@ -282,9 +282,8 @@ class NotificationStore:
         step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
         for chunk in in_chunks(rows, step):
             await add_notifications(connection, chunk)
-        files = [pair for one in created if one.files for pair in one.attachment_files()]
-        if files:
-            await add_files(connection, files)
+        emails = [row.message for one in created if one.has_attachments for row in one.rows]
+        await use_files(connection, emails, [file for one in created for file in one.files])
         # The row of a fan-out for no one is ended afterwards, because triggers count outcomes and delete
         # secret values when a state changes.
         endings = [

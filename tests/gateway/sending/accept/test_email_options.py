@@ -61,7 +61,9 @@ async def test_email_options_in_other_spellings(gateway: httpx.AsyncClient, new_
     assert (await gateway.post("/v1/notifications/batch", json=batch)).json()["accepted"] == 1
 
 
-async def test_message_contains_email_options(gateway: Gateway, world: World, new_body: NewBody) -> None:
+async def test_message_contains_email_options(
+    gateway: Gateway, world: World, new_body: NewBody, files
+) -> None:
     """The message contains all options, with normalised addresses. It refers to files, so it stays small."""
     email = {
         "reply_to": ["Ada@EXAMPLE.com", "help@example.com", "Ada@example.com"],
@@ -74,7 +76,7 @@ async def test_message_contains_email_options(gateway: Gateway, world: World, ne
         "attachments": [
             {"filename": "report.PDF", "content": base64(b"x" * MIB)},
             {"filename": "logo", "content_type": "image/png", "content": "", "content_id": "logo"},
-            {"filename": "terms.tar.gz", "url": "https://files.example.com/terms?v=1"},
+            {"filename": "terms.tar.gz", "url": files.add(b"terms").url},
         ],
     }
     async with taking(world.broker_url, "email.queue") as taken:
@@ -94,11 +96,7 @@ async def test_message_contains_email_options(gateway: Gateway, world: World, ne
     report, logo, terms = parts.attachments
     assert (report.content_type, report.size, report.url) == ("application/pdf", MIB, None)
     assert (logo.content_type, logo.size, logo.content_id) == ("image/png", 0, "logo")
-    assert (terms.content_type, terms.id, terms.url) == (
-        "application/gzip",
-        None,
-        "https://files.example.com/terms?v=1",
-    )
+    assert (terms.content_type, terms.size, terms.url) == ("application/gzip", 5, None)
     assert report.id is not None
     assert report.id != logo.id
 

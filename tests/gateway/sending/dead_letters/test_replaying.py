@@ -2,6 +2,7 @@
 
 import asyncio
 from datetime import timedelta
+from uuid import UUID
 
 import asyncpg
 import httpx
@@ -11,8 +12,10 @@ import pytest
 from gateway.conftest import NewBody
 from gateway.queues import taking
 from gateway.sending.dead_letters.letters import Letters
+from support.file_server import stored_files
 from support.polling import eventually
 from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.notifications.redaction import redact
 from tidings.kit.ids import now
 
 pytestmark = pytest.mark.background_jobs
@@ -105,21 +108,21 @@ async def test_replay_that_would_fail_again(letters: Letters) -> None:
     assert (refused.status_code, refused.json()["code"]) == (422, "missing_variable")
 
 
-@pytest.mark.parametrize("files", [1, 3])
-async def test_replay_copies_attachments(
-    letters: Letters, new_body: NewBody, admin: asyncpg.Connection, files: int
+@pytest.mark.parametrize("number", [1, 3])
+async def test_replay_shares_attachments(
+    letters: Letters, new_body: NewBody, admin: asyncpg.Connection, number: int
 ) -> None:
-    """The replay has its own copies, so it does not need the original."""
-    attachments = [{"filename": f"{number}.txt", "content": "SGVsbG8="} for number in range(files)]
+    """The replay needs no copies of the files, and they stay when the original is redacted."""
+    attachments = [{"filename": f"{index}.txt", "content": "SGVsbG8="} for index in range(number)]
     body = new_body(email={"attachments": attachments})
     original = (await letters.gateway.post("/v1/notifications", json=body)).json()["id"]
     kept = await admin.fetchval("select message::text from notifications where id = $1::text::uuid", original)
     message = msgspec.json.decode(kept, type=DeliveryMessage)
     (letter,) = await letters.die(email=message.email)
     made = (await letters.replay(letter)).json()["notification_id"]
-    rows = await admin.fetch(
-        "select id, content from attachments where notification_id = $1::text::uuid", made
+    async with admin.transaction():
+        await redact(admin, [UUID(original)], erased=False)
+    assert await stored_files(admin, made) == [b"Hello"] * number
+    assert (
+        await admin.fetchval("select count(*) from attachments where notification_id = $1", UUID(made)) == 0
     )
-    assert [row["content"] for row in rows] == [b"Hello"] * files
-    sent = await admin.fetchval("select message::text from notifications where id = $1::text::uuid", made)
-    assert all(str(row["id"]) in sent for row in rows)

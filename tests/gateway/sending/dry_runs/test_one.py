@@ -207,13 +207,17 @@ async def test_dry_run_of_a_scheduled_notification(caller: httpx.AsyncClient, bo
     assert dry_run["channels"][0]["steps"][-1]["detail"] == "smtp: it would be tried first"
 
 
-async def test_dry_run_does_not_fetch_attachments(caller: httpx.AsyncClient, body: dict[str, Any]) -> None:
+async def test_dry_run_does_not_fetch_attachments(
+    caller: httpx.AsyncClient, body: dict[str, Any], files
+) -> None:
     """The gateway checks attachments, and neither stores nor fetches them."""
     file = {"filename": "a.txt", "content": base64.b64encode(b"text").decode()}
-    linked = {"filename": "b.txt", "url": f"http://127.0.0.1:{free_port()}/b.txt"}
-    dry_run = await dry(caller, body | {"email": {"attachments": [file, linked]}})
-    assert dry_run["would"] == "send"
+    linked = files.add()
+    dry_run = await dry(caller, body | {"email": {"attachments": [file, linked.attachment]}})
+    assert (dry_run["would"], linked.requests) == ("send", 0)
     assert verdicts(dry_run["channels"][0]["steps"])[0] == ("attachments", "skipped")
+    private = {"filename": "b.txt", "url": f"http://127.0.0.1:{free_port()}/b.txt"}
+    assert (await dry(caller, body | {"email": {"attachments": [private]}}))["code"] == "attachment_refused"
 
 
 async def test_dry_run_without_a_key(caller: httpx.AsyncClient, new_body: NewBody) -> None:

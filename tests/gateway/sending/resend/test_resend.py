@@ -18,6 +18,7 @@ from delivery.situations import no_address
 from gateway.conftest import NewBody
 from gateway.email_service import EmailService, Followed
 from simulator.running import Simulator
+from support.file_server import stored_files
 from support.world import World
 from tidings.contracts.secrets import HIDDEN
 from tidings.gateway.notifications.redaction import redact
@@ -113,10 +114,10 @@ async def test_notification_is_sent_again_once(
     assert (await caller.get(f"/v1/notifications/{again['id']}")).json()["note"] is None
 
 
-async def test_repeat_has_copies_of_attachments(
+async def test_repeat_shares_attachments(
     caller: httpx.AsyncClient, admin: asyncpg.Connection, body: dict[str, Any]
 ) -> None:
-    """The content lists the files. A repeat has its own copies, and is refused once the files are deleted."""
+    """The content lists the files. They stay while the original or a repeat needs them, also those of 1.4."""
     later = (now() + timedelta(hours=1)).isoformat()
     response = await caller.post(
         "/v1/notifications", json=body | {"send_at": later, "email": {"attachments": [FILE]}}
@@ -124,9 +125,12 @@ async def test_repeat_has_copies_of_attachments(
     one = response.json()["id"]
     content = (await caller.get(f"/v1/notifications/{one}/content")).json()
     assert [(file["filename"], file["size"]) for file in content["files"]] == [("terms.txt", 19)]
+    await admin.execute("delete from attachment_uses where notification_id = $1", UUID(one))
     again = (await caller.post(f"/v1/notifications/{one}/repeat")).json()["id"]
-    files = "select content from attachments where notification_id = $1"
-    assert await admin.fetchval(files, UUID(again)) == b"All rights reserved"
+    assert await stored_files(admin, again) == [b"All rights reserved"]
+    async with admin.transaction():
+        await redact(admin, [UUID(again)], erased=False)
+    assert await stored_files(admin, one) == [b"All rights reserved"]
     await admin.execute("delete from attachments where notification_id = $1", UUID(one))
     refused = await caller.post(f"/v1/notifications/{one}/repeat")
     assert (refused.status_code, refused.json()["code"]) == (409, "content_lost")

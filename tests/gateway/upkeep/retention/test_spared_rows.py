@@ -69,7 +69,7 @@ async def test_deleting_notifications(rows):
 
 
 async def test_deleting_attachments(rows):
-    """A file stays while a notification or a dead letter needs it, as its own or as a shared one."""
+    """A file stays while a notification, a dead letter or a broadcast needs it, also as a shared one."""
     files = await rows.add(
         "attachments",
         {
@@ -81,12 +81,18 @@ async def test_deleting_attachments(rows):
             "of a dead letter": {},
             "shared with a notification": {},
             "shared with a dead letter": {},
+            "shared with a notification that is young": {},
+            "of a broadcast": {},
         },
         ids_at=OLD,
     )
     users = await files.read("notification_id")
     shared = {name: {} for name in files if name.startswith("shared")}
+    young = {"shared with a notification that is young": id_of(PAST)}
+    shared |= {name: {"notification_id": one} for name, one in young.items()}
+    await rows.add("broadcasts", {"with a file": {"id": users["of a broadcast"]}})
     users |= await rows.add("attachment_uses", shared, ids_at=OLD, attachment_id=files)
+    users |= young
     await rows.add("notifications", {name: {"id": users[name]} for name in users if "a notification" in name})
     letters = {name: {"notification_id": users[name]} for name in users if "a dead letter" in name}
     await rows.add("dead_letters", letters)

@@ -1,7 +1,7 @@
 """Requests that are ready to be committed, and their results."""
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Literal, Self
 from uuid import UUID
@@ -135,7 +135,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
 
     Only a request with a recipient list, topic or actor (`is_fan_out`) can have several `recipients` or none,
     and excluded users (`left_out`). Without recipients, `unsent` holds a placeholder row that records the
-    request. `files` are email attachments. `keeps_response`: the API response is stored for retries, because
+    request. `files` came inside it. `keeps_response`: the API response is stored for retries, because
     it cannot be rebuilt from the request.
     """
 
@@ -208,11 +208,11 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
             one.user_id: found[one.notification_id] for one in self.claims if one.notification_id in found
         }
 
-    def attachment_files(self) -> Iterator[tuple[UUID, AttachmentFile]]:
-        """Each file with the id of the email that it goes with."""
-        messages = (row.message for one in self.recipients for row in one.rows)
-        emails = (message for message in messages if message.channel is Channel.EMAIL)
-        return ((email.notification_id, file) for email in emails for file in self.files)
+    @property
+    def has_attachments(self) -> bool:
+        """Whether its emails have attachments, from `files` or from downloads."""
+        rows = self.recipients[0].rows if self.recipients else ()
+        return any(row.message.email and row.message.email.attachments for row in rows)
 
 
 class StoredResult(msgspec.Struct, frozen=True):

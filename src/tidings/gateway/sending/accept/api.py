@@ -53,8 +53,8 @@ UNPROCESSABLE = (
     "`unknown_category`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, "
     "`archived_template`, `missing_variable`, `invalid_variables`, `time_without_offset`, `naive_time`, "
     "`missing_time_zone`, `already_expired`, `expires_before_sending`, `too_far_ahead`, "
-    "`repeated_channel`, `shared_address`, `expires_before_fallback` or `idempotency_key_reused`: "
-    "`errors` lists each invalid field"
+    "`repeated_channel`, `shared_address`, `expires_before_fallback`, `attachment_refused` or "
+    "`idempotency_key_reused`: `errors` lists each invalid field"
 )
 TOO_LARGE = (
     "`attachments_too_large` or `body_too_large`: Link to large files instead of attaching them. "
@@ -62,8 +62,8 @@ TOO_LARGE = (
 )
 BUSY = "`busy`: Too many of your requests are waiting. Retry after `Retry-After`"
 SERVICE_DOWN = (
-    "`database_unavailable`, `users_unavailable`, `templates_unavailable` or `busy`: Nothing is confirmed. "
-    "Send the same request again after `Retry-After`"
+    "`database_unavailable`, `users_unavailable`, `templates_unavailable`, `attachment_unavailable` or "
+    "`busy`: Nothing is confirmed. Send the same request again after `Retry-After`"
 )
 MAX_BODY_BYTES = 16 * 1024 * 1024
 """Enough for 10 MiB of attachments in base64, and 2 MiB besides."""

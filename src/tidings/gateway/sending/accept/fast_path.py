@@ -1,8 +1,8 @@
 """`POST /v1/notifications` without the web framework, which costs as much as all other steps together.
 
 Concurrent requests of one traffic class are accepted together, in the steps of `api.py`.
-Requests with a query, special headers, a large body or several recipients go to the framework. So do those
-that cannot be read or lack a valid credential, because it explains the error.
+Requests with a query, special headers, a large body, several recipients or a download go to the framework. So
+do those that cannot be read or lack a valid credential, because it explains the error.
 """
 
 import asyncio
@@ -21,6 +21,7 @@ from tidings.gateway.access.limits.middleware import rate_limit_headers
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, RequestAcceptor, Submission
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
+from tidings.gateway.sending.accept.downloads import has_links
 from tidings.gateway.sending.accept.reading import BaseNotification
 from tidings.kit.concurrency.background import TaskSet
 from tidings.kit.concurrency.batching import Batcher
@@ -134,13 +135,13 @@ class AcceptFastPath:
         return caller if caller.may(SCOPE) else None
 
     def _parse_submission(self, request: FastPathRequest, caller: Principal) -> Submission | None:
-        """Parse a request. None leaves it to the framework: it is invalid, or has several recipients."""
+        """Parse a request. None leaves it to the framework: it is invalid, or would delay its group."""
         body = request.body
         try:
             notification = read_as(BaseNotification, decode_json(body))
         except (ProblemError, ValueError, RecursionError):  # msgspec's errors are ValueErrors
             return None
-        if notification.is_for_several:
+        if notification.is_for_several or has_links(notification):
             return None
         usage = RateLimitUsage(self._limits, caller)
         return Submission(notification, None, caller, usage, request.log_ids, body=body)

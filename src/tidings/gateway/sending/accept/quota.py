@@ -10,7 +10,7 @@ from tidings.kit.errors import ContentTooLarge, Overloaded, Unavailable
 MAX_NOTIFICATIONS: Final = 100_000
 MAX_BYTES: Final = 128 * 1024 * 1024
 WAIT_SECONDS: Final = 10
-WAIT_FOR_OTHERS_SECONDS: Final = 15  # the outbox and the intake give up after 20 s
+WAIT_FOR_OTHERS_SECONDS: Final = 15  # the intake gives up after 20 s
 
 
 class FanOutQuota:

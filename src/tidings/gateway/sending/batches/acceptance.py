@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import nullcontext
 from functools import partial
-from typing import Any
+from typing import Any, TypeGuard
 
 import msgspec
 
@@ -17,6 +17,7 @@ from tidings.contracts.email import EmailOptions
 from tidings.contracts.warnings import warning_headers
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Outcome, RequestAcceptor, Submission
+from tidings.gateway.sending.accept.downloads import AttachmentUnavailable, Downloads
 from tidings.gateway.sending.accept.email_options import resolve_email_options
 from tidings.gateway.sending.accept.fingerprints import encode_with_file_digests
 from tidings.gateway.sending.batches.rules import Batch
@@ -36,7 +37,7 @@ MAX_ORDERED_ITEMS = 100
 PART_BYTES = 2 * 1024 * 1024
 """How much of a batch is committed together. Small requests share the transaction, so it has to be short."""
 
-AcceptPart = Callable[[range], Coroutine[Any, Any, list[Outcome]]]
+AcceptPart = Callable[[Sequence[int]], Coroutine[Any, Any, list[Outcome]]]
 """Accepts the notifications of a batch that have these indexes."""
 
 
@@ -55,7 +56,7 @@ async def accept_batch(
     # Counted here, so that the limit on requests refuses the batch and not its first notification.
     await usage.count_request()
 
-    async def accept(items: range) -> list[Outcome]:
+    async def accept(items: Sequence[int]) -> list[Outcome]:
         read = [read_item(index) for index in items]
         accepted = iter(await acceptor.accept_each([one for one in read if isinstance(one, Submission)]))
         return [next(accepted) if isinstance(one, Submission) else one for one in read]
@@ -65,8 +66,11 @@ async def accept_batch(
             request, key = batch.read(index)
         except ProblemError as problem:
             return problem
-        return Submission(request, key, caller, usage, batch_keys=batch.keys, quota=quota)
+        return Submission(
+            request, key, caller, usage, batch_keys=batch.keys, downloads=downloads, quota=quota
+        )
 
+    downloads = Downloads()
     items = range(len(batch.items))
     count = max(1, len(items) * PART_BYTES // size)
     async with acceptor.large_batch if size > PART_BYTES else nullcontext():
@@ -74,7 +78,7 @@ async def accept_batch(
             if batch.order_matters:
                 outcomes = await _accept_in_parts(accept, items, min(count, MAX_ORDERED_ITEMS))
             else:
-                outcomes = await _accept_in_parts(partial(_accept_concurrently, accept), items, count)
+                outcomes = await _accept_in_parts(partial(_accept_concurrently, accept, batch), items, count)
     _raise_outage(outcomes)
     return outcomes
 
@@ -96,25 +100,34 @@ def build_batch_headers(outcomes: Sequence[Outcome]) -> dict[str, str]:
     )
 
 
-async def _accept_concurrently(accept: AcceptPart, items: range) -> list[Outcome]:
-    """Accept notifications at the same time, so that they share look-ups and transactions."""
-    tasks = []
-    slots = asyncio.Semaphore(MAX_IN_FLIGHT // ITEMS_PER_TASK)
+async def _accept_concurrently(accept: AcceptPart, batch: Batch, items: Sequence[int]) -> list[Outcome]:
+    """Accept notifications at the same time, so that they share look-ups and transactions.
+
+    Those with downloads come last and each alone, so that a slow server delays no other notification.
+    """
+    outcomes: dict[int, Outcome] = {}
     outages: list[Outcome] = []
 
-    async def accept_unless_down(part: range) -> list[Outcome]:
+    async def accept_unless_down(part: Sequence[int]) -> None:
         """Without the database, each further part would only wait for its own time limit."""
-        outcomes = [outages[0]] * len(part) if outages else await accept(part)
-        if all(isinstance(one, Unavailable) and one.code == "database_unavailable" for one in outcomes):
-            outages.append(outcomes[0])
-        return outcomes
+        found = [outages[0]] * len(part) if outages else await accept(part)
+        if all(isinstance(one, Unavailable) and one.code == "database_unavailable" for one in found):
+            outages.append(found[0])
+        outcomes.update(zip(part, found, strict=True))
 
-    for chunk in in_chunks(items, ITEMS_PER_TASK):
-        await slots.acquire()
-        tasks.append(asyncio.create_task(accept_unless_down(chunk)))
-        tasks[-1].add_done_callback(lambda _: slots.release())
-        await asyncio.sleep(0)
-    return [outcome for part in await asyncio.gather(*tasks) for outcome in part]
+    async def accept_in_tasks(indexes: Sequence[int], per_task: int) -> None:
+        tasks = []
+        slots = asyncio.Semaphore(MAX_IN_FLIGHT // per_task)
+        for chunk in in_chunks(indexes, per_task):
+            await slots.acquire()
+            tasks.append(asyncio.create_task(accept_unless_down(chunk)))
+            tasks[-1].add_done_callback(lambda _: slots.release())
+            await asyncio.sleep(0)
+        await asyncio.gather(*tasks)
+
+    await accept_in_tasks([index for index in items if not batch.has_links(index)], ITEMS_PER_TASK)
+    await accept_in_tasks([index for index in items if batch.has_links(index)], 1)
+    return [outcomes[index] for index in items]
 
 
 async def _accept_in_parts(accept: AcceptPart, items: range, count: int) -> list[Outcome]:
@@ -123,14 +136,18 @@ async def _accept_in_parts(accept: AcceptPart, items: range, count: int) -> list
     while len(outcomes) < len(items):
         part = await accept(items[len(outcomes) : len(outcomes) + count])
         outcomes += part
-        if all(isinstance(one, Unavailable) for one in part):
+        if all(map(_is_outage, part)):
             outcomes += part[-1:] * (len(items) - len(outcomes))
     return outcomes
 
 
+def _is_outage(outcome: Outcome) -> TypeGuard[Unavailable]:
+    return isinstance(outcome, Unavailable) and not isinstance(outcome, AttachmentUnavailable)
+
+
 def _raise_outage(outcomes: Sequence[Outcome]) -> None:
     """Fail the whole batch with an outage's error, if there was one and no notification was accepted."""
-    outages = [one for one in outcomes if isinstance(one, Unavailable)]
+    outages = list(filter(_is_outage, outcomes))
     if outages and all(isinstance(one, ProblemError) for one in outcomes):
         raise max(outages, key=lambda one: one.status)  # a 429 would promise that nothing was committed
 
@@ -174,8 +191,10 @@ async def accept_all_or_nothing(
         if new := [one for one in submissions if one.is_pending]:
             _share_email_options(batch.email, new)
             with acceptor.new_quota() as quota:
+                downloads = Downloads()
                 for one in new:
                     one.quota = quota
+                    one.downloads = downloads
                 await acceptor.resolve_all(new)
                 _raise_first_error(acceptor, submissions)
                 await acceptor.commit(new, all_or_nothing=True)

@@ -70,7 +70,8 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
         "the errors of a notification",
         403: "`missing_scope`, and with `all_or_nothing` also `sender_not_allowed`",
         429: BUSY,
-        503: "`database_unavailable`: Send the batch again with the same keys",
+        503: "`database_unavailable`, and with `all_or_nothing` also `attachment_unavailable`: Send the "
+        "batch again with the same keys",
     },
 )
 async def send_batch(

@@ -69,6 +69,14 @@ class Batch:
         key = self.idempotency_key if request.request_id is None else None
         return request, key and f"{key}/{index}"
 
+    def has_links(self, index: int) -> bool:
+        """Whether the item at `index` has an attachment with a `url`, without the cost of parsing it."""
+        try:
+            email = self.items[index].get("email", self.defaults.get("email"))
+            return bool(email) and any(file.get("url") for file in email["attachments"])
+        except (KeyError, TypeError, AttributeError):  # `read` explains what is not valid
+            return False
+
     @property
     def order_matters(self) -> bool:
         """Whether the items depend on each other, and so must be accepted in order instead of concurrently.

@@ -15,6 +15,7 @@ from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.contracts.callbacks import BroadcastNews
 from tidings.contracts.key_order import with_key_order
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
+from tidings.gateway.notifications.storage.attachments import use_broadcast_files
 from tidings.gateway.sending.broadcasts.draft_store import attach_draft
 from tidings.gateway.sending.broadcasts.store import (
     BY_ID,
@@ -105,6 +106,7 @@ class BroadcastStates:
             if created:
                 broadcast = created[0].broadcast
                 await attach_draft(connection, broadcast.notification.template_id, broadcast.id, caller)
+                await use_broadcast_files(connection, broadcast.id, planned.message)
                 subject = str(broadcast.id)
                 detail = {"audience": planned.request.audience, "name": planned.request.name}
                 await record_audit(connection, caller.owner, "broadcast.created", subject, detail)

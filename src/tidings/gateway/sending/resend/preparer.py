@@ -15,7 +15,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact
 from tidings.contracts.users.consent import SECURITY
-from tidings.gateway.notifications.storage.attachments import with_own_files
+from tidings.gateway.notifications.storage.attachments import share_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.recipients import RecipientFinder
@@ -198,20 +198,17 @@ def _secret_address_error() -> ProblemError:
     return invalid_field("$.to_current_address", text, code="secret_address")
 
 
-def build_resend_row(
-    old: DeliveryMessage, owner: str, replay_of: UUID | None, *, sandbox: bool
-) -> tuple[NewRow, dict[UUID, UUID]]:
+def build_resend_row(old: DeliveryMessage, owner: str, replay_of: UUID | None, *, sandbox: bool) -> NewRow:
     """Build the database row of a new notification that sends the message `old` again.
 
-    Also returns the new id for each attachment's old id. `sandbox`: the caller uses a test API key.
+    `sandbox`: the caller uses a test API key.
     """
-    new, copies = with_own_files(old)
-    new = replace(new, notification_id=new_id(), accepted_at=now(), sandbox=old.sandbox or sandbox)
+    new = replace(old, notification_id=new_id(), accepted_at=now(), sandbox=old.sandbox or sandbox)
     # Only administrators may choose the provider and skip its budget, so a test becomes an ordinary message.
     new = replace(new, provider_under_test=msgspec.UNSET)
     body = msgspec.json.encode(new)
     headers = trace_headers()
-    return NewRow(message=new, body=body, owner=owner, headers=headers, replay_of=replay_of), copies
+    return NewRow(message=new, body=body, owner=owner, headers=headers, replay_of=replay_of)
 
 
 async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list[NewRow | Conflict]:
@@ -230,6 +227,7 @@ async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list
             outcomes[index] = outcome
     rows = [one for one in outcomes if isinstance(one, NewRow)]
     await add_notifications(connection, rows)
+    await share_files(connection, [one.message for one in rows])
     await _move_events_to_copies(connection, rows)
     return outcomes
 

@@ -1,6 +1,5 @@
 """SQL for notifications that are shown with their content or sent again."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
@@ -10,7 +9,7 @@ import msgspec
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.history.texts import find_readable
-from tidings.gateway.notifications.storage.attachments import copy_files
+from tidings.gateway.notifications.storage.attachments import has_all_files
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
@@ -54,15 +53,15 @@ class ResendStore(SqlStore):
         """Whether the reader may read the text of a notification."""
         return bool(await find_readable(self._database, reader, [notification_id]))
 
-    async def repeat(self, repeat: Repeat, copies: Mapping[UUID, UUID], *, actor: str) -> NewRow | None:
-        """Commit a repeat with copies of its files; None if a file was deleted.
+    async def repeat(self, repeat: Repeat, *, actor: str) -> NewRow | None:
+        """Commit a repeat; None if one of its files was deleted.
 
         Raises:
             Conflict: its broadcast rejects it.
         """
         made = repeat.row.message.notification_id
         async with self._database.transaction(timeout=ATTACHMENTS_TIMEOUT) as connection:
-            if await copy_files(connection, [(old, new, made) for old, new in copies.items()]) < len(copies):
+            if not await has_all_files(connection, repeat.row.message):
                 return None
             await lock_broadcasts_and_originals(connection, [repeat])
             (row,) = await add_repeats(connection, [repeat])

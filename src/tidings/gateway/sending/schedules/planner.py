@@ -31,7 +31,7 @@ from tidings.kit.ids import new_id, now
 from tidings.kit.security.auth import Principal
 
 SHOWN_MOMENTS = 5
-_BY_URL = "A schedule cannot store files. Give attachments by `url`; they are fetched again each time"
+_BY_URL = "A schedule cannot store files. Give attachments by `url`; they are downloaded for each occurrence"
 
 
 class SchedulePlanner:

@@ -11,6 +11,7 @@ import msgspec
 
 from tidings.contracts.schedules import ScheduleProblem, ScheduleStatus
 from tidings.gateway.access.limits.usage import CountedNotifications
+from tidings.gateway.notifications.storage.attachments import use_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.schedules.occurrences import Occurrence
@@ -54,6 +55,10 @@ class DueSchedule:
     def user_id(self) -> str:
         """The recipient."""
         return str(self.notification["user_id"])
+
+    @property
+    def has_attachments(self) -> bool:
+        return bool((self.notification.get("email") or {}).get("attachments"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,6 +113,12 @@ class DueScheduleStore(SqlStore):
         rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, timeout=BACKGROUND_TIMEOUT)
         return [DueSchedule(**ordered_fields(row)) for row in rows]
 
+    async def note_problem(self, schedule_id: UUID, problem: ScheduleProblem) -> None:
+        """Record why the due occurrence of a schedule has to wait."""
+        await self._database.execute(
+            _NOTE_PROBLEM, schedule_id, msgspec.to_builtins(problem), timeout=BACKGROUND_TIMEOUT
+        )
+
     async def commit(self, steps: Sequence[ScheduleStep]) -> list[ScheduleStep]:
         """Store the notifications and move the schedules on; returns the steps that were committed.
 
@@ -120,7 +131,9 @@ class DueScheduleStore(SqlStore):
             fitting = [
                 one for one in steps if _is_unchanged_since_lease(one.schedule, present.get(one.schedule.id))
             ]
-            await add_notifications(connection, [row for one in fitting for row in one.rows])
+            made = [row for one in fitting for row in one.rows]
+            await add_notifications(connection, made)
+            await use_files(connection, [row.message for row in made])
             await connection.executemany(_MOVE_ON, [_update_parameters(one) for one in fitting])
             for one in fitting:
                 if one.paused_because:
@@ -167,6 +180,7 @@ _LOCK = """
 select id, next_local, next_at, due_at from schedules where id = any($1::uuid[]) and status = 'active'
 order by id for update
 """
+_NOTE_PROBLEM = "update schedules set last_problem = $2 where id = $1 and status = 'active'"
 _MOVE_ON = """
 update schedules
 set zone = $2, next_local = $3, next_at = $4, due_at = $4, status = $5, paused_because = $6,

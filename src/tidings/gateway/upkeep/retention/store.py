@@ -55,13 +55,15 @@ _REMOVE = "delete from {table} where {key} = any(array({chosen})) returning 1"
 _WITHOUT_ID = {"past_removals", "broadcast_recipients", "cancelled_keys"}
 
 # The files of deleted notifications stay while a dead letter may still need them.
+# The files of a broadcast have its id in place of that of a notification.
 _ATTACHMENTS = """
 select id from attachments a
 where notification_id < $1
     and not exists (select from notifications n where n.id = a.notification_id and n.id < $1)
     and not exists (select from dead_letters d where d.notification_id = a.notification_id)
+    and not exists (select from broadcasts b where b.id = a.notification_id)
     and not exists (
-        select from attachment_uses u join notifications n on n.id = u.notification_id and n.id < $1
+        select from attachment_uses u join notifications n on n.id = u.notification_id
         where u.attachment_id = a.id
     )
     and not exists (

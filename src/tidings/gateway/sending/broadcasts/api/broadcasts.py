@@ -1,5 +1,6 @@
 """The HTTP API for broadcasts."""
 
+from dataclasses import replace
 from http import HTTPStatus
 from typing import Annotated
 
@@ -64,12 +65,13 @@ ENDED = "`broadcast_ended`"
 BAD_PAGE = "`malformed_request` or `bad_cursor`"
 DOWN = "`database_unavailable`"
 SERVICE_DOWN = (
-    "`database_unavailable`, `users_unavailable` or `templates_unavailable`: Retry after `Retry-After`"
+    "`database_unavailable`, `users_unavailable`, `templates_unavailable` or `attachment_unavailable`: Retry "
+    "after `Retry-After`"
 )
 CONTENT = (
     "`invalid_request`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, `archived_template`, "
     "`missing_variable`, `invalid_variables`, `time_without_offset`, `unknown_category`, "
-    "`general_category`, `unfilled_tag`, `broken_unsubscribe_link`"
+    "`general_category`, `unfilled_tag`, `broken_unsubscribe_link`, `attachment_refused`"
 )
 INVALID = (
     f"{CONTENT}, `missing_request_id`, `idempotency_key_reused`, `unknown_audience`, `required_category`, "
@@ -78,7 +80,10 @@ INVALID = (
 DUPLICATE = "`duplicate_broadcast`: Another API key has used this `request_id` for the same audience"
 NOT_EDITABLE = "`broadcast_running`, `redacted_broadcast`, `broadcast_changed` or `too_many_revisions`"
 UNFIT_VERSION = f"{CONTENT} or `required_category`: The newest version does not fit the broadcast"
-TOO_LARGE = "`body_too_large`: Put the text into a template, which is stored only once"
+TOO_LARGE = (
+    "`body_too_large`: Put the text into a template, which is stored only once. `attachments_too_large`: "
+    "Link to large files"
+)
 
 Store = NamedDependency[BroadcastStore]
 States = NamedDependency[BroadcastStates]
@@ -172,6 +177,7 @@ async def send_broadcast(
     earlier = await broadcasts.by_key(request.user.owner, key)
     if earlier is None:
         planned = await broadcast_planner.plan(data, key, request.user)
+        planned = replace(planned, message=await broadcast_planner.take_files(planned.message, request.user))
         earlier, added = await broadcast_states.create(planned, request.user)
         if added:
             broadcast_states.wake()

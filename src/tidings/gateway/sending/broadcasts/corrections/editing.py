@@ -10,8 +10,10 @@ from msgspec.structs import asdict, replace
 from tidings.contracts.broadcast_changes import MAX_REVISIONS, BroadcastPatch
 from tidings.contracts.broadcast_drafts import draft_id_of
 from tidings.contracts.broadcasts import Broadcast, BroadcastStatus, NewBroadcast
+from tidings.contracts.email import NewAttachment
 from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.notifications.storage.attachments import use_broadcast_files
 from tidings.gateway.sending.accept.fingerprints import encode_storable
 from tidings.gateway.sending.broadcasts.corrections.retrying import read_sendable
 from tidings.gateway.sending.broadcasts.draft_store import attach_draft
@@ -103,6 +105,11 @@ class BroadcastEditor:
         if caller.senders:
             await self._planner.check_sender(message, caller)
         message = replace(message, notification_id=old.notification_id, accepted_at=old.accepted_at)
+        if message.email and old.email and _attachments_of(new) == _attachments_of(row.request):
+            # Their links may no longer work.
+            message = replace(message, email=replace(message.email, attachments=old.email.attachments))
+        else:
+            message = await self._planner.take_files(message, caller)
         if with_key_order(message) == with_key_order(old):
             return new, None
         if row.revision >= MAX_REVISIONS:
@@ -128,6 +135,9 @@ class BroadcastEditor:
                 await attach_draft(connection, new.notification.template_id, broadcast_id, caller)
                 await connection.execute(_KEEP_REVISION, broadcast_id, now())
                 await connection.execute(_REVISE, broadcast_id, *revised)
+                await use_broadcast_files(
+                    connection, broadcast_id, msgspec.convert(revised[0], DeliveryMessage)
+                )
             await connection.execute(_CHANGE, broadcast_id, stored_request(new), now())
             # Only the names of the fields, because the audit log is never redacted.
             detail = {"edited_fields": edited, "revision": row.revision + (revised is not None)}
@@ -141,6 +151,10 @@ def followed_template(broadcast: Broadcast) -> str | None:
     """
     template_id = broadcast.notification.template_id
     return None if draft_id_of(template_id) else template_id
+
+
+def _attachments_of(request: NewBroadcast) -> list[NewAttachment]:
+    return request.notification.email.attachments if request.notification.email else []
 
 
 def _choose_template_version(

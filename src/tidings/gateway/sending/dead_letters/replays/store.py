@@ -12,7 +12,6 @@ from cachetools import LRUCache
 from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItem, ReplayPlan, ReplayState
 from tidings.contracts.dead_letters import ReplayJob as Job
-from tidings.gateway.notifications.storage.attachments import copy_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
     BroadcastClaim,
@@ -46,15 +45,11 @@ Outcomes = dict[str | None, int]
 
 @dataclass(frozen=True, slots=True)
 class Replay:
-    """A prepared replay of a dead letter. `row` is the new notification that will send it again.
-
-    The new notification gets its own attachments: `copies` maps their old ids to the new ones.
-    """
+    """A prepared replay of a dead letter. `row` is the new notification that will send it again."""
 
     letter_id: UUID
     revision: int
     row: NewRow
-    copies: Mapping[UUID, UUID]
     claim: BroadcastClaim | None
 
 
@@ -267,8 +262,6 @@ async def _commit_replays(
     outcomes = await add_repeats(connection, [Repeat(one.row, one.claim) for one in same])
     judged = list(zip(same, outcomes, strict=True))
     fresh = [replace(one, row=row) for one, row in judged if isinstance(row, NewRow)]
-    files = [(old, new, one.row.message.notification_id) for one in fresh for old, new in one.copies.items()]
-    await copy_files(connection, files)
     await connection.execute(
         _LINK, [one.letter_id for one in fresh], [one.row.message.notification_id for one in fresh]
     )
