@@ -34,7 +34,7 @@ FileUrl = Annotated[
     Meta(
         pattern=r"^https?://[^\s\x00-\x1f\x7f]+(?!\n)$",
         max_length=2_000,
-        description="URL from which the file is fetched when the email is sent",
+        description="URL from which Tidings downloads the file before it accepts the notification",
         examples=["https://files.example.com/terms.pdf"],
     ),
 ]
