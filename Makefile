@@ -1,7 +1,7 @@
 # A newcomer only needs `make up` and `make test`. Both install what is missing.
 # Options for the command go into ARGS: make up ARGS="--port-base 9000", make test ARGS="tests/users -x"
 
-.PHONY: help up test test-quick test-expensive test-system test-long test-newest-python test-oldest-servers \
+.PHONY: help up test test-quick test-expensive test-system test-long test-oldest-servers \
 	test-shipped-servers stories fuzz packages check format docs reference dist
 
 help:
@@ -11,7 +11,6 @@ help:
 	@echo "make test-quick  run only the tests that need no server (about a minute)"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
-	@echo "make test-newest-python  run the quick tests and the first journey on the newest Python"
 	@echo "make test-oldest-servers, make test-shipped-servers  run the tests that depend on a server's version"
 	@echo "make stories     play random stories against the model (ARGS=\"<count> <first seed>\")"
 	@echo "make fuzz        give our parsers generated input (ARGS=\"<seconds for each> <parser>\")"
@@ -41,10 +40,6 @@ test-system: set-up-for-tests typescript
 test-long: packages
 	@scripts/install-kubernetes.sh
 	@exec $(PYTEST) -m long --maxprocesses=$(PROCESSES_UNDER_LOAD) $(ARGS)
-
-test-newest-python:
-	@scripts/setup.sh --newest-python
-	@exec $(WITH_SERVERS) .venv-newest/bin/pytest $(PYTEST_OPTIONS) -m "($(QUICK)) or (smoke and not system)" --maxprocesses=$(PROCESSES) $(ARGS)
 
 test-oldest-servers test-shipped-servers: override SERVERS = $(@:test-%-servers=%)
 test-oldest-servers test-shipped-servers: set-up-for-tests

@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
 # Installs the packages in uv.lock into .venv. Options go to `uv sync`, which can leave out groups of them.
-# Needs Python 3.11 or newer, which PYTHON can name. Installs uv if it is missing.
-# With --newest-python as the first option, it installs into .venv-newest, for the newest Python that Tidings supports.
+# Needs Python 3.15, which PYTHON can name. Installs uv and that Python if they are missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-newest=3.15
+version=3.15
 tools=.venv-tools
 
 say() { printf '%s\n' "setup: $*" >&2; }
@@ -37,10 +36,10 @@ system_certificates() {
 
 may_be_root() { [ "$(id -u)" -eq 0 ] || sudo -n true 2>/dev/null; }
 
-# Prints the interpreter behind a command, if it is new enough. A version manager's shim may choose another one
+# Prints the interpreter behind a command, if it has our version. A version manager's shim may choose another one
 # elsewhere, and a virtual environment may be deleted.
 resolve_python() {
-  "$1" -c 'import sys; sys.exit(1) if sys.version_info < (3, 11) else print(sys._base_executable)' 2>/dev/null
+  "$1" -c "import sys; print(sys._base_executable) if sys.version.startswith('$version.') else sys.exit(1)" 2>/dev/null
 }
 
 # An existing .venv keeps its Python. Otherwise the system's own comes first: distributions build theirs optimised,
@@ -48,33 +47,32 @@ resolve_python() {
 find_python() {
   local name
   if [ -n "${PYTHON:-}" ]; then
-    resolve_python "$PYTHON" || die "PYTHON is $PYTHON, which does not run Python 3.11 or newer. Correct or unset it"
+    resolve_python "$PYTHON" || die "PYTHON is $PYTHON, which does not run Python $version. Correct or unset it"
     return
   fi
-  for name in .venv/bin/python /usr/bin/python3 python3 python3.{15..11}; do
+  for name in .venv/bin/python "/usr/bin/python$version" "python$version" python3 "$tools/python$version/bin/python"; do
     resolve_python "$name" && return
   done
-  die "Tidings needs Python 3.11 or newer, and finds $(python3 --version 2>/dev/null || echo none)." \
-    "Install one, for example: apt-get install python3"
+  install_python
 }
 
-find_newest_python() {
-  local uv=$1 prefix=$PWD/$tools/python$newest
-  resolve_python "python$newest" && return
-  resolve_python "$prefix/bin/python" && return
-  say "installing Python $newest"
+install_python() {
+  local uv prefix=$PWD/$tools/python$version
+  uv=$(find_uv python3) || exit
+  say "installing Python $version"
   if command -v micromamba >/dev/null; then
-    micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "python=$newest" >&2 &&
+    micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "python=$version" >&2 &&
       resolve_python "$prefix/bin/python" && return
   fi
-  "$uv" python install --no-bin "$newest" >&2 && "$uv" python find --system "$newest" && return
-  die "cannot get Python $newest. Install it, so that python$newest is on the PATH"
+  "$uv" python install --no-bin "$version" >&2 && "$uv" python find --system "$version" && return
+  die "cannot get Python $version. Install it, so that python$version is on the PATH"
 }
 
 # Debian keeps the standard library's venv in a package of its own.
 ensure_venv() {
   local python=$1 package
   "$python" -c 'import ensurepip, venv' 2>/dev/null && return
+  command -v "$python" >/dev/null || die "Tidings needs Python $version, or another Python or uv to install it"
   package=$("$python" -c 'import sys; print("python%d.%d-venv" % sys.version_info[:2])')
   if ! command -v apt-get >/dev/null || ! may_be_root; then
     die "$python lacks the module venv. Install it and try again: sudo apt-get install $package"
@@ -108,11 +106,6 @@ export UV_SYSTEM_CERTS=true UV_NATIVE_TLS=true
 python=$(find_python)
 uv=$(find_uv "$python")
 venv=.venv
-if [ "${1:-}" = --newest-python ]; then
-  shift
-  venv=.venv-newest
-  python=$(find_newest_python "$uv")
-fi
 if [ -e "$venv/pyvenv.cfg" ] && ! PYTHON=$python scripts/venv-fits.sh "$venv"; then
   say "replacing $venv, which was created in another folder or with another Python"
   rm -rf "$venv"

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [check, test, test-expensive, test-system, test-newest-python, test-oldest-servers, test-shipped-servers, test-long]
+        target: [check, test, test-expensive, test-system, test-oldest-servers, test-shipped-servers, test-long]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

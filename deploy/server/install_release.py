@@ -20,6 +20,8 @@ from contextlib import suppress
 from http.client import HTTPException
 from pathlib import Path
 
+PYTHON = "3.15"
+"""The version that releases run on. This script runs on the server's own Python, from 3.11."""
 PORTS = {
     "gateway": 8000,
     "users": 8001,
@@ -398,7 +400,11 @@ def _install(home: Path, config: Path) -> Path:
     python = release / "bin/python"
     install: list[str | Path] = [uv, "pip", "install", *quietly, "--compile-bytecode", "--python", python]
     try:
-        _run([uv, "venv", *quietly, "--python", sys.executable, release])
+        # uv downloads a missing Python. Its usual place, root's home, is closed to the services.
+        _run(
+            [uv, "venv", *quietly, "--python", PYTHON, release],
+            {"UV_PYTHON_INSTALL_DIR": str(home / "python")},
+        )
         _run([*install, "--require-hashes", "-r", locked])
         _run([*install, "--no-deps", wheel])
         if (config / "plugins").exists():

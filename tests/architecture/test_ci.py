@@ -12,7 +12,7 @@ from support.programs import require_program
 
 ROOT = Path(__file__).parents[2]
 USUAL = ["packages", "check", "test", "test-expensive", "test-system"]
-FURTHER = ["test-newest-python", "test-oldest-servers", "test-shipped-servers", "test-long"]
+FURTHER = ["test-oldest-servers", "test-shipped-servers", "test-long"]
 CPU_TIME = '<properties><property name="cpu_seconds" value="7"/></properties>'
 PASSED = f'<testcase file="tests/test_slow.py" time="60">{CPU_TIME}</testcase>'
 FAILED = '<testcase file="tests/test_wrong.py" time="1"><failure/></testcase>'

@@ -27,7 +27,7 @@ from typescript.package import PACKAGE, TSC, build
 pytestmark = pytest.mark.long
 
 # The client gets an environment of its own, so that it has only the dependencies that it names.
-ENTER_APPLICATION = "python3 -m venv application && . application/bin/activate"
+ENTER_APPLICATION = "python3.15 -m venv application && . application/bin/activate"
 PYTHON = """
 from tidings_client import tidings
 sent = tidings.send("python@example.com", category="general", subject="Hello", text="Hello")
@@ -107,7 +107,7 @@ def read_commands(page, marker):
 
 def run_commands(folder, *commands, **environ):
     """Run commands in one shell with the tests' Python. HOME stays, because pip has its settings there."""
-    script = "\n".join([f'python3() {{ "{sys.executable}" "$@"; }}', "cd ~/", *commands])
+    script = "\n".join([f'python3.15() {{ "{sys.executable}" "$@"; }}', "cd ~/", *commands])
     # Compiling every module would only cost time.
     return run("bash", "-ec", script.replace("~/", f"{folder}/"), PIP_COMPILE="false", **environ)
 

@@ -24,7 +24,7 @@ TIDINGS = """
 [project]
 name = "tidings"
 version = "1"
-requires-python = ">=3.11"
+requires-python = ">=3.15"
 dependencies = ["library"]
 """
 ACME = """

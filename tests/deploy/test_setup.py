@@ -17,7 +17,7 @@ PROJECT = """
 [project]
 name = "empty"
 version = "1"
-requires-python = ">=3.11"
+requires-python = ">=3.15"
 
 [dependency-groups]
 up = []

@@ -3,7 +3,6 @@
 import json
 from copy import deepcopy
 from importlib import import_module
-from inspect import cleandoc
 from pathlib import Path
 
 from docs.release import RELEASE
@@ -13,26 +12,15 @@ from tidings.gateway.sending.schedules.examples import SCHEDULE
 
 PAGE = Path(__file__).parents[2] / "docs" / "openapi.json"
 LEVELS = 5
-TITLES = {
-    '"Unprocessable Content"': '"Unprocessable Entity"',
-    '"Content Too Large"': '"Request Entity Too Large"',
-}
-"""The names of two statuses since Python 3.13, and before it."""
 
 
 def as_copy(document):
-    """A description as the text of the copy, which does not depend on the build, Python or today's date."""
+    """A description as the text of the copy, which does not depend on the build or today's date."""
     copy = deepcopy(document)
     copy["info"]["version"] = RELEASE
     bodies = copy["paths"]["/v1/schedules"]["post"]["requestBody"]["content"]["application/json"]
     bodies["examples"]["example"]["value"]["start_at_local"] = SCHEDULE.start_at_local.isoformat()
-    for schema in copy["components"]["schemas"].values():
-        if "enum" in schema and "description" in schema:  # docstrings are indented before Python 3.13
-            schema["description"] = cleandoc(schema["description"])
-    text = _text(copy)
-    for new, old in TITLES.items():
-        text = text.replace(new, old)
-    return text + "\n"
+    return _text(copy) + "\n"
 
 
 def _text(node, depth=0):

@@ -1,7 +1,9 @@
 """Builds and runs container images with Debian's buildah, without a container engine or a registry."""
 
 import json
+import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -10,6 +12,7 @@ from typing import Any
 from support.programs import require_program
 
 _CERTIFICATES = "/etc/ssl/certs"
+_NOT_IN_THE_OFFICIAL_IMAGE = shutil.ignore_patterns("__pycache__", "site-packages", "conda-meta")
 _BASE_ENVIRONMENT = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     # pip and uv use the certificates of this machine, which are mounted while images are built.
@@ -34,13 +37,12 @@ class ImageStore:
         mmdebstrap = require_program("mmdebstrap")
         command = [mmdebstrap, "--mode=root", "--variant=apt", "--format=directory", "--quiet"]
         faster = ["--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/man/*"]
-        _run(
-            [*command, "--include=ca-certificates,netbase,tzdata,python3,python3-venv", *faster, suite, root]
-        )
-        # The official image has neither bytecode nor a list of media types.
-        for path in (*Path(root, "usr").rglob("*.pyc"), Path(root, "etc/mime.types")):
-            path.unlink()
-        Path(root, "usr/bin/python").symlink_to("python3")
+        _run([*command, "--include=ca-certificates,netbase,tzdata", *faster, suite, root])
+        # Debian lacks our version of Python. The builds of uv and conda-forge run in any folder.
+        assert sys.base_prefix != "/usr", "Set PYTHON to a Python that has a folder of its own"
+        python = Path(root, "opt/python")
+        shutil.copytree(sys.base_prefix, python, symlinks=True, ignore=_NOT_IN_THE_OFFICIAL_IMAGE)
+        Path(root, "usr/local/bin/python").symlink_to("/opt/python/bin/python3")
         variables = [word for pair in _BASE_ENVIRONMENT.items() for word in ("--env", "=".join(pair))]
         self._run("config", *variables, container)
         self._run("commit", "--quiet", container, name)

@@ -34,9 +34,7 @@ class Relay:
         """Break all connections, like a network failure. New ones are possible."""
         self._broken = set(self._writers)
         for writer in self._writers:
-            # Python 3.11.2, in Debian 12, fails if a TLS connection is closed twice.
-            with suppress(AttributeError):
-                writer.transport.abort()
+            writer.transport.abort()
 
     def reset(self) -> None:
         """Break all connections with RST, like a load balancer that ends idle ones."""

@@ -5,10 +5,8 @@ import os
 import pytest
 
 NOT_ROOT = "needs root"
-OLD_PYTHON = "the newest Django needs Python 3.12 or newer"
 ALLOWED = {
     NOT_ROOT: "GitHub runs the tests without root. `.ci/run` as root runs these too.",
-    OLD_PYTHON: "Debian 12 has only Python 3.11. The same tests still run there with the oldest Django.",
     "git-send-email is not installed": "Ubuntu's package does not fit the newer Git on GitHub's runner.",
 }
 """The reasons for which CI may skip a test, and why that is acceptable."""

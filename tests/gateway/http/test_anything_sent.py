@@ -130,7 +130,6 @@ async def test_generated_requests_get_documented_responses(
 ) -> None:
     """No generated request leads to a 5xx or to an undocumented response."""
     schema = (await gateway.get("/schema/gateway/openapi.json")).json()
-    # Not in the thread, because this imports modules, and Python 3.11 must not compile in two threads.
     results = list(schemathesis.openapi.from_dict(schema).get_all_operations())
     assert all(isinstance(result, Ok) for result in results), results
     operations = [result.ok() for result in results if isinstance(result, Ok)]

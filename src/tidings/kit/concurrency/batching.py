@@ -59,7 +59,6 @@ class Batcher(Generic[I, O]):
         self._max_size = max_size
         self._waiting: FairQueue[_Entry[I, O]] = FairQueue()
         self._running: asyncio.Task[None] | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
         self._isolated: dict[TrafficClass, Batcher[I, O]] = {}
         self._isolated_until = 0.0
         self._missing = 0
@@ -77,8 +76,7 @@ class Batcher(Generic[I, O]):
         self, item: I, traffic_class: TrafficClass | None = None, *, linger: float = 0.0
     ) -> asyncio.Future[O]:
         """Add an item to the next batch, by default in the current traffic class. Returns its future."""
-        self._loop = self._loop or asyncio.get_running_loop()  # a system call each time, before Python 3.12
-        future: asyncio.Future[O] = self._loop.create_future()
+        future: asyncio.Future[O] = asyncio.get_running_loop().create_future()
         self._enqueue_entry((item, future, current_span.get()), traffic_class, linger)
         return future
 

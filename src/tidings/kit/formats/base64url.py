@@ -1,4 +1,4 @@
-"""Decodes base64url (RFC 4648, section 5) in the same way on every version of Python."""
+"""Decodes base64url (RFC 4648, section 5), as other programs write it."""
 
 from base64 import b64decode
 
@@ -8,7 +8,7 @@ _TO_STANDARD = str.maketrans("-_", "+/")
 def decode_base64url(text: str, *, validate: bool = False) -> bytes:
     """Decode a text with or without padding. Foreign characters are ignored, unless `validate` is set.
 
-    `+` and `/` count as in standard base64. Python's own decoder warns about them since 3.15.
+    `+` and `/` count as in standard base64. Python's own decoder warns about them.
 
     Raises:
         ValueError: the text cannot be decoded.

@@ -108,11 +108,8 @@ async def test_requests_while_postgresql_is_down(
             await on_own_postgres.post("/v1/notifications", json=body),
             await on_own_postgres.get(first.headers["Location"]),
             await on_own_postgres.get("/v1/notifications"),
-            # In its own task, as on a server. On Python 3.11.2, a failed task group breaks later timeouts.
-            await asyncio.create_task(
-                on_own_postgres.post(
-                    "/v1/notifications/batch?dry_run=true", json={"notifications": [body] * 20}
-                )
+            await on_own_postgres.post(
+                "/v1/notifications/batch?dry_run=true", json={"notifications": [body] * 20}
             ),
         ]
         ready = await on_own_postgres.get("/health/ready")
