@@ -86,9 +86,8 @@ async def test_invalid_json_says_that_its_opt_out_is_lost(users):
     [
         ("users", "email,opt out\n<ADA>,no\nemail,opt out\n<BEA>,yes"),
         ("users", "email,opt out\n<ADA>,no\nE-Mail,Unsubscribed\n<BEA>,yes"),
-        ("users", "name,email,opt out\nAda,<ADA>,no\nTest,email,no\nBea,<BEA>,yes"),
         ("users", "email,name\nphone,Cem\n<ADA>,Ada\n<PHONE>,Dee\n<BEA>,Bea"),
-        ("suppressions", "email,type,at\n<ADA>,manual,1\nemail,type,unsub time\n<BEA>,manual,2"),
+        ("suppressions", "email,type,at\n<ADA>,manual,1\nAddress,Reason,at\n<BEA>,manual,2"),
     ],
 )
 async def test_lines_that_begin_no_other_table(users, path, content):

@@ -34,6 +34,8 @@ def choices_in(fault):
         ("is_subscribed", "TRUE", "NULL", "an empty cell in line 3", TICKS),
         ("subscribed_at", "2026-03-04", "", "an empty cell in line 3", TICKS),
         ("status", "active", "cancelled", "'cancelled' in line 3", STATUS),
+        ("status", "active", "canceled", "'canceled' in line 3", STATUS),
+        ("status", "active", "paused", "'paused' in line 3", STATUS),
         ("Estado", "activo", "baja", "'baja' in line 3", STATUS),
         ("DNC", "no", "yes", "may say who wants no messages", NAMED | {"attribute": []}),
         (
@@ -72,7 +74,8 @@ async def test_all_names_like_consent_are_doubted_at_once(users, others):
     columns = (
         "gdpr_consent,promo_opt_in,subscribed_to_digest,wants_emails,Einwilligung,digest_unsubscribed_at,"
         "mailing_list,email_ok,marketing,SMS permission,SMS opt-out timestamp,DNC,dnc_flag,Werbesperre,"
-        "Werbewiderspruch,No Contact,Ne pas contacter,Suppressed,No Marketing,Keine Werbung"
+        "Werbewiderspruch,No Contact,Ne pas contacter,Suppressed,No Marketing,Keine Werbung,"
+        "Do not call or email,Unsubscribed automatically,Newsletter membership"
     )
     faults = await refusal(users, f"email,{columns},City\n{fresh_address()}", **others)
     doubts = [one for one in faults if one.get("code") == "doubtful_column"]
@@ -91,7 +94,10 @@ async def test_all_names_like_consent_are_doubted_at_once(users, others):
         "email,company,Order status\n<ADA>,Gordon Otis,cancelled",
         "email,status\n<ADA>,trial\n<BEA>,active",
         "email,Newsletter\n<ADA>,\n<BEA>,no",
-        "email,Newsletter\n<ADA>,yes\n<BEA>,no\nc-<BEA>,",
+        "email,phone,Email consent\n<ADA>,,yes\n<BEA>,,no\n,<PHONE>,",
+        "email,joined,unsubscribed_at\n<ADA>,2026-03-04",
+        'email,name,note\n<ADA>,Ada,"Met at the fair.\nCopy <BEA>, her assistant, on invoices"',
+        "email,Do not call,Email tracking consent\n<ADA>,yes,no",
         "email,Unsubscribed\n<ADA>,\n<BEA>,x",
         "email,Unsubscribed,Unsubscribe reason\n<ADA>,,\n<BEA>,yes,Moved",
         "email,phone,SMS consent\n<ADA>,,\n<BEA>,<PHONE>,yes",
@@ -105,11 +111,30 @@ async def test_clear_files_are_not_doubted(users, content):
     assert (result["errors"], result["warnings"], await refused(users, ada)) == ([], [], [])
 
 
-async def test_ticks_beside_a_no(users):
-    """One cell with no does not explain the empty cells between ticks."""
-    content, *_ = filled("email,Newsletter\n<ADA>,x\n<BEA>,no\nc-<BEA>,")
+@pytest.mark.parametrize("column", ["Newsletter", "Email consent", "SMS consent"])
+@pytest.mark.parametrize("yes", ["x", "yes", "subscribed"])
+async def test_empty_cell_beside_yes_and_no(users, column, yes):
+    """A cell with no does not show that the users with an empty cell have agreed."""
+    content, *_ = filled(f"email,{column}\n<ADA>,{yes}\n<BEA>,no\nc-<BEA>,")
     (fault,) = await refusal(users, content)
     assert "write no in the empty cells" in fault["message"]
+
+
+async def test_wish_for_no_messages_is_not_narrowed_to_the_category(users):
+    """In a file with a category, the choice for a column such as `DNC` still stops every category."""
+    content, ada, _ = filled("email,DNC\n<ADA>,yes")
+    (fault,) = await refusal(users, content, category="marketing")
+    await imported(users, content, category="marketing", column=fault["remedies"][0]["value"])
+    assert await refused(users, ada) == ALL
+
+
+async def test_column_that_is_only_called_status(users):
+    """It is read like a column with that name: its cells settle what it is about, or it is doubted."""
+    content, ada, _ = filled("email,Stand\n<ADA>,cancelled")
+    (fault,) = await refusal(users, content, column="Stand=status")
+    assert choices_in(fault) == list(STATUS)
+    await imported(users, f"{content}\n{fresh_address()},subscribed", column="Stand=status")
+    assert await refused(users, ada) == ALL
 
 
 async def test_named_meaning_does_not_explain_empty_cells(users):
@@ -279,6 +304,7 @@ async def test_broken_rows_refuse_every_kind_of_file(users, path, query, content
         ("email,name\n<ADA>,Ada", "email,do not contact\n<BEA>,yes"),
         ("email,unsubscribed\n<ADA>,no", "email,subscribed\n<BEA>,no"),
         ("email,unsubscribed\n<ADA>,no", "email,vip\n<BEA>,yes"),
+        ("email,city\n<ADA>,Hull", "email,company\n<BEA>,Acme"),
         ("name,email\nAda,<ADA>", "E-Mail,Town\n,Hull\n<BEA>,York"),
         ("email,name\n<ADA>,Ada", "mobile,opt out\n<PHONE>,yes"),
         ("email,name\n<ADA>,Ada", "customer id,opt out\n<ID>,yes"),
@@ -291,6 +317,28 @@ async def test_second_table(users, kind, first, second):
     (fault,) = await refusal(users, upload, kind=kind, other_columns="attributes")
     assert fault["message"].startswith("Line 4: This line begins another table")
     assert await stored(users, ada) is None
+
+
+@pytest.mark.parametrize(
+    ("content", "words"),
+    [
+        ("email,name,city,unsubscribed\n<ADA>,Ada,Hull,no\n<BEA>,Bea,yes", "This line has 3 cells"),
+        ("email,city,newsletter,note\n<ADA>,Hull,no,\n<BEA>,no,", "This line has 3 cells"),
+        ("email,name\n<ADA>,Ada\nUnsubscribed,\n<BEA>,Bea", "'Unsubscribed' looks like a heading"),
+        ("email\n<ADA>\nDo not contact:\n<BEA>", "'Do not contact:' looks like a heading"),
+    ],
+)
+async def test_refusal_outside_its_column(users, content, words):
+    """A no that has slipped into another column, or stands above its people, refuses the file."""
+    (fault,) = await refusal(users, filled(content)[0], other_columns="attributes")
+    assert fault["message"].startswith(f"Line 3: {words}")
+
+
+async def test_empty_box_means_no(users):
+    """It is the counterpart of a ticked box."""
+    content, ada, _ = filled("email,Newsletter\n<ADA>,☐\n<BEA>,☑")
+    await imported(users, content)
+    assert await refused(users, ada) == MARKETING
 
 
 async def test_hidden_rows(users):

@@ -140,7 +140,7 @@ async def test_earlier_entry_that_stops_resets(
 async def test_subscribers_is_the_default(users: httpx.AsyncClient) -> None:
     """A dry run with `means=subscribers` predicts an import without it, and only adds the effects."""
     ada, bo = fresh_address(), fresh_address()
-    file = f"email,subscribed,bounced,plan\n{ada},no,,pro\n{bo},yes,yes,\nnothing,,,\n"
+    file = f"email,subscribed,bounced,plan\n{ada},no,,pro\n{bo},yes,yes,\nnothing,yes,,\n"
     tried = await imported(users, file, other_columns="attributes", means="subscribers", dry_run=True)
     assert tried["effects"]
     assert await imported(users, file, other_columns="attributes") == tried | {"effects": None}

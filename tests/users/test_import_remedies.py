@@ -5,8 +5,6 @@ import json
 import httpx
 import pytest
 
-from tidings.client.imports import Imported
-from tidings.contracts.users import ImportFault
 from users.test_import_consent import fresh_address
 
 
@@ -68,10 +66,3 @@ async def test_unused_fields_are_left_out(users):
     assert [set(fault) for fault in await faults_of(users, "email\nADDRESS\nnot an address")] == [
         {"line", "field", "message"}
     ]
-
-
-def test_early_end_without_a_code():
-    """The client also notices that an import of release 1.1 has ended early."""
-    message = "Too many rows. This line and the following ones were not imported. Send them again"
-    end = ImportFault(line=3, field="$", message=message)
-    assert Imported(errors=[end]).ended_by == end

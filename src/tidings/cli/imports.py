@@ -23,7 +23,6 @@ from tidings.client.imports import (
     Imported,
     TableOptions,
     doubt_file_name,
-    read_fault_code,
     with_name_warning,
 )
 from tidings.client.sdk import Tidings
@@ -151,6 +150,8 @@ async def import_(
     if means is None and (doubt := doubt_file_name(name)):
         raise CannotContinue(f"{NOTHING_STORED}\n{_describe_fault(doubt)}")
     adds_users = means in {None, ImportMeaning.SUBSCRIBERS}
+    # The response only has effects if `means` is stated.
+    options["means"] = means or (ImportMeaning.SUBSCRIBERS if dry_run else None)
     advice = []
     # The import itself creates a list that has its own category.
     is_new = (
@@ -166,7 +167,7 @@ async def import_(
             options["audience"] = None
         elif is_new and audience:
             await _create_list(client, audience, content, options)
-        result = await (_dry_run if dry_run else _import_table)(client, content, options)
+        result = await _import_table(client, content, options)
     except RemoteProblem as error:
         if error.code == "unsupported_media_type":
             message = "A JSON file needs --means unsubscribes, bounces or complaints. Save users as CSV."
@@ -222,23 +223,12 @@ def _describe_fault(fault: FieldFault) -> str:
     return message
 
 
-async def _dry_run(client: Tidings, content: bytes, options: TableOptions) -> Imported:
-    """Try the file. The default of `means` is stated to get the effects, which release 1.0 does not have."""
-    if not options.get("means"):
-        try:
-            return await _import_table(client, content, options | {"means": ImportMeaning.SUBSCRIBERS})
-        except RemoteProblem as error:
-            if error.code != "unknown_parameter":
-                raise
-    return await _import_table(client, content, options)
-
-
 async def _import_table(client: Tidings, content: bytes, options: TableOptions) -> Imported:
     """Import the file. If it has no header, its column of addresses is found by the cells."""
     try:
         return await _follow_import(client, content, options)
     except RemoteProblem as error:
-        if options["columns"] or ImportProblem.NO_HEADER not in map(read_fault_code, error.problem.errors):
+        if options["columns"] or all(one.code != ImportProblem.NO_HEADER for one in error.problem.errors):
             raise
         outline = await client.users.outline_import(
             content, sheet=options.get("sheet"), encoding=options.get("encoding")

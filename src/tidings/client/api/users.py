@@ -100,6 +100,8 @@ class PeopleClient(HttpClient):
         The `external_id` identifies a user; without one, the address does. Fields that you leave out do not
         change. The result lists each user that was rejected, with the reason. You can repeat the import: if
         there is no response, or only a part of one, some users may be stored. A `dry_run` stores nothing.
+
+        Each 1,000 users are an import of their own, so a later group can replace an earlier one's address.
         """
         params = query(audience=audience, confirmed=confirmed, dry_run=dry_run or None)
         return await import_each(self._http, f"{PATH}/import", people, params)

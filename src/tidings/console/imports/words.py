@@ -31,6 +31,7 @@ _FIELDS: Final = {
 _CONSENT: Final = {
     "subscribed": "Subscribed (no: no marketing)",
     "unsubscribed": "Unsubscribed (yes: no messages)",
+    "blocklisted": "Blocklisted (yes: no messages of any category)",
     "marketing opt out": "Marketing opt out (yes: no marketing)",
     "subscription status": "Subscription status",
     "reason of an opt-out": "Reason for unsubscribing",
@@ -39,6 +40,7 @@ _CONSENT: Final = {
 _EMPTY_CELLS: Final = {EMPTY_MEANS_NO: "empty means no", EMPTY_MEANS_NOTHING: "empty changes nothing"}
 _ANSWERS: Final = {
     "unsubscribed": "“Yes” means that the person wants no {}",
+    "blocklisted": "“Yes” means that the person wants no {}, whatever their category",
     "marketing opt out": "“Yes” means that the person wants no marketing, but still wants other {}",
     "subscribed": "“Yes” means that the person wants {}",
     "subscription status": "It has words such as “unsubscribed” or “cancelled”, and those people want no {}",

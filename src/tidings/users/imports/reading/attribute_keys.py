@@ -33,6 +33,7 @@ class AttributeKeys:
         self._reads_all = find_export(header.cells) is LISTMONK
         self._corrected = self._select_keys(corrections.meanings)
         self._empty_cells = self._select_keys(corrections.empty_cells)
+        self._unsettled = self._select_keys(corrections.unsettled)
         self._ignored = [key for key, meaning in self._corrected.items() if meaning == AS_NOTHING]
         self._watches = KeyWatches({key: self._watch_key(key) for key in self._corrected})
         self._never_lacking = set(self._watches)
@@ -140,6 +141,5 @@ class AttributeKeys:
         else:
             known = field_of(key) if self._reads_all else None
         consent = known if known and is_consent(known) else None
-        return Watch(
-            key, consent, self._subject, is_stated=bool(meaning), knows_empty=key in self._empty_cells
-        )
+        is_stated = bool(meaning) and key not in self._unsettled
+        return Watch(key, consent, self._subject, is_stated=is_stated, knows_empty=key in self._empty_cells)

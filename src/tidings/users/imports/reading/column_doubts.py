@@ -2,13 +2,14 @@
 
 from collections.abc import Iterator
 
+from tidings.contracts.users.imports import AS_CATEGORY
 from tidings.kit.errors import FieldFault
 from tidings.users.imports.reading.attribute_keys import AttributeKeys
 from tidings.users.imports.reading.cells import Cells
 from tidings.users.imports.reading.columns import ColumnNames, OtherColumns, describe_unknown
 from tidings.users.imports.reading.doubts import Watch
 from tidings.users.imports.reading.exports import doubt_provider_list
-from tidings.users.imports.reading.names import TEXTS, ColumnPart, is_consent
+from tidings.users.imports.reading.names import EVERYTHING, TEXTS, ColumnPart, is_consent
 from tidings.users.imports.reading.subjects import Subject
 
 
@@ -30,16 +31,22 @@ class ColumnDoubts:
             )
             for place in sorted(fields)
         }
-        self._about_texts = {place for place, one in self._choices if one.startswith(TEXTS)}
+        emails = [place for place, one in enumerate(header.fields) if one == "email"]
+        self._addresses = {
+            place: header.phones if one.startswith(TEXTS) else emails
+            for place, one in self._choices
+            if not one.startswith((EVERYTHING, AS_CATEGORY))
+        }
+        """For each column about only one channel, the columns with that channel's addresses."""
         self._attributes = [place for place, one in enumerate(header.fields) if one == ColumnPart.ATTRIBUTES]
 
     def see(self, row: Cells) -> None:
         """Take note of a row's cells."""
         cells = row.cells + [""] * (len(self._header.cells) - len(row.cells))
-        has_phone = any(cells[place] for place in self._header.phones)
         for place, watch in self._watches.items():
-            # A line without a phone number needs no answer about text messages.
-            if cells[place] or has_phone or place not in self._about_texts:
+            # A line needs no answer about a channel whose address it leaves empty.
+            addresses = self._addresses.get(place)
+            if cells[place] or not addresses or any(cells[one] for one in addresses):
                 watch.see(row.line, cells[place])
             if watch.gives_reasons and cells[place]:
                 watch.see_reason(row.line, cells[place], ((one, cells[at]) for at, one in self._choices))

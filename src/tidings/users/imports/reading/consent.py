@@ -37,7 +37,6 @@ class Answer(Enum):
     """A cell in a column in which yes would be consent."""
 
     YES = auto()
-    TICK = auto()
     NO = auto()
     EMPTY = auto()
     OTHER = auto()
@@ -78,10 +77,10 @@ _OF_ACCOUNTS = {
 }
 """Words that can also describe an account, so they only count in a column that is clearly about consent."""
 _UNCLEAR = frozenset({"canceled", "paused"})
-"""Words that often describe only a payment, as in Stripe and Buttondown. They are never an opt-out."""
+"""Words that often describe only a payment, as in Stripe. Only the caller can make them opt-outs."""
 _ENDED = frozenset({"inactive", "cancelled", "removed"})
 """Below a column such as `do not email`, these words can describe the subscription or the opt-out."""
-_SWITCHES = {_Meaning.YES: "on", _Meaning.NO: "off none never"}
+_SWITCHES = {_Meaning.YES: "on", _Meaning.NO: "off none never ☐"}
 _TICKS = frozenset("xX✓✔☑✅")
 
 
@@ -171,8 +170,9 @@ def states_consent(cells: Sequence[tuple[str, str]]) -> str | None:
 
 
 def _is_agreement(part: ColumnPart, cell: str) -> bool:
-    answers = {ColumnPart.SUBSCRIBED: True, ColumnPart.STATUS: True, ColumnPart.UNSUBSCRIBED: False}
-    return says_subscribed(cell) or (part in answers and boolean_of(cell) is answers[part])
+    if part in {ColumnPart.SUBSCRIBED, ColumnPart.STATUS, ColumnPart.STATED_STATUS} and boolean_of(cell):
+        return True
+    return says_subscribed(cell) or (part is ColumnPart.UNSUBSCRIBED and boolean_of(cell) is False)
 
 
 def is_choice(field: str, cell: str) -> bool:
@@ -193,7 +193,7 @@ def read_answer(cell: str) -> Answer:
     """What a cell says, if yes is consent."""
     meaning = _meaning_of(cell)
     if meaning in {_Meaning.YES, _Meaning.AGREED}:
-        return Answer.TICK if _is_tick(cell) else Answer.YES
+        return Answer.YES
     if meaning is _Meaning.NOTHING:
         return Answer.EMPTY
     return Answer.NO if meaning else Answer.OTHER
@@ -242,16 +242,12 @@ def is_about_consent(cell: str) -> bool:
     return bool(MAY_REFUSE.search(letters)) and any(MAY_REFUSE.match(plain(cell[one:])) for one in starts)
 
 
-def _is_tick(cell: str) -> bool:
-    return cell.removesuffix("\ufe0f") in _TICKS  # this selector turns a sign into an emoji
-
-
 def _meaning_of(cell: str) -> _Meaning | None:
     if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
         return _Meaning.YES if boolean else _Meaning.NO
-    if _is_tick(cell):
+    if cell.removesuffix("\ufe0f") in _TICKS:  # this selector turns a sign into an emoji
         return _Meaning.YES
-    if meaning := _WORDS.get(plain(cell)):
+    if meaning := _WORDS.get(plain(cell) or cell):
         return meaning
     if is_nothing(cell) or _UNSET.fullmatch(cell):
         return _Meaning.NOTHING
@@ -315,7 +311,8 @@ def _interpret_cell(part: ColumnPart, cell: str) -> _Meaning | None:
     if part in {ColumnPart.ANY_STATUS, ColumnPart.SUBSCRIBER_TYPE}:
         return _interpret_open_status(part, word)
     if part not in _YES_MEANS:
-        return _AS_ANSWER.get(meaning, meaning)
+        has_left = part is ColumnPart.STATED_STATUS and word in _UNCLEAR
+        return _Meaning.REFUSED if has_left else _AS_ANSWER.get(meaning, meaning)
     if meaning is _Meaning.NO or says_subscribed(cell):
         return _Meaning.AGREED
     is_reason = part in {ColumnPart.BOUNCE_REASON, ColumnPart.OPT_OUT_REASON}

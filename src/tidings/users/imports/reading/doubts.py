@@ -131,13 +131,13 @@ class Watch:
                 sentences.append(f"If {condition}, {remedies[-1]}")
             else:
                 sentences.append(f"If {condition}, {self._describe_change(meaning)}")
-        if column and self._has_ticks():
+        if column and self._has_gaps():
             sentences.append("You can also write no in the empty cells")
         return advise(". ".join(sentences), *remedies, code=ImportProblem.DOUBTFUL_COLUMN)
 
     def _find_doubt(self) -> _Doubt | None:
         category = None if self.is_stated else self.subject.find_unread_category(self.name)
-        if category and (Answer.NO in self._answers or self._has_ticks()):
+        if category and (Answer.NO in self._answers or self._has_gaps()):
             finding = f"has the name of the category {category.name}, but is not read as consent to it"
             choices = self._agree("it says who wants that category", AS_CATEGORY + category.id)
             if self.consent:
@@ -147,7 +147,7 @@ class Watch:
             return "may say who wants no messages, but its meaning is unknown", self._list_meanings()
         if self._suspect:
             return self._doubt_cell(*self._suspect)
-        if self.consent and self._has_ticks():
+        if self.consent and self._has_gaps():
             finding = f"has yes in some lines, and an empty cell in line {self._answers[Answer.EMPTY]}"
             choices = self._agree("yes means that the user agrees", self._own_meaning())
             return finding, [*choices, _NOT_CONSENT]
@@ -170,16 +170,16 @@ class Watch:
         """The beginning of the meanings that an unknown column can have."""
         return "sms " if is_about_texts(self.name) else ""
 
-    def _has_ticks(self) -> bool:
-        """Whether an empty cell may be the way to say no. Beside a tick it may, even if a line says no."""
-        answers = self._answers.keys()
-        is_only_yes = Answer.YES in answers and Answer.NO not in answers
-        return not self.knows_empty and Answer.EMPTY in answers and (is_only_yes or Answer.TICK in answers)
+    def _has_gaps(self) -> bool:
+        """Whether some users have agreed, and others have an empty cell, which may mean no."""
+        return not self.knows_empty and self._answers.keys() >= {Answer.YES, Answer.EMPTY}
 
     def _list_meanings(self) -> list[_Choice]:
         sms = self._channel
+        # In a file with a category, `unsubscribed` only turns off that one.
+        refusal = ColumnPart.BLOCKED if self.subject.category else ColumnPart.UNSUBSCRIBED
         return [
-            ("yes means that the user wants no messages", f"{sms}unsubscribed"),
+            ("yes means that the user wants no messages", sms + refusal),
             ("yes means that the user only refuses marketing", f"{sms}marketing opt out"),
             *self._agree("yes means that the user wants messages", f"{sms}subscribed"),
             ("it has words such as subscribed and unsubscribed", f"{sms}subscription status"),
@@ -188,7 +188,7 @@ class Watch:
 
     def _agree(self, condition: str, meaning: str) -> list[_Choice]:
         """The choices for a meaning in which yes is consent."""
-        if not self._has_ticks():
+        if not self._has_gaps():
             return [(condition, meaning)]
         return [
             (f"{condition}, and an empty cell means no", meaning + EMPTY_MEANS_NO),

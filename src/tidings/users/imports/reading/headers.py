@@ -56,17 +56,20 @@ OUTLINED_LINES = 200
 
 _WORDS = re.compile(r"[^\d@]{2,}")
 _EMPTY_CELLS = {EMPTY_MEANS_NO: "no", EMPTY_MEANS_NOTHING: ""}
+_STATUSES: dict[str, str] = {AS_ACCOUNT_STATUS: "status", ColumnPart.STATUS: ColumnPart.STATED_STATUS}
 
 
 @dataclass(frozen=True, slots=True)
 class Corrections:
     """How to read columns, by their name or by `#` and their number.
 
-    `empty_cells` has the cell that an empty one stands for, if a correction says so.
+    `empty_cells` has the cell that an empty one stands for, if a correction says so. `unsettled` has the
+    columns that are only called a status, which leaves open whether they are about the subscription.
     """
 
     meanings: Mapping[str, str] = field(default_factory=dict)
     empty_cells: Mapping[str, str] = field(default_factory=dict)
+    unsettled: Mapping[str, str] = field(default_factory=dict)
 
     def __bool__(self) -> bool:
         return bool(self.meanings)
@@ -85,6 +88,7 @@ def read_corrections(written: Sequence[str]) -> Corrections:
     """
     meanings = {}
     empty_cells = {}
+    unsettled = {}
     for one in written:
         column, _, text = (part.strip() for part in one.rpartition("="))
         meaning, ending = split_empty_meaning(text)
@@ -103,8 +107,10 @@ def read_corrections(written: Sequence[str]) -> Corrections:
             if ending:
                 message = f"In {one[:100]!r}, {ending} can only follow subscribed or {AS_CATEGORY}<id>"
             raise invalid_field("$.column", message, code="unreadable_import")
-        meanings[column] = "status" if meaning == AS_ACCOUNT_STATUS else meaning
-    return Corrections(meanings, empty_cells)
+        if known.endswith(ColumnPart.ANY_STATUS):
+            unsettled[column] = meaning
+        meanings[column] = _STATUSES.get(meaning, meaning)
+    return Corrections(meanings, empty_cells, unsettled)
 
 
 def read_header(
@@ -127,6 +133,7 @@ def read_header(
             meant.setdefault(place, f"{AS_CATEGORY}{subject.category}")
     read = _read_columns(header, meant, others, confirms_all=confirms_all)
     empty_cells = by_index(header, corrections.empty_cells)
+    stated = meant.keys() - by_index(header, corrections.unsettled).keys()
     if export := find_export(header.cells):
         for place, letters in enumerate(map(plain, header.cells)):
             if letters in export.optional:
@@ -135,7 +142,7 @@ def read_header(
                 read.read_as_subscription(place)
     hint = describe_export(header.cells, subject)
     warnings = [*filter(None, [hint]), *read.warnings, *_warn_of_missing_header(read, corrections)]
-    return replace(read, warnings=warnings, stated=meant.keys(), empty_cells=empty_cells)
+    return replace(read, warnings=warnings, stated=stated, empty_cells=empty_cells)
 
 
 def _read_columns(

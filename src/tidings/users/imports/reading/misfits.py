@@ -16,18 +16,17 @@ from tidings.users.imports.reading.cells import Cells, Grid
 from tidings.users.imports.reading.columns import (
     IDENTIFYING,
     ColumnNames,
-    is_address,
     is_address_for,
     is_contact,
     read_below,
 )
-from tidings.users.imports.reading.consent import is_choice
-from tidings.users.imports.reading.names import is_consent, looks_like_consent, plain
+from tidings.users.imports.reading.consent import Consent, clear_consent_in, is_about_consent, is_choice
+from tidings.users.imports.reading.names import is_consent, plain
 
 MAX_NAMED_LINES = 20
 
 _TOTAL = re.compile(r"(?:grand )?total:?|sum:?", re.IGNORECASE)
-_ANOTHER_TABLE = "This line begins another table, which needs its own file"
+_ANOTHER_TABLE = "This line begins another table, which needs its own file. If it is not a header, remove it"
 
 
 async def check_rows(grid: Grid, header: ColumnNames, see: Callable[[Cells], None] = lambda _: None) -> None:
@@ -79,16 +78,33 @@ def _describe_damage(row: Cells, header: ColumnNames) -> str | None:
                 "they look like separate rows. If they are, remove the quotation marks. Otherwise remove the "
                 "line breaks"
             )
+    if not any(cells[1:]) and not is_consent(header.first_fields[0]) and is_about_consent(cells[0]):
+        return (
+            f"{cells[0]!r} looks like a heading for the lines below it. Give those lines their own file, or "
+            "say it in a column such as 'unsubscribed'"
+        )
     # Excel leaves out the separators before empty last cells. A line that was broken looks the same, but has
     # no address where one should be.
     ends_early = "email" in fields[: len(cells)] and "@" in cells[fields.index("email")]
-    if any(cells[len(fields) :]) or (len(cells) < len(fields) and not ends_early):
+    lacks_cells = len(cells) < len(fields) and (not ends_early or _may_hide_refusal(cells, header))
+    if lacks_cells or any(cells[len(fields) :]):
         return (
             f"This line has {len(cells)} {'cells' if len(cells) > 1 else 'cell'}, and the header has "
             f"{len(fields)}. Correct or remove the line. A cell that contains {header.separator!r} needs "
             "quotation marks around it"
         )
     return None
+
+
+def _may_hide_refusal(cells: list[str], header: ColumnNames) -> bool:
+    """Whether a short row has a word that opts out if the missing cells are before it, not at the end."""
+    fields = header.first_fields
+    moved = [
+        (field, cell)
+        for own, field, cell in zip(fields, fields[len(fields) - len(cells) :], cells, strict=False)
+        if is_consent(field) and not is_consent(own) and not any(map(str.isdecimal, cell))
+    ]
+    return clear_consent_in(moved, has_phone=False) != Consent()
 
 
 def _split_into_lines(cells: Sequence[str], separator: str) -> Iterator[list[str]]:
@@ -106,7 +122,7 @@ def _split_into_lines(cells: Sequence[str], separator: str) -> Iterator[list[str
 def _is_row(cells: list[str], header: ColumnNames) -> bool:
     named = [(field, cell.strip('" ')) for field, cell in zip(header.first_fields, cells, strict=False)]
     if (len(cells) > 1 or len(header.fields) == 1) and any(
-        field == "email" and is_address(cell) for field, cell in named
+        field == "email" and _suits_field(field, cell) for field, cell in named
     ):
         return True
     known = [(field, cell) for field, cell in named if cell and (field in IDENTIFYING or is_consent(field))]
@@ -116,11 +132,13 @@ def _is_row(cells: list[str], header: ColumnNames) -> bool:
 def _suits_field(field: str, cell: str) -> bool:
     if is_consent(field):
         return is_choice(field, cell)
+    if field == "email" and " " in cell and not cell.endswith(">"):
+        return False  # a sentence that mentions an address
     return is_address_for(field, cell) if field in {"email", "phone"} else True
 
 
 class _LaterHeader:
-    """Finds a header below the first that moves or adds a known column, or changes one about consent."""
+    """Finds a header below the first that has other columns."""
 
     def __init__(self, header: ColumnNames) -> None:
         self._header = header
@@ -149,13 +167,8 @@ class _LaterHeader:
         fields = [] if any(map(str.isdecimal, keys)) else list(map(header.name, cells))
         if not IDENTIFYING.intersection(fields):
             return []
-        changes = (
-            (not is_choice(own, new) if is_consent(own) else looks_like_consent(new))
-            if field is None
-            else field != own
-            for new, field, old, own in zip_longest(
-                cells, fields, header.cells, header.first_fields, fillvalue=""
-            )
-            if plain(new) not in {"", plain(old)}
+        columns = zip_longest(cells, fields, header.cells, header.first_fields, fillvalue="")
+        is_same = all(
+            plain(new) in {"", plain(old)} or (field and field == own) for new, field, old, own in columns
         )
-        return fields if any(changes) else []
+        return [] if is_same else fields

@@ -28,6 +28,8 @@ class ColumnPart(StrEnum):
     NO_MARKETING = "opted out of marketing"
     SUBSCRIBED = "subscribed"
     STATUS = "subscription status"
+    STATED_STATUS = "status of the subscription"
+    """Like `STATUS`, but the caller has said so. Then `canceled` and `paused` are not about a payment."""
     ANY_STATUS = "status of the subscription or the account"
     SUBSCRIBER_TYPE = "subscriber type"
     """Like `STATUS`, but its other words name kinds of subscribers, such as Buttondown's `premium`."""
@@ -84,6 +86,7 @@ FIELDS: Mapping[str, str] = {
     ColumnPart.STATUS: "subscription status; subscriber status; subscribe status; email status; "
     "email marketing status; email subscriber status; newsletter status; "
     "email subscription status; marketing contact status",
+    ColumnPart.STATED_STATUS: "status of the subscription",
     ColumnPart.ANY_STATUS: "status; statut; estado",
     ColumnPart.SUBSCRIBER_TYPE: "subscriber type",
     ColumnPart.BOUNCED: "bounced; hard bounced; clean time; portal bounce; global bounce; "
@@ -108,7 +111,7 @@ _OPTED_OUT_OF = re.compile(r"(?:optedoutofemail|unsubscribedfrom)(?!.*(?:time|da
 MAY_REFUSE = re.compile(
     r"unsub|optedout|optout|blacklist|blocklist|suppress|donot|abgemeldet|abbestell|desabonn|desinscri|debaja"
 )
-_OTHER_CHANNEL = re.compile(r"whatsapp|phone|push|fax|call")
+_OTHER_CHANNEL = re.compile(r"whatsapp|phone|push|fax|call(?!y)")
 _OTHER_TOPIC = re.compile(r"cookie|terms|tracking|privacy|analytics|location|enrichment")
 _NEAR_CONSENT = re.compile(
     r"consent|optin|optedin|subscribe(?!r)|subscri(?:ber|ption)s?(?:status|state|active|cancell?ed)?$|"
@@ -126,9 +129,9 @@ _SHORT_REFUSAL = re.compile(r"(?<![a-z])(?:dnc|dnd|dne|dnm)(?![a-z])", re.IGNORE
 _EMAILS = re.compile(r"mail|correo|courriel")
 _TEXTS = re.compile(r"sms|textmessag(?:es?|ing)|text(?=marketing|opt)|(?<=donot)text")
 _DETAIL_OF_CONSENT = re.compile(
-    r"transactional|(?:timestamp|time|date|(?<!ed)at|updated(?:at)?|ip|method|source|level|from|doubleoptin)$"
+    r"transactional|(?:timestamp|time|date|(?<!ed)at|updated(?:at)?|level|from|doubleoptin)$"
 )
-_DETAIL_OF_REFUSAL = re.compile(r"(?:reason|reasonother|campaign|campaignid|campaigntitle|ip|method|source)$")
+_DETAIL_OF_REFUSAL = re.compile(r"(?:reason(?:other)?|campaign(?:id|title)?|(?<!sh)ip|method|source)$")
 
 
 def plain(header: str) -> str:
@@ -194,8 +197,9 @@ def looks_like_consent(header: str) -> bool:
 def is_about_other_things(header: str) -> bool:
     """Whether a column is about another channel or topic, or only gives a detail of an opt-out."""
     letters = plain(header)
-    others = (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL)
-    return letters in _HARMLESS or any(other.search(letters) for other in others)
+    if _OTHER_CHANNEL.search(letters) and not _EMAILS.search(letters):
+        return True
+    return letters in _HARMLESS or any(other.search(letters) for other in (_OTHER_TOPIC, _DETAIL_OF_REFUSAL))
 
 
 def is_reason(header: str) -> bool:

@@ -27,8 +27,14 @@ _ABOUT_A_CATEGORY = {
     ColumnPart.NO_MARKETING,
     ColumnPart.SUBSCRIBED,
     ColumnPart.STATUS,
+    ColumnPart.STATED_STATUS,
     ColumnPart.ANY_STATUS,
     ColumnPart.SUBSCRIBER_TYPE,
+}
+_SHOWN_AS = {
+    ColumnPart.BLOCKED: ColumnPart.UNSUBSCRIBED,
+    ColumnPart.OPT_OUT_REASON: ColumnPart.UNSUBSCRIBED,
+    ColumnPart.STATED_STATUS: ColumnPart.STATUS,
 }
 
 
@@ -135,5 +141,4 @@ def _consent_of(column: str, category: str | None) -> str:
     category = category_of(column) or category
     if category and part in _ABOUT_A_CATEGORY:
         messages += f" of the category {category}"
-    is_opt_out = part in {ColumnPart.BLOCKED, ColumnPart.OPT_OUT_REASON}
-    return f"{ColumnPart.UNSUBSCRIBED if is_opt_out else part} ({messages})"
+    return f"{_SHOWN_AS.get(part, part)} ({messages})"
