@@ -1154,6 +1154,11 @@ components:
           items:
             type: string
           default: []
+        from_address:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
         from_name:
           anyOf:
           - type: string

@@ -107,8 +107,7 @@ function faultIn(value: unknown, shape: Shape, path: string, isPart = false): Fa
 
 function explainUnknownField(name: string): string {
   if (name !== "from" && name !== "from_email") return "The API has no such field";
-  return `Leave out \`${name}\` to send from \`TIDINGS_EMAIL_SENDER\`. For another address, add a sender, and give ` +
-    "its id in `email.sender`";
+  return `Leave out \`${name}\` to send from \`TIDINGS_EMAIL_SENDER\`, or give another address in \`email.from\``;
 }
 
 function reject(field: string, message: string, code?: string): never {

@@ -43,6 +43,7 @@ CLIPPED_HTML_BYTES = 102_400
 MAX_TEXT_CHARS = 500_000
 MAX_SUBJECT_CHARS = 2_000
 MAX_NAME_CHARS = 500
+MAX_MAILBOX_CHARS = 800
 MAX_FILES = 20
 MAX_FILE_BYTES = 10 * 1024 * 1024
 """The limit for all files in one request together, decoded."""
@@ -57,6 +58,8 @@ FromName = Annotated[
         examples=["Bo"],
     ),
 ]
+Mailbox = Annotated[str, Meta(max_length=MAX_MAILBOX_CHARS, examples=["Ada Lovelace <ada@example.com>"])]
+"""An address, with or without a name."""
 PAGE_FIELDS: Final = ("html", "mjml", "markdown")
 """The fields of a template's email that can be the source of its HTML."""
 _Finished = Annotated[str, Meta(max_length=MAX_TEXT_CHARS)]
@@ -259,7 +262,7 @@ class EmailOptions(Incoming, frozen=True, kw_only=True):
     addresses. `sender` is one of your senders. Without it, the category or the API key decides.
     """
 
-    reply_to: Address | Annotated[list[Address], Meta(max_length=MAX_REPLY_TO)] | None = None
+    reply_to: Mailbox | Annotated[list[Mailbox], Meta(max_length=MAX_REPLY_TO)] | None = None
     cc: Annotated[list[Address], Meta(max_length=20)] = []
     bcc: Annotated[list[Address], Meta(max_length=20)] = []
     headers: Annotated[dict[str, str], Meta(max_length=50)] = {}
@@ -274,6 +277,7 @@ class EmailOptions(Incoming, frozen=True, kw_only=True):
         | UnsetType
         | None
     ) = UNSET
+    from_: Mailbox | UnsetType | None = msgspec.field(default=UNSET, name="from")
 
 
 class Attachment(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -310,6 +314,7 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The headers To and Cc, if they are not the recipient and `cc`."""
     key_senders: list[str] = []
     """The only senders that the API key can use; none means all."""
+    from_address: str | None = None
     from_name: str | None = None
     from_name_for: str | None = None
     unsubscribe_headers: dict[str, str] = {}
@@ -319,7 +324,7 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def replies(self) -> list[str]:
-        """Every address for replies."""
+        """Every address for replies, with its name if it has one."""
         return [*filter(None, [self.reply_to]), *self.further_reply_to]
 
     @property

@@ -7,7 +7,7 @@ from typing import Annotated, Final
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from tidings.contracts.base import Incoming, Outgoing, Slug
-from tidings.contracts.email import Address
+from tidings.contracts.email import Address, EmailParts, Mailbox
 from tidings.kit.formats.colors import accents_of
 
 DEFAULT_SENDER: Final = "default"
@@ -83,7 +83,7 @@ class NewSender(Incoming, frozen=True, kw_only=True):
 
     address: Address
     name: SenderName
-    reply_to: Address | UnsetType | None = UNSET
+    reply_to: Mailbox | UnsetType | None = UNSET
     logo_url: LogoUrl | UnsetType | None = UNSET
     color: Color | UnsetType | None = UNSET
     sms: SmsOrigins | UnsetType | None = UNSET
@@ -122,7 +122,7 @@ class Sender(Outgoing, frozen=True, kw_only=True):
 
 
 class NewBrand(Incoming, frozen=True, kw_only=True):
-    """The name, logo, colour and postal address of the default sender. The From line does not change.
+    """The name, look and addresses of the default sender. The From line does not change.
 
     A field that you leave out stays, and null removes it.
     """
@@ -131,15 +131,17 @@ class NewBrand(Incoming, frozen=True, kw_only=True):
     logo_url: LogoUrl | UnsetType | None = UNSET
     postal_address: PostalAddress | UnsetType | None = UNSET
     color: Color | UnsetType | None = UNSET
+    reply_to: Mailbox | UnsetType | None = UNSET
 
 
 class Brand(Outgoing, frozen=True, kw_only=True):
-    """The name, logo, colour and postal address of the default sender."""
+    """The name, logo, colour, postal address and address for replies of the default sender."""
 
     name: BrandName | None = None
     logo_url: LogoUrl | None = None
     postal_address: PostalAddress | None = None
     color: Color | UnsetType = UNSET
+    reply_to: Mailbox | UnsetType = UNSET
     configured_name: Annotated[
         str | UnsetType, Meta(description="The name in `TIDINGS_USERS_SENDER`, if that is set")
     ] = UNSET
@@ -153,9 +155,13 @@ class Senders(Outgoing, frozen=True, kw_only=True):
 
 
 class SendingDomains(Outgoing, frozen=True, kw_only=True):
-    """The domains from which the email service can send, in lower case and in ASCII (RFC 5891)."""
+    """The domains from which the email service can send, in lower case and in ASCII (RFC 5891).
+
+    `default` is the domain of the default sender.
+    """
 
     domains: list[str]
+    default: str
 
 
 class SenderChoice(Struct, frozen=True):
@@ -201,3 +207,10 @@ def choose_sender(
         return SenderChoice(chosen)
     usable = ", ".join(key_senders)
     return SenderChoice(chosen, f"The API key cannot use the sender {chosen}, only: {usable}")
+
+
+def refusal_of_from(parts: EmailParts | None, key_senders: Sequence[str]) -> str | None:
+    """The reason why an API key with these senders cannot use an email's `from`; None if it can."""
+    if not (key_senders and parts and parts.from_address):
+        return None
+    return f"The API key cannot use `email.from`, because it is limited to senders: {', '.join(key_senders)}"

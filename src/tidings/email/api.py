@@ -27,8 +27,8 @@ from tidings.kit.security.auth import only_services, requires
 
 @get("/sending-domains", guards=[requires("emails:domains"), only_services], include_in_schema=False)
 async def list_sending_domains(own_senders: NamedDependency[EmailSenders]) -> SendingDomains:
-    """For the gateway, which checks new senders: the domains, in lower case and in ASCII."""
-    return SendingDomains(domains=sorted(own_senders.domains))
+    """For the gateway, which checks new senders and `email.from`: the domains, in lower case and in ASCII."""
+    return SendingDomains(domains=sorted(own_senders.domains), default=own_senders.default.domain.name)
 
 
 @get("/sender-variable", guards=[requires("emails:test")], include_in_schema=False)

@@ -39,6 +39,8 @@ class Email:
     cc: Sequence[str] = ()
     bcc: Sequence[str] = ()
     reply_to: Sequence[str] = ()
+    reply_to_names: Mapping[str, str] = field(default_factory=dict)
+    """The names of those addresses in `reply_to` that have one, by address."""
     subject: str
     text: str | None = None
     html: str | None = None

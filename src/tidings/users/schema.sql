@@ -104,6 +104,7 @@ CREATE TABLE default_brand (
     logo_url text,
     postal_address text,
     color text,
+    reply_to text,
     CONSTRAINT default_brand_only_row_check CHECK (only_row),
     CONSTRAINT default_brand_pkey PRIMARY KEY (only_row)
 );

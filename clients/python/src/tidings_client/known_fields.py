@@ -27,7 +27,8 @@ KNOWN_FIELDS: Mapping[str, set[str]] = {
     ".content.inbox.actions": {"id", "title", "link"},
     ".content.sms": {"text", "manner"},
     ".content.sms.manner": {"max_parts", "replace_characters", "when_ambiguous"},
-    ".content.chat": _CARD,
+    ".content.chat": {*_CARD, "fields"},
+    ".content.chat.fields": {"name", "value"},
     ".content.chat.actions": {"title", "link"},
 }
 """The fields of each object, by its path without indexes. Other objects can have any fields."""
@@ -52,7 +53,4 @@ def explain_unknown_field(path: str) -> str:
     name = path.rpartition(".")[2]
     if name not in {"from", "from_email"}:
         return "Unknown field"
-    return (
-        f"Leave out `{name}` to send from `TIDINGS_EMAIL_SENDER`. For another address, add a sender, and "
-        "give its id in `email.sender`"
-    )
+    return f"Leave out `{name}` to send from `TIDINGS_EMAIL_SENDER`, or give another address in `email.from`"

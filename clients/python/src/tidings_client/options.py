@@ -94,8 +94,11 @@ class ShownAddress(TypedDict, total=False):
     name: str
 
 
-class EmailOptions(TypedDict, total=False):
-    """Email options. `sender` is the id of a stored sender.
+_From = TypedDict("_From", {"from": str}, total=False)
+
+
+class EmailOptions(_From, total=False):
+    """Email options. `sender` is the id of a stored sender. `from` and `reply_to` can be `Name <address>`.
 
     `shown_to` and `shown_cc` are for recipients who get their own notifications.
     """

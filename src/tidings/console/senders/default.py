@@ -1,4 +1,4 @@
-"""The page for the name, logo, colour and postal address of the default sender."""
+"""The page for the brand of the default sender."""
 
 import asyncio
 from typing import Any, Final

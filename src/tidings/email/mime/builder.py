@@ -19,7 +19,7 @@ from tidings.email.composed_email import (
 )
 from tidings.email.mime.entities import Headers, content_entity, head_of
 from tidings.email.mime.fields import custom, mailbox, unstructured
-from tidings.kit.mail.addresses import NamedAddress, ascii_address
+from tidings.kit.mail.addresses import NamedAddress, ascii_address, named_address
 
 _ONE_CLICK: Final = ("List-Unsubscribe-Post", "List-Unsubscribe=One-Click")
 _AUTO_SUBMITTED: Final = ("Auto-Submitted", "auto-generated")
@@ -150,7 +150,7 @@ def headers_of(outbound: OutboundEmail) -> Headers:
         _MIME_VERSION,
     ]
     if replies := parts.replies:
-        headers.append(("Reply-To", _format_addresses(replies)))
+        headers.append(("Reply-To", _format_shown_addresses(map(named_address, replies))))
     if parts.cc or parts.shown_cc:
         headers.append(("Cc", _format_addresses(parts.cc) or _format_shown_addresses(parts.shown_cc)))
     headers += automatic_headers(outbound)
@@ -202,7 +202,7 @@ def _format_addresses(others: Iterable[str]) -> str:
     return ",\r\n ".join(map(ascii_address, others))
 
 
-def _format_shown_addresses(recipients: Iterable[ShownAddress]) -> str:
+def _format_shown_addresses(recipients: Iterable[ShownAddress | NamedAddress]) -> str:
     """Addresses that the request wants to see in a header, each on a line."""
     return ",\r\n ".join([mailbox(one.name, ascii_address(one.address)) for one in recipients])
 

@@ -27,7 +27,7 @@ class EmailConsoleProvider(ConsoleProvider[ComposedEmail, str]):
             "To": str(email.whom.to),
             "Cc": ", ".join(email.whom.cc),
             "Bcc": ", ".join(email.whom.bcc),
-            "Reply-To": ", ".join(email.replies),
+            "Reply-To": ", ".join(map(str, email.replies)),
             "Subject": email.subject,
             **email.headers,
             **email.message_id,

@@ -10,6 +10,7 @@ from tidings.delivery.providers.batches import BatchProvider
 from tidings.delivery.providers.http import ApiRequest, HttpProvider
 from tidings.email.composed_email import ComposedEmail, OutboundEmail, built, copies_of, parts_of, reader_of
 from tidings.email.providers.recipients import Unaddressable
+from tidings.kit.mail.addresses import strip_name
 
 
 class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
@@ -39,7 +40,7 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
         parts = parts_of(outbound)
         sender = outbound.content.sender
         # The headers name each cc, also if copies are sent apart.
-        shown = (sender.address, *parts.cc, *parts.replies)
+        shown = (sender.address, *parts.cc, *map(strip_name, parts.replies))
         if not all(map(self.can_reach, (*shown, reader_of(outbound), *copies_of(outbound).values()))):
             return self._refuse_unsupported_email("It does not accept non-ASCII letters before the @")
         for file in outbound.content.files:

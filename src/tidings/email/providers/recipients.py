@@ -6,7 +6,7 @@ from tidings.email.composed_email import OutboundEmail, copies_of, from_of, part
 from tidings.email.mime.builder import automatic_headers
 from tidings.email.receipts.references import write_reference
 from tidings.email.return_path import ReturnPath
-from tidings.kit.mail.addresses import NamedAddress, UnusableAddress, ascii_address
+from tidings.kit.mail.addresses import NamedAddress, UnusableAddress, ascii_address, named_address
 from tidings.kit.mail.headers import check_header, on_one_line
 
 
@@ -64,7 +64,7 @@ class EmailFields:
         parts = parts_of(outbound)
         self.whom = recipients(outbound)
         self.sender = from_of(outbound)
-        self.replies = parts.replies
+        self.replies = list(map(named_address, parts.replies))
         self.subject = on_one_line(email.subject)
         self.html = email.html
         self.text = email.text or (None if email.html else "\n")

@@ -1,23 +1,23 @@
 """The sender of an email, with everything that its domain needs.
 
-The request, the category or the API key decides which sender it is.
+The request, the category or the API key decides which sender it is. The request can give it another address.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from uuid import UUID
 
 from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Reason
 from tidings.contracts.email import EmailParts
-from tidings.contracts.senders import DEFAULT_SENDER, Sender, choose_sender
+from tidings.contracts.senders import DEFAULT_SENDER, choose_sender, refusal_of_from
 from tidings.contracts.users import Category
 from tidings.delivery.outcome import Failed, Retry
 from tidings.delivery.pipeline.provider_outcomes import CREDENTIAL_SECONDS
 from tidings.delivery.preparation.lookups import retry_for_service_outage
 from tidings.email.senders.domains import SendingDomain
-from tidings.kit.mail.addresses import NamedAddress, ascii_address, ascii_domain
+from tidings.kit.mail.addresses import NamedAddress, ascii_address, domain_of
 from tidings.kit.mail.headers import on_one_line
 
 
@@ -56,15 +56,23 @@ class EmailSenders:
     def __init__(self, own: NamedAddress, domains: Mapping[str, SendingDomain]) -> None:
         self.domains = domains
         host = own.address.rpartition("@")[2]
-        self.default = EmailSender(own, domains[ascii_domain(host)], host)
+        self.default = EmailSender(own, domains[domain_of(own.address)], host)
 
-    def of(self, sender: Sender) -> EmailSender | None:
-        """A sender from the user service; None if its domain is not in the settings."""
-        shown = NamedAddress(on_one_line(sender.name), ascii_address(sender.address))
-        domain = self.domains.get(ascii_domain(shown.address.rpartition("@")[2]))
+    def at(self, name: str, address: str, reply_to: str | None, sender_id: str | None) -> EmailSender | Retry:
+        """A sender with the DKIM key, the return path and the providers of the address's domain.
+
+        If the settings do not contain the domain, the email waits without using an attempt, because only an
+        operator can add it.
+        """
+        domain = self.domains.get(domain_of(address))
         if domain is None:
-            return None
-        return EmailSender(shown, domain, self.default.message_host, sender.reply_to, sender.id)
+            text = (
+                f'The providers file has no table `[domains."{address.rpartition("@")[2]}"]` for the sender '
+                f"{sender_id or DEFAULT_SENDER}"
+            )
+            return Retry(Reason.CREDENTIAL_REFUSED, text, after=CREDENTIAL_SECONDS, counted=False)
+        shown = NamedAddress(on_one_line(name), ascii_address(address))
+        return EmailSender(shown, domain, self.default.message_host, reply_to, sender_id)
 
 
 class SenderLookup:
@@ -73,29 +81,26 @@ class SenderLookup:
     def __init__(self, senders: EmailSenders, users: UsersClient) -> None:
         self._senders = senders
         self._users = users
+        self.default_address = senders.default.address
 
     async def of(self, options: EmailParts | None, category: Category | None) -> EmailSender | Failed | Retry:
-        """The sender of an email with these options, of this category.
-
-        If the settings do not contain the sender's domain, the email waits without using an attempt, because
-        only an operator can add it.
-        """
+        """The sender of an email with these options, of this category."""
         options = options or EmailParts()
         by_category = category.sender if category else None
         choice = choose_sender(options.sender, by_category, options.key_senders)
-        if choice.refusal is not None:
-            return Failed(Reason.SENDER_NOT_ALLOWED, choice.refusal)
+        if refusal := choice.refusal or refusal_of_from(options, options.key_senders):
+            return Failed(Reason.SENDER_NOT_ALLOWED, refusal)
         if choice.id == DEFAULT_SENDER:
-            return self._senders.default
+            default = self._senders.default
+            reply_to = self._users.default_brand.reply_to or None
+            if options.from_address:
+                return self._senders.at(default.shown.name, options.from_address, reply_to, None)
+            return replace(default, reply_to=reply_to) if reply_to else default
         try:
             sender = await self._users.sender(choice.id)
         except RemoteUnavailable as error:
             return retry_for_service_outage("users", error)
         if sender is None:
             return Failed(Reason.UNKNOWN_SENDER, f"There is no sender {choice.id}")
-        found = self._senders.of(sender)
-        if found is not None:
-            return found
-        domain = sender.address.rpartition("@")[2]
-        text = f'The providers file has no table `[domains."{domain}"]` for the sender {sender.id}'
-        return Retry(Reason.CREDENTIAL_REFUSED, text, after=CREDENTIAL_SECONDS, counted=False)
+        address = options.from_address or sender.address
+        return self._senders.at(sender.name, address, sender.reply_to, sender.id)

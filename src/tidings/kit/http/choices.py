@@ -11,10 +11,7 @@ _NO_TIME = re.compile(r"Invalid RFC3339 encoded datetime|Expected `datetime` wit
 _LOCAL = "This is not a local time such as `2027-01-31T09:00:00`, without an offset"
 MOMENT = "This is not a time with an offset, such as `2027-01-31T09:00:00Z`"
 _BASE64 = "This is not base64, such as `JVBERi0xLjc=`"
-_FROM = (
-    "Leave out `{}` to send from `TIDINGS_EMAIL_SENDER`. For another address, add a sender, and give its id "
-    "in `email.sender`"
-)
+_FROM = "Leave out `{}` to send from `TIDINGS_EMAIL_SENDER`, or give another address in `email.from`"
 DEEPEST_HINT = 3
 """How many levels of objects are searched for a misplaced field."""
 _STEP = re.compile(r"\w+|\[(?:\d+|\.\.\.)\]")

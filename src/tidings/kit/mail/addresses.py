@@ -1,7 +1,10 @@
 """Email addresses: validation, normal form, ASCII form, and `Name <address>`."""
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass
+from email.errors import HeaderParseError
+from email.header import decode_header, make_header
 from email.utils import parseaddr
 from functools import lru_cache
 from typing import Final
@@ -18,6 +21,8 @@ MAX_ADDRESS_BYTES: Final = 254
 """RFC 5321, section 4.5.3.1.3: a path of 256 octets with its angle brackets."""
 
 _NAMED = re.compile(r'(?:"((?:[^"\\]++|\\.)*+)"\s*+|([^<>]*+))<([^<>]+)>')
+_SEVERAL = re.compile(r'\s*+[^\s"@]++@[^\s@,;]++\s*+[,;]')
+"""A text that begins with an address and a separator, which `_NAMED` would take for a name."""
 _PLAIN = re.compile(r"([a-z0-9_+-]++(?:\.[a-z0-9_+-]++)*+)@([A-Za-z0-9.-]++)")
 """An address whose part before the @ is valid, and in its normal form."""
 _MAX_PLAIN_CHARS = 64
@@ -27,6 +32,7 @@ _INVISIBLE = re.compile(r"[\u200b\u202a-\u202e\u2060-\u206f\ufeff]")
 _BLANK = re.compile(r"[\u115f\u1160\u17b4\u17b5\u180e\u2800\u3164\uffa0\ufffc\U0001d159]")
 """Characters that look like a space, although Unicode does not count them as one."""
 _MAX_CHARS_BEFORE_VIA = 40
+"""A longer name could hide the sender that follows it."""
 _LOCAL_PART = re.compile(
     rf'[^{CONTROLS}\x20"(),:;<>@\[\\\]\xa0\ufeff]+|"(?:[^{CONTROLS}"\\]|\\[^{CONTROLS}])*"'
 )
@@ -124,8 +130,7 @@ class NamedAddress:
 
         With `via`, the original name or else the domain follows, as in "Ada via Shop".
         """
-        # Blanks, characters that reverse the text, and a long name could hide what follows the name.
-        name = " ".join(on_one_line(_BLANK.sub(" ", _INVISIBLE.sub("", name))).split())
+        name = _visible_name(name)
         own = self.name or self.address.rpartition("@")[2]
         if not name:
             return self
@@ -149,10 +154,51 @@ def sender_address(sender: str) -> NamedAddress:
     Raises:
         UnusableAddress: the text has neither form.
     """
-    named = _NAMED.fullmatch(sender.strip())
-    if named is None:
-        name, address = parseaddr(sender)
-    else:
-        quoted, plain, address = named.groups()
-        name = plain.rstrip() if quoted is None else re.sub(r"\\(.)", r"\1", quoted)
+    name, address = _split_name(sender) or parseaddr(sender)
     return NamedAddress(on_one_line(name), ascii_address(address))
+
+
+def named_address(text: str) -> NamedAddress:
+    """Read a text that `normal_mailbox` has returned.
+
+    Raises:
+        UnusableAddress: the address is not valid.
+    """
+    name, address = _split_name(text) or ("", text)
+    return NamedAddress(name, ascii_address(address))
+
+
+def normal_mailbox(text: str) -> str:
+    """A caller's `Name <address>` or `address`, with the name on one line and the address in its normal form.
+
+    Raises:
+        ValueError: the text has neither form. The message is for the caller.
+    """
+    name, address = _split_name(text) or ("", text)
+    if _SEVERAL.match(text):
+        raise ValueError("This is a list of addresses. Give one, such as 'Ada <ada@example.com>'")
+    if "=?" in name:  # Python's `formataddr` encodes names that are not ASCII (RFC 2047).
+        with suppress(HeaderParseError, LookupError, ValueError):
+            name = str(make_header(decode_header(name)))
+    address = normal_email(address)
+    ascii_address(address)
+    return str(NamedAddress(_visible_name(name), address))
+
+
+def domain_of(address: str) -> str:
+    """The domain of an address, as `ascii_domain` returns it."""
+    return ascii_domain(address.rpartition("@")[2])
+
+
+def _split_name(text: str) -> tuple[str, str] | None:
+    """The two parts of `Name <address>`; None if the text has another form."""
+    named = _NAMED.fullmatch(text.strip())
+    if named is None:
+        return None
+    quoted, plain, address = named.groups()
+    return plain.rstrip() if quoted is None else re.sub(r"\\(.)", r"\1", quoted), address
+
+
+def _visible_name(name: str) -> str:
+    """The name on one line, without blanks and reversing characters, which could hide what follows it."""
+    return " ".join(on_one_line(_BLANK.sub(" ", _INVISIBLE.sub("", name))).split())

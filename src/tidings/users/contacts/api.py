@@ -7,6 +7,7 @@ from litestar.params import JSONBody
 from msgspec import UNSET, structs
 
 from tidings.contracts.kept_contacts import compact
+from tidings.contracts.senders import NewBrand
 from tidings.contracts.users import AddressedContactQuery, Contact, ContactQuery, Contacts
 from tidings.kit.http.durability import READS_ONLY
 from tidings.kit.http.examples import example_of
@@ -69,7 +70,7 @@ async def read_contacts(
         contacts={text: compact(found[parsed]) for text, parsed in asked.items() if parsed in found},
         categories=categories,
         senders=senders,
-        default_brand=brand if brand.name or brand.logo_url or brand.color or brand.postal_address else UNSET,
+        default_brand=brand if any(getattr(brand, name) for name in NewBrand.__struct_fields__) else UNSET,
         generation=generation.decode() if generation else None,
     )
 

@@ -16,7 +16,7 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.resources import Resource
 from tidings.kit.http.routes import Routes
-from tidings.kit.mail.addresses import ascii_address, normal_email
+from tidings.kit.mail.addresses import ascii_address, normal_email, normal_mailbox
 from tidings.kit.mail.headers import CONTROLS
 from tidings.kit.security.auth import AuthenticatedRequest, Principal, requires
 from tidings.users.senders.store import SenderStore
@@ -36,7 +36,7 @@ EXAMPLE = msgspec.convert({"id": "shop", **msgspec.to_builtins(SHOP)}, Sender)
 BRAND = NewBrand(
     name="Shop", logo_url=SHOP.logo_url, color=SHOP.color, postal_address="5 Mill Lane, Leeds LS1 4AB"
 )
-BRAND_EXAMPLE = msgspec.convert(BRAND, Brand, from_attributes=True)
+BRAND_EXAMPLE = msgspec.convert(msgspec.to_builtins(BRAND), Brand)
 
 _CONTROL = re.compile(f"[{CONTROLS}]")
 
@@ -101,7 +101,7 @@ async def put_sender(
     Its domain is the one of `TIDINGS_EMAIL_SENDER`, or has a table `[domains]` in the providers file.
     """
     _refuse_limited(request.user)
-    fitted, faults = fit(data, {"address": normal_email, "reply_to": normal_email, **_SHOWN_TEXTS})
+    fitted, faults = fit(data, {"address": normal_email, **_NORMAL_FORMS})
     wrong = [FieldFault(field=f"${field}", message=message) for field, message in data.faults()]
     refuse([*_id_faults(sender_id), *unstorable(data), *faults, *wrong])
     sender, is_new = await sender_store.put(sender_id, fitted, actor=request.user.owner)
@@ -139,7 +139,7 @@ async def remove_sender(sender_id: FromPath[str], sender_store: Store, request: 
     operation_class=example_of(response_body=BRAND_EXAMPLE),
 )
 async def read_default_brand(sender_store: Store) -> Brand:
-    """Returns the name, logo, colour and postal address for emails without a named sender."""
+    """Returns the name, logo, colour, postal address and `reply_to` of emails without a named sender."""
     return await sender_store.default_brand()
 
 
@@ -152,12 +152,12 @@ async def read_default_brand(sender_store: Store) -> Brand:
 async def put_default_brand(
     data: JSONBody[NewBrand], sender_store: Store, request: AuthenticatedRequest
 ) -> Brand:
-    """Stores the name, logo, colour and postal address for emails without a named sender.
+    """Stores the name, logo, colour, postal address and `reply_to` of emails without a named sender.
 
-    Templates read them in the variable `sender`. You need not publish the templates again.
+    Templates read the brand in the variable `sender`. You need not publish the templates again.
     """
     _refuse_limited(request.user)
-    fitted, faults = fit(data, _SHOWN_TEXTS)
+    fitted, faults = fit(data, _NORMAL_FORMS)
     refuse([*unstorable(data), *faults])
     return await sender_store.put_default_brand(fitted, actor=request.user.owner)
 
@@ -193,7 +193,7 @@ def _shown_text(text: str) -> str:
     return shown
 
 
-_SHOWN_TEXTS = {"name": _shown_text, "postal_address": _shown_text}
+_NORMAL_FORMS = {"name": _shown_text, "postal_address": _shown_text, "reply_to": normal_mailbox}
 
 
 def _id_faults(sender_id: str) -> list[FieldFault]:

@@ -204,7 +204,7 @@ def _build_email_options(
     options = _merge_email_options(email.get("email") or {}, own)
     if not (email.get("request_id") or email.get("replace_key")):  # a retry may have another Message-ID
         options["headers"] = with_reference(options["headers"], _read_own_header(message, "message-id", ""))
-    return options if "from_name" in options else options | _read_from_name(message)
+    return options if "from_name" in options or "from" in options else options | _read_from_name(message)
 
 
 def _read_from_name(message: EmailMessage) -> EmailOptions:

@@ -31,6 +31,8 @@ _log = logging.getLogger("tidings_client")
 def with_from(notification: NewNotification, from_email: str) -> NewNotification:
     """Note the address in `from_email`. It gets the replies, unless the message names other addresses."""
     options: EmailOptions = {**notification.get("email", EmailOptions())}
+    if "from" in options:  # The option has priority, also over `DEFAULT_FROM_EMAIL`.
+        return notification
     noted = dict(notification.get("metadata", {}))
     addresses = addresses_in(from_email)
     if len(addresses) == 1 and "@" in addresses[0]:

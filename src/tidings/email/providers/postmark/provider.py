@@ -125,7 +125,7 @@ class PostmarkProvider(BatchEmailProvider):
         optional = {
             "Cc": ", ".join(email.whom.cc),
             "Bcc": ", ".join(email.whom.bcc),
-            "ReplyTo": ", ".join(map(ascii_address, email.replies)),
+            "ReplyTo": ", ".join(map(str, email.replies)),
             "TextBody": email.text,
             "HtmlBody": email.html,
             "Attachments": [_build_attachment(file) for file in outbound.content.files],

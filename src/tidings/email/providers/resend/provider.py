@@ -23,7 +23,6 @@ from tidings.email.composed_email import AttachedFile, OutboundEmail
 from tidings.email.providers.http import BatchEmailProvider
 from tidings.email.providers.recipients import EmailFields, reference_of
 from tidings.email.providers.resources import EmailResources
-from tidings.kit.mail.addresses import ascii_address
 
 _QUOTAS = {"daily_quota_exceeded", "monthly_quota_exceeded"}
 _ABOUT_THE_SENDER = "invalid_from_address"
@@ -134,7 +133,7 @@ class ResendProvider(BatchEmailProvider):
         optional = {
             "cc": email.whom.cc,
             "bcc": email.whom.bcc,
-            "reply_to": list(map(ascii_address, email.replies)),
+            "reply_to": list(map(str, email.replies)),
             "text": email.text,
             "html": email.html,
             "headers": email.headers,

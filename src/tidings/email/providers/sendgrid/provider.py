@@ -26,7 +26,7 @@ from tidings.email.composed_email import AttachedFile, OutboundEmail, overridden
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import EmailFields, reference_of
 from tidings.email.providers.resources import EmailResources
-from tidings.kit.mail.addresses import NamedAddress, ascii_address
+from tidings.kit.mail.addresses import NamedAddress
 
 _NAMES_THE_PERSON = re.compile(r"personalizations\.0\.to\b")
 _NAMING_FIELDS = {HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN}
@@ -108,7 +108,7 @@ class SendGridProvider(HttpEmailProvider):
             "custom_args": {"notification_id": reference_of(outbound, email.whom, self._paths)},
         }
         if email.replies:
-            body["reply_to_list"] = [{"email": ascii_address(address)} for address in email.replies]
+            body["reply_to_list"] = list(map(_build_address, email.replies))
         if outbound.content.files:
             body["attachments"] = [_build_attachment(file) for file in outbound.content.files]
         if outbound.message.secrets:  # SendGrid would record links, and redirect them through its own server

@@ -9,17 +9,17 @@ from uuid import UUID
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.base import is_slug
-from tidings.contracts.senders import NewSender, SendingDomains
+from tidings.contracts.senders import NewSender
 from tidings.contracts.users import Categories, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
-from tidings.gateway.access.outages import requiring_service
 from tidings.gateway.front.proxy.calls import Call
+from tidings.gateway.sending.accept.from_addresses import DomainChecks
 from tidings.gateway.sending.broadcasts.listing.deletion_guard import DeletionGuard
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
-from tidings.kit.errors import Conflict, Unavailable, invalid_field
+from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import uuid_of
-from tidings.kit.mail.addresses import ascii_domain, normal_email
+from tidings.kit.mail.addresses import domain_of, normal_email
 
 
 class ForwardedChangeValidator:
@@ -38,7 +38,7 @@ class ForwardedChangeValidator:
     ) -> None:
         self._users = services["users"]
         self._templates = TemplatesClient(services["templates"])
-        self._email = services.get("email")
+        self._domains = DomainChecks(services.get("email"))
         self._api_keys = api_keys
         self._needs = needs
         self._receivers = receivers
@@ -49,23 +49,8 @@ class ForwardedChangeValidator:
 
     async def check_domain(self, call: Call[NewSender]) -> None:
         """Reject a sender unless the email service can send from its domain."""
-        domain = call.body and _domain_of(call.body)
-        if not domain:
-            return
-        if self._email is None:
-            message = (
-                "The gateway does not know the address of the email service. Set TIDINGS_GATEWAY_EMAIL_URL"
-            )
-            raise Unavailable(message, code="email_unavailable")
-        with requiring_service("email", to="check the domain", retry_after=1):
-            known = (await self._email.read(SendingDomains, "/sending-domains")).domains
-        if domain not in known:
-            message = (
-                f"Tidings cannot send from {domain} yet. Set TIDINGS_EMAIL_SENDER to an address on that "
-                f'domain, or add a table [domains."{domain}"] to the providers file. Then restart the email '
-                "service"
-            )
-            raise invalid_field("$.address", message, code="unknown_domain")
+        if domain := call.body and _domain_of(call.body):
+            await self._domains.check(domain, "$.address")
 
     async def check_digest(self, call: Call[NewCategory]) -> None:
         """Reject a request to save a category whose digest template needs variables that digests lack.
@@ -153,6 +138,6 @@ def _broadcasts_in(body: object) -> list[UUID]:
 def _domain_of(sender: NewSender) -> str | None:
     """The domain of a sender's address, in lower case and in ASCII; None if the address is invalid."""
     try:
-        return ascii_domain(normal_email(sender.address).rpartition("@")[2])
+        return domain_of(normal_email(sender.address))
     except ValueError:
         return None

@@ -109,9 +109,8 @@ class ContentChecks:
                 fresh=fresh,
                 needs_expiry=request.expires_at is None,
             )
-        requested = email.parts.sender if email.parts else None
-        if requested or caller.senders:
-            await self._senders.check(requested, template.category, caller.senders)
+        if caller.senders or (email.parts and email.parts.sender):
+            await self._senders.check(email.parts, template.category, caller.senders)
         return CheckedContent(channels, email, template, by_template)
 
 

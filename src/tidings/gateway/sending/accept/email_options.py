@@ -3,6 +3,7 @@
 import mimetypes
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import partial
 from typing import Final
 
 import msgspec
@@ -12,7 +13,13 @@ from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, Em
 from tidings.gateway.notifications.storage.attachments import AttachmentFile
 from tidings.kit.errors import ContentTooLarge, FieldFault, invalid_fields
 from tidings.kit.ids import new_id
-from tidings.kit.mail.addresses import ascii_address, normal_email
+from tidings.kit.mail.addresses import (
+    NamedAddress,
+    ascii_address,
+    named_address,
+    normal_email,
+    normal_mailbox,
+)
 from tidings.kit.mail.headers import (
     UNSUBSCRIBE_HEADERS,
     check_content_id,
@@ -132,11 +139,15 @@ def _find_invalid_fields(options: EmailOptions) -> Iterator[FieldFault]:
 def _address_checks(options: EmailOptions) -> Iterator[Check]:
     """The path, the validator and the value of each address in the options."""
     if isinstance(options.reply_to, str):
-        yield ".reply_to", _validate_address, options.reply_to
+        yield ".reply_to", normal_mailbox, options.reply_to
+    else:
+        for number, mailbox in enumerate(options.reply_to or ()):
+            yield f".reply_to[{number}]", normal_mailbox, mailbox
+    if isinstance(options.from_, str):
+        yield ".from", partial(_read_from, from_name=options.from_name or None), options.from_
     if options.from_name_for:
         yield ".from_name_for", ascii_address, options.from_name_for
-    several = options.reply_to if isinstance(options.reply_to, list) else []
-    for name, addresses in (("reply_to", several), ("cc", options.cc), ("bcc", options.bcc)):
+    for name, addresses in (("cc", options.cc), ("bcc", options.bcc)):
         for number, address in enumerate(addresses):
             yield f".{name}[{number}]", _validate_address, address
     for name, shown in (("shown_to", options.shown_to), ("shown_cc", options.shown_cc)):
@@ -162,10 +173,24 @@ def _validate_address(address: str) -> str:
     return normal
 
 
+def _read_from(text: str, from_name: str | None) -> NamedAddress:
+    """The address in `from`, with its own name or else `from_name`.
+
+    Raises:
+        ValueError: the address is not valid, or there are two names.
+    """
+    author = named_address(normal_mailbox(text))
+    if author.name and from_name:
+        raise ValueError("`from` has a name. Remove that name, or `from_name`")
+    return NamedAddress(author.name or from_name or "", author.address)
+
+
 def _split_parts_and_files(options: EmailOptions) -> ResolvedEmailOptions:
     pairs = [_split_attachment(one) for one in options.attachments]
     given = [options.reply_to] if isinstance(options.reply_to, str) else options.reply_to or []
-    replies = list(dict.fromkeys(map(normal_email, given)))
+    replies = list(dict.fromkeys(map(normal_mailbox, given)))
+    from_name = options.from_name or None
+    author = _read_from(options.from_, from_name) if options.from_ else None
     unsubscribe_headers = {
         name: value for name, value in options.headers.items() if name.lower() in UNSUBSCRIBE_HEADERS
     }
@@ -176,7 +201,8 @@ def _split_parts_and_files(options: EmailOptions) -> ResolvedEmailOptions:
         bcc=[normal_email(address) for address in options.bcc],
         headers={name: value for name, value in options.headers.items() if name not in unsubscribe_headers},
         unsubscribe_headers=unsubscribe_headers,
-        from_name=options.from_name or None,
+        from_address=author.address if author else None,
+        from_name=(author.name or None) if author else from_name,
         from_name_for=ascii_address(options.from_name_for) if options.from_name_for else None,
         attachments=[reference for reference, _ in pairs],
         sender=options.sender,

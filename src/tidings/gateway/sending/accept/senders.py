@@ -8,7 +8,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
+from tidings.contracts.senders import DEFAULT_SENDER, choose_sender, refusal_of_from
 from tidings.kit.errors import Forbidden, Unprocessable, invalid_field
 from tidings.kit.telemetry.outages import log_outage
 
@@ -25,7 +25,9 @@ class SenderChecks:
     def __init__(self, users: UsersClient) -> None:
         self._users = users
 
-    async def check(self, requested: str | None, category_id: str | None, key_senders: Sequence[str]) -> str:
+    async def check(
+        self, parts: EmailParts | None, category_id: str | None, key_senders: Sequence[str]
+    ) -> str:
         """Choose a notification's sender, check that the API key may use it, and return its id.
 
         `category_id` is None if the template is unknown.
@@ -34,6 +36,8 @@ class SenderChecks:
             Forbidden: `sender_not_allowed`.
             Unprocessable: `unknown_sender`.
         """
+        _raise_if_forbidden(refusal_of_from(parts, key_senders))
+        requested = parts.sender if parts else None
         of_category = (
             None if requested or category_id is None else await self._find_category_sender(category_id)
         )
@@ -58,9 +62,10 @@ class SenderChecks:
         first = message.email or EmailParts()
         if not (first.sender or first.key_senders or key_senders):
             return message
-        chosen = await self.check(first.sender, category_id, first.key_senders)
+        chosen = await self.check(first, category_id, first.key_senders)
         if not key_senders:
             return message
+        _raise_if_forbidden(refusal_of_from(first, key_senders))
         _raise_if_forbidden(choose_sender(chosen, None, key_senders).refusal)
         both = [one for one in key_senders if not first.key_senders or one in first.key_senders]
         # The chosen one is the first, so it stays the sender if nothing else names one.

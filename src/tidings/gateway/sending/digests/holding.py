@@ -60,7 +60,8 @@ class DigestPolicy(NamedTuple):
         is_brand = isinstance(sender, dict) and "id" in sender
         is_needed = BRAND in message.variables and BRAND in self.channels[message.channel]
         shared = (
-            (owner, message.sandbox, parts.sender, parts.key_senders),
+            # Without a `from`, the key is the same as that of notifications which wait since 1.x.
+            (owner, message.sandbox, parts.sender, parts.key_senders, *filter(None, [parts.from_address])),
             (message.user_id, message.channel),
             [sender] if is_brand or is_needed else [],
             message.topic if self.digest.per_topic else None,
@@ -160,10 +161,12 @@ def _may_wait_for_digest(request: NewNotification) -> bool:
 
 def has_only_sender(parts: EmailParts | None) -> bool:
     """Whether an email has no options apart from its sender, which is all that a digest can keep."""
-    return (
-        parts is None
-        or replace(parts, sender=None, key_senders=[], from_name=None, from_name_for=None) == _NO_PARTS
+    if parts is None:
+        return True
+    others = replace(
+        parts, sender=None, key_senders=[], from_address=None, from_name=None, from_name_for=None
     )
+    return others == _NO_PARTS
 
 
 def _needs_fallback(category: Category, contact: Contact, message: DeliveryMessage) -> bool:

@@ -1,0 +1,1 @@
+alter table default_brand add reply_to text;
