@@ -9,6 +9,8 @@ import pytest
 from tidings.cli.setup.templates import ready_made
 from tidings.cli.templates.local_template import LocalTemplate
 from tidings.contracts.senders import Brand, Sender, default_sender_variable, sender_variable
+from tidings.rendering.lint.source import iter_forms
+from tidings.rendering.weight import max_light_bytes
 from tidings.templates.previews.rendered import preview
 
 CONTENTS = ready_made()
@@ -41,6 +43,14 @@ def test_list_of_ready_made_templates() -> None:
         *("welcome", "email-verification", "password-reset", "one-time-code"),
         *("invoice", "security-alert", "digest", "activity-digest"),
     }
+
+
+def test_needs_no_separate_process(template: LocalTemplate) -> None:
+    """With values of an ordinary size, gateways and workers render each part in their own process."""
+    for locale, channel, form in iter_forms(template.compiled.forms):
+        assert not getattr(form, "text_late", False)
+        for name, source in form.fields().items():
+            assert max_light_bytes(source) >= 2_000, f"{channel}.{name} ({locale})"
 
 
 async def test_every_language_renders_without_a_warning(template: LocalTemplate) -> None:

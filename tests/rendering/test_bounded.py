@@ -8,6 +8,7 @@ from tidings.contracts.email import RenderedEmail
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import RenderError
 from tidings.rendering.bounded import BoundedRenderer, open_renderer
+from tidings.rendering.syntax.tags import EXPANDED_FIRST_NAME
 from tidings.rendering.weight import max_light_bytes
 
 Make = Callable[..., CompiledTemplate]
@@ -30,6 +31,9 @@ ROW = "{% for i in items %}<td>{{ i.name|upper }}</td>{% if i.n > 1 %}{{ i.n }}{
         ROW,
         "{{ total|currency('EUR') }} {{ when|date('long') }}",
         "{{ a ~ b }}",
+        "https://example.com/{{ (token)|string|urlencode }}",
+        f"Hi {{{{ {EXPANDED_FIRST_NAME} or 'there' }}}}",
+        r"""{{ note|replace("\n", "<br>"|safe) }}""",
     ],
 )
 def test_usual_templates_are_light(source: str) -> None:
@@ -49,6 +53,8 @@ def test_usual_templates_are_light(source: str) -> None:
         "{% set a %}{{ a }}{{ a }}{% endset %}",
         "{{ a|replace('', b) }}",
         "{{ a|join(b) }}",
+        "{{ a|split('')|list }}",
+        "{% with a = a ~ a %}{{ a }}{% endwith %}",
         "{{ a.extend(a) }}",
         "{{ " + "a ~ " * 1_000 + "a }}",
         "{% for i in range(90000) %}x{% endfor %}",

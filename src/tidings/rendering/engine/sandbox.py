@@ -52,7 +52,8 @@ class EngineError(ValueError):
     """A source does not compile or render.
 
     `undefined`: the expression that has no value, if that is the reason. `is_missing`: the reason is a value
-    that is missing, not null, even if it has no simple name.
+    that is missing, not null, even if it has no simple name. `refused`: the value that a filter could not
+    use, if that is the reason.
     """
 
     def __init__(
@@ -63,6 +64,7 @@ class EngineError(ValueError):
         line: int | None = None,
         partial: str | None = None,
         undefined: str | None = None,
+        refused: object = None,
     ) -> None:
         location = ", ".join(
             [*([f"partial {partial}"] if partial else []), *([f"line {line}"] if line else [])]
@@ -70,6 +72,7 @@ class EngineError(ValueError):
         super().__init__(f"{location}: {message}" if location else message)
         self.kind = kind
         self.line = line
+        self.refused = refused
         found = _UNDEFINED.search(message)
         self.undefined = found[1] if found else undefined
         self.is_missing = kind == "UndefinedError" or message.endswith("` is undefined")
@@ -155,7 +158,7 @@ class Engine:
         except NullError as error:
             raise null_error(error) from error
         except FilterError as error:
-            raise EngineError(str(error), kind="BadValue") from error
+            raise EngineError(str(error), kind="BadValue", refused=error.value) from error
         except TemplateError as error:
             raise _to_engine_error(error) from error
         except (WrappedValuesNeeded, KeyboardInterrupt, SystemExit, MemoryError, RecursionError):
