@@ -233,11 +233,19 @@ def test_missing_list_does_not_count_as_empty(make_email: Make, order: dict[str,
         Renderer().render(RenderedEmail, template, {"o": order})
 
 
+@pytest.mark.parametrize("value", ["reset.token", "reset['token']", "reset[name]"])
+def test_missing_value_in_a_link_is_an_error(make_email: Make, value: str) -> None:
+    """`urlencode` does not turn it into a link without its token."""
+    template = make_email(f"?token={{{{ {value}|urlencode }}}}")
+    with pytest.raises(RenderError, match="undefined"):
+        Renderer().render(RenderedEmail, template, {"reset": {"id": 1}, "name": "token"})
+
+
 @pytest.mark.parametrize(
     ("source", "shown"),
     [
-        ("?coupon={{ o.a|urlencode }}", "?coupon="),
-        ("{{ o.a|urlencode or 'x' }} {{ o.a|default('&')|urlencode }}", "x %26"),
+        ("?coupon={{ o.a|default('')|urlencode }}", "?coupon="),
+        ("{{ o.a|default('&')|urlencode }} {{ l[0]|urlencode }}", "%26 x=A"),
         ("{{ o.n[:1]|default('x', true) }} {{ o.n[:1] or 'y' }}", "x y"),
         ("{{ l|map(attribute='x')|join }} {{ [l[0].x, o.a]|join(' ') }}.{{ o.a|join(', ') }}", "AB A ."),
         ("{{ l|map(attribute='x')|join('\\n')|replace('\\n', '/') }}", "A//B"),

@@ -436,6 +436,8 @@ class TagRewriter:
         listed = join_code(arguments)
         if name in _NAMELESS and node.path:
             node = Node(node.path)
+        if name == "urlencode" and not node.is_unwrapped and not has_side_effect(code := node.bracketed()):
+            node = Node(f" ({code} if {code} is defined else {code}|string)")  # it would print nothing
         if name not in _UNWRAPPING:
             node = self._unwrap_expression(node, name, _MAX_DEPTH if name in _OF_ALL else 0)
         node = self._unwrap_items(node, name, arguments)
