@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Runs npm with these arguments. Without Node.js 20 and npm, it uses the Node.js and the Deno that `make test` installs.
+# Runs npm with these arguments. Without Node.js 26 and npm, it uses the Node.js and the Deno that `make test` installs.
 set -euo pipefail
 
-NPM=npm:npm@11.6.2
+NPM=npm:npm@12.2.3
 
-if command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)'; then
+if command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'; then
   exec npm "$@"
 fi
 

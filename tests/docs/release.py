@@ -32,7 +32,7 @@ def versioned_files():
 
 
 def _root_package(client_text):
-    """The client's package.json for the root, because npm 10 cannot install a folder of a Git repository."""
+    """The client's package.json for the root, where npm looks for it in a Git repository."""
     client = json.loads(client_text.replace('"./dist/', f'"./{_CLIENT}/dist/'))
     package = {
         "//": f"Lets npm install {_CLIENT} from a Git URL. `make reference` writes this file.",

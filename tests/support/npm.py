@@ -1,7 +1,7 @@
 """Projects that need packages from the npm registry.
 
 npm only installs the packages. They run on the Node.js that Playwright brings, because that of a
-distribution may be too old for Next.js.
+distribution may be older than 26.
 """
 
 import os

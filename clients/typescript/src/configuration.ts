@@ -113,6 +113,6 @@ function variable(name: string): string | undefined {
 export function readFile(path: string): string {
   // An import would break bundles for edge runtimes.
   const files = host()?.getBuiltinModule?.("fs");
-  if (!files) throw new Error("reading files needs Node.js 20.16 or newer");
+  if (!files) throw new Error("this runtime cannot read files");
   return files.readFileSync(path, "utf8");
 }

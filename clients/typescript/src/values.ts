@@ -102,7 +102,7 @@ function convert(given: unknown, path: string): unknown {
 
 /** A text with U+FFFD for half an emoji, which `slice` can leave. The gateway could not store it. */
 function wellFormed(text: string): string {
-  return text.replace(/\p{Surrogate}/gu, "\uFFFD");
+  return text.toWellFormed();
 }
 
 function toBase64(bytes: Uint8Array): string {
