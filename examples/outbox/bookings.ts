@@ -2,8 +2,8 @@
 import { and, eq, isNotNull, notInArray } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { outboxRequest } from "tidings-client";
-import { outbox } from "./outbox.js";
-import { bookings } from "./schema.js";
+import { outbox } from "./outbox.ts";
+import { bookings } from "./schema.ts";
 
 const DAY = 24 * 60 * 60 * 1000;
 const db = drizzle(process.env.DATABASE_URL!);

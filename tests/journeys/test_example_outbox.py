@@ -33,7 +33,7 @@ def program(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[object, ...
     install(EXAMPLE, tmp_path)
     build()
     (tmp_path / "node_modules" / "tidings-client").symlink_to(PACKAGE)
-    return NODE, "--import", "tsx", "bookings.ts"
+    return NODE, "bookings.ts"
 
 
 @pytest.fixture
