@@ -42,6 +42,12 @@ def test_dot_in_a_pattern_keeps_its_meaning(pattern: str, text: str) -> None:
     assert check_variables({"properties": {"note": {"pattern": pattern}}}, {"note": text}) == []
 
 
+@pytest.mark.parametrize(("pattern", "text"), [(r"\bé", "été"), ("^[]a]+$", "a]")])
+def test_boundary_and_bracket_in_a_pattern_keep_their_meaning(pattern: str, text: str) -> None:
+    """A word can begin with any letter, and a class with `]`. Stored schemas may rely on both."""
+    assert check_variables({"properties": {"note": {"pattern": pattern}}}, {"note": text}) == []
+
+
 WORDS = {"properties": {"v": {"items": {"type": "string"}}}}
 
 
