@@ -10,6 +10,7 @@ from support.servers import SERVICE_SECRET, client_of
 from tidings.client.internal.links import (
     TEST_USER,
     UNSUBSCRIBE,
+    UNSUBSCRIBED_FROM,
     mute_path,
     preferences_path,
     read_link,
@@ -18,6 +19,7 @@ from tidings.client.internal.links import (
 )
 from tidings.contracts.codes import Channel
 from tidings.contracts.followers import MAX_MUTES
+from tidings.kit.ids import new_id
 from tidings.kit.security.signed_links import InvalidLink
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
@@ -26,6 +28,7 @@ from users.pages import page_of
 AddUser = Callable[..., Awaitable[str]]
 
 TOPIC = 'acme/<b>"site"/issue:17'
+ONE_CLICK = {"List-Unsubscribe": "One-Click"}
 NARROW = {"topic": "acme/", "category": "marketing", "channel": "email"}
 
 
@@ -154,9 +157,38 @@ async def test_unsubscribing_in_one_workspace(
     assert (contact["mutes"], contact["preferences"]["categories"]) == ([NARROW], {})
     assert "News and offers · Email" in done.words
     await browser.post(action.removeprefix(".."), data=dict(done.submits))
-    await browser.post(link, data={"List-Unsubscribe": "One-Click"})
+    await browser.post(link)
     contact = (await users.get(f"/users/{user_id}/contact")).json()
     assert (contact["mutes"], contact["preferences"]["categories"]["marketing"]["email"]) == ([], False)
+
+
+async def test_one_click_stops_only_the_workspace(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
+) -> None:
+    """A mail program's request mutes the category in the workspace, in both encodings, and is counted."""
+    user_id = await add_user()
+    email_id = new_id()
+    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=TOPIC, notification_id=email_id)
+    for form in ({"files": {"List-Unsubscribe": (None, "One-Click")}}, {"data": ONE_CLICK}):
+        response = await browser.post(link, **form)
+        contact = (await users.get(f"/users/{user_id}/contact")).json()
+        assert (response.status_code, response.headers[UNSUBSCRIBED_FROM]) == (200, str(email_id))
+        assert (contact["mutes"], contact["preferences"]["categories"]) == ([NARROW], {})
+
+
+@pytest.mark.parametrize("topic", [None, "issue:17", "https://example.com/17", "full/17"])
+async def test_one_click_without_a_mute_stops_the_category(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, topic: str | None
+) -> None:
+    """If the email has no workspace, or the user cannot mute anything more, one click is an opt-out."""
+    user_id = await add_user()
+    if topic == "full/17":
+        for half in "ab":
+            await change(users, user_id, add=[{"topic": f"{half}{one}"} for one in range(MAX_MUTES // 2)])
+    link = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=topic)
+    assert (await browser.post(link, data=ONE_CLICK)).status_code == 200
+    preferences = (await users.get(f"/users/{user_id}/preferences")).json()
+    assert preferences["categories"]["marketing"]["email"] is False
 
 
 @pytest.mark.parametrize("mute", [NARROW, {"topic": "acme/"}])

@@ -118,6 +118,13 @@ class Message:
         return self.state in (State.STANDBY, State.HELD, State.WAITING)
 
     @property
+    def workspace(self) -> str | None:
+        """The first prefix of the topic. For a digest, all events must have it."""
+        topics = [one.topic or "" for one in self.events or [self]]
+        prefixes = {topic[: topic.find("/") + 1] for topic in topics}
+        return (prefixes.pop() or None) if len(prefixes) == 1 else None
+
+    @property
     def is_muted(self) -> bool:
         return not self.required and self.user.has_muted(self.topic, self.channel, self.category)
 

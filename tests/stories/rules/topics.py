@@ -2,11 +2,14 @@
 
 from stories.rules.parts import BOTH, of_each_kind, on_topics, story
 from stories.steps.actions import (
+    Erase,
     Remove,
 )
 from stories.steps.facts import (
     Follow,
     Mute,
+    Store,
+    Unsubscribe,
 )
 from stories.steps.sending import Send
 
@@ -28,6 +31,14 @@ TOPICS = [
         Mute("ada", "a"),
         Send("n", topic="a", at="night"),
         Mute("ada", "a", undo=True),
+    ),
+    story(
+        "one click stops one workspace",
+        *[Send("first", topic="acme/a"), Unsubscribe("ada"), *on_topics("acme/b", "other/a", None)],
+    ),
+    story(
+        "one click after an erasure stops every workspace",
+        *[Send("m", topic="acme/a"), Erase("ada"), Unsubscribe("ada"), Store("ada"), Send("n", topic="b/a")],
     ),
     story(
         "a removal from a topic",

@@ -145,7 +145,9 @@ class Unsubscribe(Step):
     def apply(self, world):
         email = self._email(world)
         switch = Switch("email", email.category)
-        if email.link_is_for_user:
+        if email.link_is_for_user and email.workspace and not email.user.remaining.erased:
+            email.user.remaining.mutes.add(Muting(email.workspace, "email", email.category))
+        elif email.link_is_for_user:
             world.consent.opt_out(email.user, switch, email.arrival.place)
         else:
             world.consent.opt_out_address(email.arrival.place, switch)

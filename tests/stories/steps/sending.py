@@ -163,7 +163,7 @@ class Send(Step):
             if user is world.user(self.actor) or user.number in had_key:
                 continue
             messages = [self._message(world, user, one, named, written) for one in self.channels]
-            if all(message.is_muted for message in messages):
+            if not self.to and all(message.is_muted for message in messages):
                 continue
             if self.key:
                 world.dedupe_keys[self.key, user.number] = world.now + DEDUPE_WINDOW

@@ -124,8 +124,9 @@ def unsubscribe_path(
 
     GET shows a page and changes nothing. POST unsubscribes immediately (RFC 8058), so the URL can be used in
     `List-Unsubscribe`. `sender` is the id of the sender of the message; None is the category's. The `address`
-    that gets the message is encrypted. For an email with a `topic`, the page also offers to turn the category
-    off only for the topic's first prefix, and results count the unsubscription for `notification_id`.
+    that gets the message is encrypted. For an email with a `topic`, a mail program turns the category off
+    only for the topic's first prefix, and the page offers that too. Results count the unsubscription for
+    `notification_id`.
     """
     prefix = next(iter(prefixes_of(topic)), None) if topic and channel is Channel.EMAIL else None
     if prefix and len(prefix.encode()) > _MAX_PREFIX_BYTES:

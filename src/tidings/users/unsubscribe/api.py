@@ -14,7 +14,7 @@ from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, UNSUBSCRIBED
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 from tidings.contracts.followers import MAX_MUTES, MuteChanges
-from tidings.contracts.topics import Mute, has_name
+from tidings.contracts.topics import Mute
 from tidings.contracts.users import Category, SuppressionReason
 from tidings.contracts.users.consent import ObstacleReason
 from tidings.kit.errors import Conflict, Gone, NotFound
@@ -90,7 +90,8 @@ async def ask(token: FromPath[str], request: PageRequest, preference_centre: Cen
 async def stop(token: FromPath[str], request: PageRequest, preference_centre: Centre) -> Response[str]:
     """Stop at once: for the page's button, and for mail programs (RFC 8058), whose form may be multipart.
 
-    The page that says so has a button to undo it, which comes here too.
+    The page that says so has a button to undo it, which comes here too. A mail program shows no page on which
+    the recipient could choose, so it stops only the workspace of the email, if there is one.
     """
     try:
         return await _apply_link(token, request, preference_centre)
@@ -107,10 +108,15 @@ async def _apply_link(token: str, request: PageRequest, preference_centre: Prefe
     if RESUME in form:
         after = await preference_centre.resume(visit)
         return await _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
-    after = await preference_centre.stop(visit, one_click=form.get("List-Unsubscribe") == "One-Click")
-    response = await _unsubscribe_page(request, after, preference_centre, 409 if after.always_gets else 200)
+    one_click = form.get("List-Unsubscribe") == "One-Click"
+    if one_click and await preference_centre.stop_in_workspace(visit):
+        response = _render_muted_notice(request, visit, preference_centre)
+    else:
+        after = await preference_centre.stop(visit, one_click=one_click)
+        status = 409 if visit.always_gets else 200
+        response = await _unsubscribe_page(request, after, preference_centre, status)
     # This is also set if they were already off, so that a repeated request is counted if the first was not.
-    if visit.notification_id and not after.always_gets:
+    if visit.notification_id and not visit.always_gets:
         response.set_header(UNSUBSCRIBED_FROM, str(visit.notification_id))
     return response
 
@@ -180,6 +186,19 @@ async def _mute_page(
     return page("mute.html", language, values, sender=visit.sender, status=409 if is_full else 200)
 
 
+def _render_muted_notice(
+    request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre
+) -> Response[str]:
+    language = _choose_language(request, visit.user.locale)
+    words = language.words.topics
+    values = {
+        "heading": words.muted,
+        "text": words.muted_explained,
+        "url": f"..{centre.preferences_path(visit)}",
+    }
+    return page("notice.html", language, values, sender=visit.sender)
+
+
 def _mute_row(mute: Mute, visit: RecipientVisit, language: Language, *, is_on: bool) -> dict[str, object]:
     known = (
         named(one, language, visit.user.locale).name for one in visit.categories if one.id == mute.category
@@ -206,15 +225,15 @@ async def _unsubscribe_page(
     asks = visit.gets_them and not visit.always_gets
     only_in = None
     mutes = []
-    if asks and visit.acts_for_user and visit.topic and has_name(visit.topic) and visit.category:
+    if asks and visit.workspace and visit.category:
         mutes = [
             _mute_row(one, visit, language, is_on=True)
             for one in await centre.mutes(visit)
-            if one.applies_to(visit.topic, visit.category.id, visit.channel)
+            if one.applies_to(visit.workspace, visit.category.id, visit.channel)
         ]
         only_in = {
-            "label": language.words.topics.label_only_in(visit.topic),
-            "url": f"..{centre.mute_path(visit, visit.topic, visit.category)}",
+            "label": language.words.topics.label_only_in(visit.workspace),
+            "url": f"..{centre.mute_path(visit, visit.workspace, visit.category)}",
         }
     values = {
         "heading": filled(heading, sender=visit.sender.name),

@@ -25,6 +25,7 @@ from tidings.contracts.topics import Mute, has_name, prefixes_of
 from tidings.contracts.users import Category, Contact, Preferences, User
 from tidings.contracts.users.choices import CategoryObstacle, Choices
 from tidings.contracts.users.consent import find_obstacle
+from tidings.kit.errors import Conflict
 from tidings.kit.ids import time_of
 from tidings.users.audiences.former_categories import FormerCategoryStore
 from tidings.users.categories.store import CategoryStore
@@ -78,6 +79,13 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     def acts_for_user(self) -> bool:
         """Whether the visitor can do more than opt the address out, which may be someone else's by now."""
         return self.user.erased_at is None and not self.address_only
+
+    @property
+    def workspace(self) -> str | None:
+        """The prefix of the message's topic, if the visitor can turn its category off there alone."""
+        has_category = self.category is not None and not self.always_gets
+        is_possible = self.acts_for_user and has_category and self.topic and has_name(self.topic)
+        return self.topic if is_possible else None
 
     @property
     def switches(self) -> Switches:
@@ -274,6 +282,24 @@ class PreferenceCentre:
             one_click=one_click,
         )
         return after
+
+    async def stop_in_workspace(self, visit: RecipientVisit) -> bool:
+        """Mute the messages that the link is about, only in its workspace; returns whether that is possible.
+
+        Raises:
+            Gone: the user has been erased.
+        """
+        if visit.workspace is None or visit.category is None:
+            return False
+        mutes = [
+            Mute(topic=visit.workspace, category=one.id, channel=visit.channel)
+            for one in (visit.category, *visit.successors)
+        ]
+        try:
+            await self.change_mutes(visit, MuteChanges(add=mutes))
+        except Conflict:
+            return False
+        return True
 
     async def resume(self, visit: RecipientVisit) -> RecipientVisit:
         """Turn the messages that the link is about on again, for recipients who stopped them by mistake."""

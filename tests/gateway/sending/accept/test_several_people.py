@@ -83,7 +83,7 @@ async def test_followers_with_fallbacks(gateway: Gateway, world: World) -> None:
 
 
 async def test_muted(gateway: Gateway, world: World) -> None:
-    """Those who have muted all channels of an event are left out."""
+    """Followers who have muted all channels of an event are left out."""
     crowd = await add_crowd(world, 3)
     await crowd.mute(0)
     await crowd.mute(1, channel="email")
@@ -91,12 +91,23 @@ async def test_muted(gateway: Gateway, world: World) -> None:
     assert reasons(await accepted(gateway, crowd.event(also=["push"]))) == {crowd.ids[0]: "muted"}
 
 
+@pytest.mark.parametrize("way", ["list", "to", "user_id"])
+async def test_named_user_who_has_muted_has_a_notification(gateway: Gateway, world: World, way: str) -> None:
+    """A user whom the request names is not left out, so that their history can say why they got nothing."""
+    crowd = await add_crowd(world, 1)
+    await crowd.mute(0)
+    ways = {"list": {"to": crowd.to(0)}, "to": {"to": crowd.names[0]}, "user_id": {"user_id": crowd.ids[0]}}
+    body = crowd.event(**ways[way])
+    assert reasons(await accepted(gateway, body)) == {}
+    assert [one["user_id"] for one in await sent_for(gateway, body)] == crowd.ids
+
+
 async def test_explanation_counts_who_was_left_out(gateway: Gateway, world: World) -> None:
     """If everyone is left out, the explanation says how many for each reason."""
     crowd = await add_crowd(world, 3)
     await crowd.mute(1)
     await crowd.mute(2)
-    response = await accepted(gateway, crowd.event(actor=crowd.ids[0], to=crowd.to(0, 1, 2)))
+    response = await accepted(gateway, crowd.event(actor=crowd.ids[0]))
     explained = (await gateway.get(f"{PATH}/{response['id']}/explain")).json()
     assert explained["summary"].endswith("everyone was left out (1 is the actor, 2 have muted the topic).")
     assert "followers" not in explained["advice"]
@@ -281,7 +292,8 @@ async def test_dry_run(gateway: Gateway, world: World) -> None:
     assert (dry["recipients"], dry["user_ids"], len(dry["channels"])) == (1, [crowd.ids[3]], 1)
     assert reasons(dry) == dict(zip(crowd.ids, ["actor", "muted", "deduplicated"], strict=False))
     assert await sent_for(gateway, body) == []
-    no_one = (await gateway.post(PATH, params={"dry_run": "true"}, json=crowd.event(to=crowd.to(1)))).json()
+    own = crowd.event(to=crowd.to(1), actor=crowd.ids[1])
+    no_one = (await gateway.post(PATH, params={"dry_run": "true"}, json=own)).json()
     assert (no_one["would"], no_one["reason"], no_one["recipients"]) == ("not_send", "no_recipients", 0)
     twice = crowd.event(to=[fresh_address()] * 2)
     assert (await gateway.post(PATH, params={"dry_run": "true"}, json=twice)).json()["recipients"] == 1
@@ -289,9 +301,9 @@ async def test_dry_run(gateway: Gateway, world: World) -> None:
 
 async def test_events_for_no_one_in_a_batch(gateway: Gateway, world: World) -> None:
     """If several events of a batch reach no one, each timeline says who was left out of that event."""
-    crowd = await add_crowd(world, 2)
-    await crowd.mute(1)
-    events = [crowd.event(actor=crowd.ids[0], to=crowd.to(number % 2)) for number in range(20)]
+    crowd = await add_crowd(world, 1)
+    await crowd.mute(0)
+    events = [crowd.event(actor=actor) for actor in (crowd.ids[0], None) * 10]
     items = (await gateway.post(f"{PATH}/batch", json={"notifications": events})).json()["items"]
     details = [(await gateway.get(f"{PATH}/{one['id']}")).json()["timeline"][-1]["detail"] for one in items]
     assert details == ["1 is the actor", "1 has muted the topic"] * 10

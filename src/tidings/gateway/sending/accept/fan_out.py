@@ -74,8 +74,9 @@ class FanOut:
     async def without_muted(
         self, part: Sequence[ResolvedRecipient], contacts: dict[str, Contact]
     ) -> Sequence[ResolvedRecipient]:
-        """The recipients in `part`, without those who have muted the topic or were just erased.
+        """The recipients in `part`, without followers who have muted the topic, or just erased users.
 
+        A user whom the request names stays, so that the worker records why they get nothing.
         Contacts that have to be fetched are added to `contacts`.
         """
         request = self._request
@@ -91,7 +92,7 @@ class FanOut:
             contact = contacts.get(one.user_id)
             if contact is None:
                 return "unknown_user" if one.user_id in stored else None
-            return "muted" if contact.mutes and self._has_muted(contact) else None
+            return "muted" if one.user_id in self._may_have_muted and self._has_muted(contact) else None
 
         staying, left_out = leave_out(part, reason_to_leave_out)
         self.left_out += left_out
