@@ -52,7 +52,7 @@ class Case:
 
 CASES = {
     "stored": Case("In the request"),
-    "url": Case("From a URL, of unknown size", by_url=True),
+    "url": Case("From a URL", by_url=True),
     "copies": Case("With four separate copies", copies=4),
     "ses": Case("Through SES", provider="ses"),
     "priorities": Case("In all three priorities", priorities=("critical", "normal", "bulk")),

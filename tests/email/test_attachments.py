@@ -1,7 +1,9 @@
 """Loading the files of an email, from the gateway and from URLs."""
 
+import asyncio
 from collections.abc import AsyncIterator
-from uuid import UUID
+from itertools import chain
+from uuid import UUID, uuid4
 
 import pytest
 from aiohttp import web
@@ -9,7 +11,7 @@ from aiohttp import web
 from support.ports import free_port
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.contracts.codes import Priority, Reason
-from tidings.contracts.email import Attachment, EmailParts
+from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.attachments import Attachments
 from tidings.email.composed_email import AttachedFile
@@ -147,7 +149,17 @@ async def test_email_waits_for_gateway(attachments: Attachments) -> None:
     assert (outcome.reason, outcome.counted) == (Reason.SERVICE_UNAVAILABLE, False)
 
 
-async def test_permanent_error_outweighs_temporary_one(attachments: Attachments, shop: str) -> None:
-    """If one file is rejected and another one is late, the email fails."""
-    files = [linked(f"{shop}/503/0"), kept(ASLEEP), linked(f"{shop}/404/0")]
-    assert isinstance(await attachments.load(EmailParts(attachments=files)), Failed)
+async def test_shared_file_is_read_once(outbound: Outbound) -> None:
+    """The emails of a broadcast get their file from the gateway once, while others' files come and go."""
+    fetched = []
+
+    async def fetch_large(file: UUID) -> bytes:
+        fetched.append(file)
+        return file.bytes * (MAX_FILE_BYTES // 64)
+
+    loader = Attachments(outbound, fetch_large, {Priority.NORMAL: FileMemory(MAX_FILE_BYTES, 50)})
+    others = [uuid4() for _ in range(6)]
+    for file in [*chain.from_iterable((KEPT, other) for other in others), others[0]]:
+        (loaded,) = await asyncio.create_task(loader.load(EmailParts(attachments=[kept(file)])))
+        assert loaded.content.startswith(file.bytes)
+    assert fetched == [KEPT, *others, others[0]]

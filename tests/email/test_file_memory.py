@@ -13,7 +13,7 @@ from support.polling import eventually
 from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.email import Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
-from tidings.email.attachments import SHARED_DOWNLOADS, Attachments
+from tidings.email.attachments import Attachments
 from tidings.email.composed_email import LARGE_BYTES
 from tidings.email.file_memory import FileMemory
 from tidings.kit.security.outbound import open_outbound
@@ -112,16 +112,6 @@ async def test_many_small_files_count_as_large():
         assert (await loader.load(linked(server.url, 3))).reason is Reason.PACED
 
 
-async def test_urls_of_an_email_load_in_parallel():
-    """When the shared downloads are in use, each email still has one of its own."""
-    async with open_loader(http(200, "x")) as (loader, server):
-        server.speak.clear()
-        loading = asyncio.gather(*(loader.load(linked(server.url, 20)) for _ in range(3)))
-        await eventually(lambda: len(server.requests) == 3 + SHARED_DOWNLOADS)
-        server.speak.set()
-        assert [len(files) for files in await loading] == [20] * 3
-
-
 async def test_slow_server_holds_no_memory_for_stored_files():
     """Emails with stored terms and an invoice at a URL load side by side, with their files in order."""
     async with open_loader(http(200, "x")) as (loader, server):
@@ -134,12 +124,12 @@ async def test_slow_server_holds_no_memory_for_stored_files():
 
 
 async def test_downloads_stop_at_the_size_limit():
-    """Twenty URLs with 9 MiB each fail the email before their bodies have arrived."""
-    start = b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (9 * MIB, b"x" * 2 * MIB)
-    async with open_loader(start) as (loader, server):
+    """Twenty URLs with 6 MiB each fail the email at the second."""
+    async with open_loader(http(200, "x" * 6 * MIB)) as (loader, server):
         outcome = await loader.load(linked(server.url, 20))
     assert isinstance(outcome, Failed)
     assert "bytes together" in outcome.detail
+    assert len(server.requests) == 2
 
 
 async def test_error_pages_do_not_count_as_files():

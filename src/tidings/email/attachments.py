@@ -1,12 +1,12 @@
 """Loads the files of an email before it is sent."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from time import monotonic
 from typing import Final
 from uuid import UUID
+
+from cachetools import LRUCache
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.codes import Priority, Reason
@@ -14,13 +14,13 @@ from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailParts
 from tidings.delivery.outcome import Failed, Retry
 from tidings.email.composed_email import LARGE_BYTES, AttachedFile
 from tidings.email.file_memory import Admission, FileMemory, MemoryFull
-from tidings.kit.mail.downloads import DOWNLOAD_SECONDS, download_file
+from tidings.kit.mail.downloads import download_file
 from tidings.kit.security.outbound import Outbound, TooLarge
 
 LONG_WAIT_SECONDS: Final = 1.0
 """After a longer wait for memory, a broken download uses no attempt. The wait may be its cause."""
-SHARED_DOWNLOADS: Final = 30
-"""Downloads of a worker beyond one for each email. Each has buffers, also while it waits for memory."""
+MIN_CACHED_BYTES: Final = 1024
+"""What a file counts at least in the cache, so that tiny files cannot fill the memory."""
 
 FetchKept = Callable[[UUID], Awaitable[bytes]]
 """Returns the bytes of a file that the gateway stores.
@@ -39,27 +39,18 @@ class _EmailLoad:
     """
 
     def __init__(self, attachments: Sequence[Attachment], memory: FileMemory, limit: int) -> None:
-        self.attachments = attachments
-        self.failure: Failed | Retry | None = None
         self.waited_seconds = 0.0
+        self._attachments = attachments
         self._memory = memory
         self._limit = limit
         self._smallest = [0] * len(attachments)
         self._largest = [limit if one.size is None else one.size for one in attachments]
         self._admission: Admission | None = None
-        self._began = monotonic()
-
-    @property
-    def is_abandoned(self) -> bool:
-        """Whether further downloads are useless. A permanent failure saves a retry, if it shows soon."""
-        if isinstance(self.failure, Retry):
-            return monotonic() - self._began > DOWNLOAD_SECONDS
-        return self.failure is not None
 
     async def admit(self) -> None:
         """Wait until the files may be requested. Raises `MemoryFull`."""
         if sum(self._largest) >= LARGE_BYTES:
-            self._admission = await self._memory.admit(self.attachments)
+            self._admission = await self._memory.admit(self._attachments)
 
     async def note_size(self, index: int, smallest: int, largest: int) -> None:
         """Take note of the possible sizes of one file. Raises `MemoryFull` and `TooLarge`."""
@@ -68,11 +59,6 @@ class _EmailLoad:
         if sum(self._smallest) > self._limit:
             raise TooLarge(f"the attachments have more than {self._limit} bytes together")
         await self._update_memory()
-
-    def note_failure(self, failure: Failed | Retry) -> None:
-        """Keep the first permanent failure, or the last temporary one."""
-        if not isinstance(self.failure, Failed):
-            self.failure = failure
 
     async def _update_memory(self) -> None:
         if self._admission is None:
@@ -88,7 +74,7 @@ class _EmailLoad:
 class Attachments:
     """Loads the files that `EmailParts` names: stored files from the gateway, others from their URLs.
 
-    Only messages from before 2.0 have URLs, because the gateway takes the files when it accepts an email.
+    URLs are rare: the gateway replaces them when it accepts an email, but releases before 2.0 did not.
     All files of an email together have at most `limit_bytes`. Each is fetched within 20 seconds.
     """
 
@@ -103,7 +89,10 @@ class Attachments:
         self._fetch_kept = fetch_kept
         self._memory = memory
         self._limit_bytes = limit_bytes
-        self._free_downloads = SHARED_DOWNLOADS
+        # All emails of a broadcast have the same files, and a stored file never changes.
+        self._recent_files: LRUCache[UUID, bytes] = LRUCache(
+            MAX_FILE_BYTES, getsizeof=lambda content: max(len(content), MIN_CACHED_BYTES)
+        )
 
     async def load(
         self, parts: EmailParts, priority: Priority = Priority.NORMAL
@@ -113,61 +102,40 @@ class Attachments:
         The memory of large files stays reserved until the current task ends.
         """
         email = _EmailLoad(parts.attachments, self._memory[priority], self._limit_bytes)
+        files: dict[int, AttachedFile] = {}
         try:
             await email.admit()
+            for index, attachment in sorted(enumerate(parts.attachments), key=lambda one: bool(one[1].id)):
+                loaded = await self._load_file(email, index, attachment)
+                if not isinstance(loaded, AttachedFile):
+                    return loaded
+                files[index] = loaded
         except MemoryFull as full:
             return _park_email(full)
-        indexes = range(len(parts.attachments))
-        by_url = [index for index in indexes if parts.attachments[index].id is None]
-        stored = [index for index in indexes if index not in by_url]
-        files: dict[int, AttachedFile | None] = {}
-        with self._borrow_downloads(parts.attachments) as downloads:
-            for group in (by_url, stored):
-                loaded = await asyncio.gather(*(self._load_file(email, index, downloads) for index in group))
-                files.update(zip(group, loaded, strict=True))
-                if email.failure:
-                    return email.failure
-        return tuple(filter(None, (files[index] for index in indexes)))
-
-    @contextmanager
-    def _borrow_downloads(self, attachments: Sequence[Attachment]) -> Iterator[asyncio.Semaphore]:
-        """The limit for an email's parallel downloads: its own one, and the shared ones that are free."""
-        urls = sum(one.url is not None for one in attachments)
-        borrowed = min(max(0, urls - 1), self._free_downloads)
-        self._free_downloads -= borrowed
-        try:
-            yield asyncio.Semaphore(1 + borrowed)
-        finally:
-            self._free_downloads += borrowed
+        return tuple(files[index] for index in sorted(files))
 
     async def _load_file(
-        self, email: _EmailLoad, index: int, downloads: asyncio.Semaphore
-    ) -> AttachedFile | None:
-        """One file; None if the email has a `failure`."""
-        attachment = email.attachments[index]
+        self, email: _EmailLoad, index: int, attachment: Attachment
+    ) -> AttachedFile | Failed | Retry:
+        """One file of an email. Raises `MemoryFull`."""
         try:
-            if attachment.id is not None:
+            if attachment.id is None:
+                loaded = await self._download_file(email, index, attachment)
+            else:
                 size = self._limit_bytes if attachment.size is None else attachment.size
                 await email.note_size(index, attachment.size or 0, size)
                 loaded = await self._read_stored(attachment, attachment.id)
-            else:
-                async with downloads:
-                    if email.is_abandoned:
-                        return None
-                    loaded = await self._download_file(email, index)
             if isinstance(loaded, AttachedFile):
                 await email.note_size(index, len(loaded.content), len(loaded.content))
-                return loaded
-            email.note_failure(loaded)
         except TooLarge as error:
-            email.note_failure(_build_failure(attachment, str(error)))
-        except MemoryFull as full:
-            email.note_failure(_park_email(full))
-        return None
+            return _build_failure(attachment, str(error))
+        return loaded
 
     async def _read_stored(self, attachment: Attachment, file_id: UUID) -> AttachedFile | Failed | Retry:
         try:
-            return _build_attached_file(attachment, await self._fetch_kept(file_id))
+            if file_id not in self._recent_files:
+                self._recent_files[file_id] = await self._fetch_kept(file_id)
+            return _build_attached_file(attachment, self._recent_files[file_id])
         except RemoteProblem as error:
             return _build_failure(attachment, str(error))
         except RemoteUnavailable as error:
@@ -178,8 +146,9 @@ class Attachments:
             )
             return Retry(Reason.SERVICE_UNAVAILABLE, detail, counted=False)
 
-    async def _download_file(self, email: _EmailLoad, index: int) -> AttachedFile | Failed | Retry:
-        attachment = email.attachments[index]
+    async def _download_file(
+        self, email: _EmailLoad, index: int, attachment: Attachment
+    ) -> AttachedFile | Failed | Retry:
         if attachment.url is None:
             return _build_failure(attachment, "it has neither content nor a URL")
         on_size = partial(email.note_size, index)
