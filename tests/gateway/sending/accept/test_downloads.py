@@ -118,6 +118,28 @@ async def test_retry_downloads_nothing(gateway, files, new_body, form):
     assert file.requests == 1
 
 
+@pytest.mark.parametrize("form", ["address", "list"])
+async def test_duplicate_downloads_nothing(gateway, files, new_body, form):
+    """A request with a used `dedupe_key` is a duplicate, although its link has expired."""
+    file = files.add()
+    to = fresh_address() if form == "address" else [fresh_address(), fresh_address()]
+    fields = {"user_id": None, "to": to, "dedupe_key": "invoice-17", "email": attaching(file)}
+    first = await send(gateway, new_body(**fields))
+    file.status = 403
+    second = await send(gateway, new_body(**fields))
+    assert (second["id"], second["deduplicated"], file.requests) == (first["id"], True, 1)
+
+
+async def test_duplicate_with_a_new_recipient(gateway, admin, files, new_body):
+    """A recipient who has not had the `dedupe_key` gets the file of the new request."""
+    to = [fresh_address()]
+    fields = {"user_id": None, "dedupe_key": "invoice-17"}
+    await send(gateway, new_body(to=to, email=attaching(files.add(b"old")), **fields))
+    email = attaching(files.add(b"new"))
+    accepted = await send(gateway, new_body(to=[*to, fresh_address()], email=email, **fields))
+    assert await stored_files(admin, accepted["id"]) == [b"new"]
+
+
 async def test_retry_joins_the_download(gateway, files, new_body):
     """Attempts that arrive during the download cause no further one, and get the same notification."""
     file = files.add(hangs=True)
