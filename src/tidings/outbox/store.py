@@ -89,9 +89,9 @@ returning outbox.id, outbox.attempts, free.status = 'waiting' as was_waiting,
 """
 # A `send_at` near `created_at` is the default, or only gives rows an order. The default is the start of the
 # transaction, while Rails and Sequelize fill in `created_at` later, by the application's clock.
-_HAS_OWN_TIME: Final = """
-abs(extract(epoch from send_at::timestamptz) - extract(epoch from created_at::timestamptz)) >= 60
-"""
+# With a `replace_key`, even a short delay is meant: it gives a newer row the time to replace this one.
+_DELAY: Final = "extract(epoch from send_at::timestamptz) - extract(epoch from created_at::timestamptz)"
+_HAS_OWN_TIME: Final = f"(abs({_DELAY}) >= 60 or {_DELAY} >= 1 and request ->> 'replace_key' is not null)"
 # With a `replace_key`, the real time tells a reminder that has moved from a duplicate.
 _OWN_TIME: Final = f"""
 case when {_HAS_OWN_TIME} and coalesce(request ->> 'send_at_local', request ->> 'send_at') is null
