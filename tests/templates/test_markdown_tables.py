@@ -158,9 +158,10 @@ async def test_published_table_without_a_column(templates, templates_database, f
     await connection.close()
     assert await is_listed()
 
-    versions = [(await templates.put(path, json=body)).json()["version"] for _ in range(2)]
+    repaired = await templates.post(f"{path}/rollback", json={"version": 2})
+    unchanged = await templates.put(path, json=body)
 
-    assert versions == [3, 3]
+    assert [one.json()["version"] for one in (repaired, unchanged)] == [3, 3]
     assert not await is_listed()
 
 

@@ -59,3 +59,18 @@ async def test_values_that_a_sample_need_not_have(templates, fresh_id, text, sam
     """A template needs no sample, and a sample needs nothing that Tidings provides."""
     published = await templates.put(f"/templates/{fresh_id()}", json=body(text, sample=sample))
     assert published.status_code == 201, published.text
+
+
+async def test_rollback_needs_no_fitting_sample(templates, fresh_id):
+    """An older version comes back, even if its sample lacks a value that the current partials print."""
+    name = fresh_id()
+    path = f"/templates/{name}"
+    (await templates.put(f"/partials/{name}", json={"source": "Thanks"})).raise_for_status()
+    for text in (f'{{% include "{name}" %}}', "A mistake"):
+        (await templates.put(path, json=body(text))).raise_for_status()
+    (await templates.put(f"/partials/{name}", json={"source": "{{ order.number }}"})).raise_for_status()
+
+    restored = (await templates.post(f"{path}/rollback", json={"version": 1})).raise_for_status().json()
+
+    assert restored["version"] == 3
+    assert "partial_changed" in [one["code"] for one in restored["warnings"]]

@@ -16,8 +16,8 @@ _EXPIRY_REMEDY: Final = (
     ' template.yaml, and run `tidings templates push`. Or set "Expires after" in the console\'s editor'
 )
 _TABLE_REMEDY: Final = (
-    "Publish each one again, which restores the cells: in the console's editor, or change its files and run"
-    " `tidings templates push`. Make sure that your requests contain the values in those cells"
+    "Make sure that your requests contain the values in those cells. Then send each template's newest"
+    " `version` to POST /v1/templates/{id}/rollback, which publishes it again with all cells"
 )
 _TIME_ZONE_REMEDY: Final = (
     "Run `tidings templates pull` and `tidings templates lint`, which shows each line. Add the zone, as in"
