@@ -48,6 +48,29 @@ async def test_newer_row_waits_in_the_table(outbox, installation):
     assert not await installation.notifications(old)
 
 
+async def test_short_delay(outbox):
+    """A row that has waited for only a few seconds is also cancelled if a newer one waits."""
+    ada = welcome(replace_key="table-17")
+    old = await outbox.add(ada)
+    await outbox.value("update {} set created_at = send_at - interval '10 s'")
+    await outbox.add(ada, due_in="1 hour")
+    await outbox.run("send")
+    assert (await outbox.state(old))[0] == "cancelled"
+
+
+async def test_cancel_by_address_stops_a_row_for_a_new_guest(outbox, installation):
+    """The cancel stops the rows to that address, although Tidings does not know the guest yet."""
+    key = f"table-{uuid4()}"
+    ada, bo, cy = [fresh_address() for _ in range(3)]
+    rows = [await outbox.add(welcome(replace_key=key, to=to)) for to in (ada, {"email": bo}, cy)]
+    for address in (ada, bo):
+        cancel = {"filter": {"replace_key": key, "user_id": address}}
+        (await installation.api.post("/v1/notifications/cancel", json=cancel)).raise_for_status()
+    await outbox.run("send")
+    query = "select status = 'cancelled' from notifications where request_id = $1"
+    assert [await installation.admin.fetchval(query, f"outbox-{row}") for row in rows] == [True, True, False]
+
+
 async def test_newer_row_for_another_user_id(outbox, installation):
     """A null in `to` does not make the rows of different users replace each other."""
     users = [await installation.api.post("/v1/users", json={"email": fresh_address()}) for _ in range(2)]

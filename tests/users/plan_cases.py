@@ -93,6 +93,8 @@ def calls_about(numbers: Sequence[int]) -> dict[str, Call]:
         "check": Call("POST", "/suppressions/check", {"emails": new}),
         "recipients": Call("POST", "/recipients", {"recipients": recipients}),
         "guests": Call("POST", "/recipients/guests", {"user_ids": ids}),
+        "owner of an address": Call("POST", "/recipients/owner", {"address": "nobody@example.com"}),
+        "owner of a number": Call("POST", "/recipients/owner", {"address": "+4915123456789"}),
         "export": Call("GET", f"{user}/export"),
         "unsubscribe": Call("POST", "/audiences/few/unsubscribe", {"to": new[0]}),
         "subscribe": Call("POST", "/audiences/few/subscribe", {"to": new[0]}),

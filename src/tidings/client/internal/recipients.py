@@ -12,6 +12,8 @@ from tidings.client.http import BUG, REPEATS, RemoteProblem, RemoteUnavailable, 
 from tidings.contracts.recipients import (
     MAX_IN_GUEST_QUERY,
     MAX_RECIPIENTS,
+    AddressOwner,
+    AddressQuery,
     FoundRecipient,
     FoundRecipients,
     GuestQuery,
@@ -151,6 +153,11 @@ class RecipientsClient:
             answer = await self._http.call("POST", "/recipients/guests", body=query, attempts=2)
             found |= answer.read(SeparateGuests).guests
         return [{one: found[one] for one in some if one in found} for some in asked]
+
+    async def address_owner(self, address: str) -> AddressOwner:
+        """Find the stored user whom an email address or a phone number names."""
+        query = AddressQuery(address=address)
+        return await self._http.repeatable(AddressOwner, "POST", "/recipients/owner", body=query)
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
         """Find the user for the token of an inbox. A new user is stored, even with only an id."""

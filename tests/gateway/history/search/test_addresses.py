@@ -1,20 +1,22 @@
 """An address in the filter `user_id` names the same user as in `to`."""
 
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
 
 from support.world import fresh_address
+from tidings.kit.ids import now
 
 
 @pytest.fixture
 def send(gateway, new_body):
     """Sends a notification to a recipient, and returns its id."""
 
-    async def send_to(to):
-        body = new_body() | {"to": to}
+    async def send_to(to, *, by=gateway, **more):
+        body = new_body() | {"to": to, **more}
         del body["user_id"]
-        return (await gateway.post("/v1/notifications", json=body)).raise_for_status().json()["id"]
+        return (await by.post("/v1/notifications", json=body)).raise_for_status().json()["id"]
 
     return send_to
 
@@ -80,3 +82,43 @@ async def test_shared_address_is_rejected(gateway):
         await identify(gateway, email=address, confirmed=True)
     response = await gateway.get("/v1/notifications", params={"user_id": address})
     assert (response.status_code, response.json()["code"]) == (422, "shared_address")
+
+
+FILTERS = [
+    ("GET", "/v1/notifications"),
+    ("GET", "/v1/dead-letters"),
+    ("GET", "/v1/broadcasts"),
+    ("POST", "/v1/notifications/cancel"),
+]
+
+
+@pytest.mark.parametrize(("method", "path"), FILTERS)
+@pytest.mark.parametrize("field", ["email", "phone"])
+async def test_unconfirmed_address_is_rejected(gateway, method, path, field):
+    """Without a guest, an empty result would look as if the account had got nothing at its address."""
+    address = fresh_address() if field == "email" else f"+4915124{FILTERS.index((method, path)):06}"
+    await identify(gateway, **{field: address})
+    wanted = {"user_id": address}
+    given = {"params": wanted} if method == "GET" else {"json": {"filter": wanted}}
+    response = await gateway.request(method, path, **given)
+    assert (response.status_code, response.json()["code"]) == (422, "unconfirmed_address")
+
+
+async def test_address_with_a_test_key(gateway, trying, send):
+    """A test key finds only the tests to an address, also after a live key has sent to it."""
+    address = fresh_address()
+    test = await send(address, by=trying)
+    assert await search(trying, address) == [test]
+    live = await send(address)
+    assert (await search(trying, address), await search(gateway, address)) == ([test], [live, test])
+
+
+async def test_cancel_by_address(gateway, send):
+    """It cancels what waits for the guest, but not for an account that has not confirmed the address."""
+    address = fresh_address()
+    later = (now() + timedelta(days=1)).isoformat()
+    as_guest = await send(address, send_at=later)
+    as_account = await send(await identify(gateway, email=address), send_at=later)
+    (await gateway.post("/v1/notifications/cancel", json={"filter": {"user_id": address}})).raise_for_status()
+    found = [(await gateway.get(f"/v1/notifications/{one}")).json() for one in (as_guest, as_account)]
+    assert [one["status"] == "cancelled" for one in found] == [True, False]

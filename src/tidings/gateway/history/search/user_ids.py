@@ -10,7 +10,6 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.followers import ParticipantQuery
 from tidings.contracts.notifications import NotificationFilter
-from tidings.contracts.recipients import WantedRecipient
 from tidings.gateway.access.merges.users import MergedUsers
 from tidings.gateway.history.search.store import SearchStore
 from tidings.kit.errors import Unavailable, invalid_field
@@ -54,7 +53,7 @@ class UserIdResolver:
 
         Raises:
             Unavailable: as `find`, if the name cannot be our id.
-            Unprocessable: `shared_address`.
+            Unprocessable: `shared_address` or `unconfirmed_address`.
         """
         await self.merged_users.feed.try_to_catch_up()
         if may_be_ours(name) and await self._has_notifications(normalize_id(name)):
@@ -82,19 +81,23 @@ class UserIdResolver:
         return replace(wanted, user_id=found) if is_own else wanted
 
     async def _find_by_address(self, name: str) -> str | None:
-        """The user whom `to` would name with this email address or phone number. No user is stored."""
+        """The stored user whom `to` would name with this email address or phone number."""
         address = name.strip()
         if "@" not in address and not address.startswith("+"):
             return None
         try:
-            found = await self.users.recipients.find(
-                WantedRecipient(to=address, actor="filter"), dry_run=True
-            )
+            found = await self.users.recipients.address_owner(address)
         except (RemoteUnavailable, RemoteProblem) as error:
             raise _users_unavailable_error(error) from error
         if found.shares_address:
             message = "Several users have this address or phone number. Give an `external_id` or an `id`"
             raise invalid_field("$.user_id", message, code="shared_address")
+        if found.is_unconfirmed:  # an empty list would look as if nothing was sent to it
+            message = (
+                "This address or phone number names no user, because the account that has it has not "
+                "confirmed it. Give the account's `external_id` or `id`, which GET /v1/users finds"
+            )
+            raise invalid_field("$.user_id", message, code="unconfirmed_address")
         return None if found.user_id is None else str(found.user_id)
 
     async def _has_notifications(self, user_id: str) -> bool:
