@@ -21,7 +21,7 @@ from tidings.contracts import (
     topics,
     users,
 )
-from tidings.contracts.users import erasures, merges, people
+from tidings.contracts.users import choices, erasures, merges, people
 from tidings_client import Refused, Tidings, answers, verify_callback
 from tidings_client.configuration import Target, find_target
 from tidings_client.known_fields import KNOWN_FIELDS
@@ -45,7 +45,7 @@ def test_options_match_the_api() -> None:
     ours = set(Options.__annotations__) - {"subject", "text", "html", "sender"}
     in_other_words = {"to", "user_id", "template_id", "variables"}
     assert ours | in_other_words == set(notifications.NewNotification.__struct_fields__)
-    assert set(EmailOptions.__annotations__) == set(notifications.EmailOptions.__struct_fields__)
+    assert set(EmailOptions.__annotations__) == set(notifications.EmailOptions.__struct_encode_fields__)
     assert set(PreferenceChanges.__annotations__) == set(users.PreferencesPatch.__struct_fields__)
     assert {"external_id", *UserChanges.__annotations__} == set(people.Identification.__struct_fields__)
     assert {"external_id", *UserDetails.__annotations__} == set(users.NewUser.__struct_fields__)
@@ -90,6 +90,9 @@ def test_double_knows_the_fields_of_the_api() -> None:
         (answers.CallbackEndpoint, callbacks.PutCallbackEndpoint),
         (answers.Other, notifications.AcceptedBeside),
         (answers.Preferences, users.Preferences),
+        (answers.Category, users.Category),
+        (answers.CategoryObstacle, choices.CategoryObstacle),
+        (answers.Choices, choices.Choices),
         (answers.User, users.User),
         (answers.IdentifiedUser, people.IdentifiedUser),
         (answers.MergeResult, merges.MergeResult),

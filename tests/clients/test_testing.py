@@ -57,6 +57,22 @@ async def test_failures(fake: FakeTidings, default: Both) -> None:
     assert (len(fake.calls), len(fake.sent)) == (3, 1)
 
 
+@pytest.mark.usefixtures("fake")
+def test_switches_of_a_workspace_are_mutes() -> None:
+    """The double stores them as the gateway does. A topic that was lost does not mean all workspaces."""
+    tidings.choose(7, topic="acme/", sms=False, categories={"news": {"email": False, "push": False}})
+    tidings.choose(7, topic="acme/", sms=True, categories={"news": {"push": None}})
+    (mute,) = tidings.mutes(7).mutes
+    assert (mute.topic, mute.category, mute.channel) == ("acme/", "news", "email")
+    assert tidings.mutes(8).mutes == []
+    tidings.erase(7)
+    assert tidings.mutes(7).mutes == []
+    with pytest.raises(Refused, match="without `topic`"):
+        tidings.choose(7, topic="acme/", quiet_hours=[])
+    with pytest.raises(Refused, match="`topic` has no value"):
+        tidings.choose(7, topic=None, sms=False)
+
+
 def test_calls_that_store_something_succeed(fake: FakeTidings) -> None:
     """Their results repeat what they were given."""
     assert tidings.find_user("a/17") is None
@@ -142,7 +158,7 @@ def test_invalid_fields_are_named(fake: FakeTidings, options: dict, field: str) 
 
 
 @pytest.mark.parametrize(
-    "options", [{"from_email": "a@b.c"}, {"from": "a@b.c"}, {"email": {"from": "a@b.c"}}]
+    "options", [{"from_email": "a@b.c"}, {"from": "a@b.c"}, {"email": {"from_email": "a@b.c"}}]
 )
 def test_from_is_explained(fake: FakeTidings, options: dict) -> None:
     """As by the gateway, the error says where From comes from."""

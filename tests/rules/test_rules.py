@@ -222,7 +222,7 @@ async def test_mutes_and_actors(system):
         mutes = [{"topic": cell.topic}, {"topic": project, "channel": cell.channel}]
         mutes += [{"topic": project, "category": cell.category}]
         await system.call("POST", f"/v1/users/{cell.user_id}/mutes", {"add": [in_turn(cell, mutes)]})
-        await is_stopped(cell, *(["muted"] if "followers" in cell.way.name else []), "topic_muted")
+        await is_stopped(cell, "muted" if cell.way.name == "followers" else "topic_muted")
 
     async def is_left_out(cell):
         cell.options = {"actor": cell.external_id}

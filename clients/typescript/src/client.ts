@@ -43,6 +43,7 @@ export type Batch = Result<"POST /v1/notifications/batch">;
 export type Notification = Result<"GET /v1/notifications/{notification_id}">;
 export type Broadcast = Result<"GET /v1/broadcasts/{broadcast_id}">;
 export type User = Result<"GET /v1/users/{user_id}">;
+export type Choices = Result<"GET /v1/users/{user_id}/choices">;
 export type Preferences = Result<"GET /v1/users/{user_id}/preferences">;
 export type Subscription = Result<"POST /v1/audiences/{audience_id}/subscribe">;
 
@@ -87,7 +88,8 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   findUser: "externalId",
   eraseUser: "user, {options}",
   preferences: "user",
-  choose: "user, changes",
+  choices: "user, {options}",
+  choose: "user, changes, {options}",
   setPreferences: "user, changes, {options}",
   addDevice: "user, device",
   removeDevice: "user, token",
@@ -352,12 +354,23 @@ export class Tidings {
     return await this.#ask("GET /v1/users/{user_id}/preferences", { path: await this.#pathOf(user) });
   }
 
+  /** Everything for a settings page. With a `topic` such as `acme/`, the switches that count there. */
+  async choices(user: UserName, options: Query<"GET /v1/users/{user_id}/choices"> = {}): Promise<Choices> {
+    const parts = { path: await this.#pathOf(user), query: { include_obstacles: true, ...options } };
+    return await this.#ask("GET /v1/users/{user_id}/choices", parts);
+  }
+
   /**
    * Save the choices that a user has made on your settings page. Other preferences do not change.
    * Turning a switch off stores an opt-out, which stays with the address. Turning it on ends the opt-out.
+   * With a `topic` such as `acme/`, the switches only apply there, and are stored as mutes.
    */
-  choose(user: UserName, changes: Body<"PATCH /v1/users/{user_id}/preferences">): Promise<Preferences> {
-    return this.setPreferences(user, changes, { by: "recipient" });
+  choose(
+    user: UserName,
+    changes: Body<"PATCH /v1/users/{user_id}/preferences">,
+    options: { topic?: string } = {},
+  ): Promise<Preferences> {
+    return this.setPreferences(user, changes, { ...options, by: "recipient" });
   }
 
   /**

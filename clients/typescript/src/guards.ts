@@ -66,6 +66,9 @@ export function guardRequest(operation: string, query: Json, body: Json): void {
     const name = ["category", "channel"].find((one) => one in mute && mute[one] === undefined);
     if (name) throw invalid(`\`${name}\` is undefined. For a mute that applies to all, leave it out or use \`null\``);
   }
+  if (operation.endsWith("/preferences") && "topic" in query && !query.topic) {
+    throw invalid("`topic` has no value. To choose for all topics, leave it out");
+  }
   const isBulk = /^(?!GET ).*(cancel|dead-letters)/.test(operation);
   const isLeaving = /^DELETE .*\/topics$/.test(operation) && !query.topic && !query.prefix;
   for (const [name, value] of Object.entries({ ...query, ...(isBulk && body.filter as Json) })) {

@@ -4,6 +4,7 @@ export {
   type Accepted,
   type Batch,
   type Broadcast,
+  type Choices,
   type Notification,
   type Preferences,
   type Subscription,

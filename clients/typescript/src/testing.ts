@@ -180,6 +180,8 @@ class FakeTidings {
     }
     if (is("DELETE /v1/users/{user_id}/destinations/{destination_id}")) return undefined;
     if (is("PATCH /v1/users/{user_id}/preferences")) {
+      const topic = new URLSearchParams(query).get("topic");
+      if (topic) this.#chooseIn(topic, this.#mutesOf(name), body);
       return { ...PREFERENCES, ...withoutNull(body), categories: withoutNull(body.categories ?? {}) };
     }
     if (is("GET /v1/users/{user_id}/mutes")) {
@@ -327,6 +329,19 @@ class FakeTidings {
     if (found) return Object.assign(found, status && { status });
     const detail = `The fake has not accepted a ${kind} with this id`;
     throw new Refused({ code: `unknown_${kind}`, status: 404, detail });
+  }
+
+  /** Store the switches for a topic as mutes. */
+  #chooseIn(topic: string, mutes: Set<string>, { categories, ...channels }: Json): void {
+    const general = ["quiet_hours", "frequency_caps"].find((one) => one in channels);
+    if (general) throw invalidField(`$.${general}`, "This applies to all topics. Send it in a request without `topic`");
+    for (const [category, switches] of [[null, channels], ...Object.entries(Object(categories))]) {
+      for (const channel of ["email", "push", "inbox", "sms", "chat"]) {
+        const isOn = switches === null || Object(switches)[channel];
+        if (isOn === false) mutes.add(sorted({ topic, category, channel }));
+        else if (isOn !== undefined) mutes.delete(sorted({ topic, category, channel }));
+      }
+    }
   }
 
   #mutesOf(name: string): Set<string> {

@@ -161,6 +161,15 @@ withFake("The fake updates users, keeps their mutes, and forgets erased users", 
   assert.deepEqual([await tidings.findUser(7), (await tidings.mutes(7)).mutes], [undefined, []]);
 });
 
+withFake("The fake stores the switches of a workspace as mutes", async () => {
+  const acme = { topic: "acme/" };
+  await tidings.choose(7, { sms: false, categories: { news: { email: false, push: false } } }, acme);
+  await tidings.choose(7, { sms: true, categories: { news: { push: null } } }, acme);
+  assert.deepEqual((await tidings.mutes(7)).mutes, [{ topic: "acme/", category: "news", channel: "email" }]);
+  await assert.rejects(tidings.choose(7, { quiet_hours: [] }, acme), /without `topic`/);
+  await assert.rejects(tidings.choose(7, { sms: false }, { topic: undefined as never }), /`topic` has no value/);
+});
+
 withFake("The fake records each broadcast once", async (fake) => {
   const send = () => tidings.sendBroadcast("all", { subject: "Hi", text: "Hi", request_id: "r", per_second: 5 });
   const { id } = await send();

@@ -297,6 +297,38 @@ class Preferences(msgspec.Struct, frozen=True, kw_only=True):
     frequency_caps: list[dict[str, Any]] = []
 
 
+class Category(msgspec.Struct, frozen=True, kw_only=True):
+    """A kind of notification. Users cannot turn it off if it is `required`."""
+
+    id: str
+    name: str
+    description: str = ""
+    required: bool = False
+    email: bool = True
+    push: bool = True
+    inbox: bool = True
+    sms: bool = True
+    chat: bool = True
+
+
+class CategoryObstacle(Obstacle, frozen=True, kw_only=True):
+    """A category that a user does not get on a channel, and the reason."""
+
+    category: str
+    channel: str
+
+
+class Choices(msgspec.Struct, frozen=True, kw_only=True):
+    """A user's preferences, with the names of the channels and the categories in the user's language."""
+
+    preferences: Preferences
+    channels: dict[str, str]
+    categories: list[Category]
+    obstacles: list[CategoryObstacle] = []
+    newsletters: list[str] = []
+    other_newsletters: list[str] = []
+
+
 class Sender(msgspec.Struct, frozen=True, kw_only=True):
     """A sender of emails. `send` takes its `id`."""
 

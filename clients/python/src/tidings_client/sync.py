@@ -22,6 +22,7 @@ from tidings_client.answers import (
     Cancels,
     ChangedFollowers,
     ChangedMembers,
+    Choices,
     Destination,
     Destinations,
     Device,
@@ -307,12 +308,25 @@ class Tidings:
         """A user's choices and opt-outs."""
         return self._call_api(Preferences, "GET", f"{self._path_of(user_id)}/preferences")
 
-    def choose(self, user: UserName, **changes: Unpack[PreferenceChanges]) -> Preferences:
+    def choices(self, user: UserName, *, topic: str | None = None, locale: str | None = None) -> Choices:
+        """Everything for a settings page. With a `topic` such as `acme/`, the switches that count there."""
+        query = _encode_query(topic=topic, locale=locale, include_obstacles=True)
+        return self._call_api(Choices, "GET", f"{self._path_of(user)}/choices{query}")
+
+    def choose(
+        self, user: UserName, *, topic: str | UnsetType = UNSET, **changes: Unpack[PreferenceChanges]
+    ) -> Preferences:
         """Save the choices that a user has made on your settings page. Other preferences do not change.
 
         Turning a switch off stores an opt-out, which stays with the address. Turning it on ends the opt-out.
+        With a `topic` such as `acme/`, the switches only apply there, and are stored as mutes.
         """
-        return self.set_preferences(user, by="recipient", **changes)
+        if topic is UNSET:
+            return self.set_preferences(user, by="recipient", **changes)
+        if not topic:
+            raise invalid("`topic` has no value. To choose for all topics, leave it out")
+        path = f"{self._path_of(user)}/preferences{_encode_query(by='recipient', topic=topic)}"
+        return self._call_api(Preferences, "PATCH", path, changes)
 
     def set_preferences(
         self,
@@ -598,7 +612,7 @@ class Tidings:
         body: object = None,
         headers: Mapping[str, str] | None = None,
     ) -> Any:  # noqa: ANN401 - any JSON
-        """Call any operation of the API, such as `"GET /v1/users/{user_id}/choices"`, and return its JSON.
+        """Call any operation of the API, such as `"GET /v1/users/{user_id}/tokens"`, and return its JSON.
 
         A write gets an `Idempotency-Key`, unless it has its own key or is too large. An import takes the
         bytes or the text of a file as its `body`, and returns a list with the lines of the response.

@@ -18,6 +18,7 @@ from tidings_client.batches import of_whole_batch
 from tidings_client.calls import Upload, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Problem, Refused, Unavailable, invalid_field, missing_category
+from tidings_client.fake_mutes import FakeMutes
 from tidings_client.fake_replacements import FakeReplacements
 from tidings_client.fake_templates import FakeTemplates
 from tidings_client.fake_users import FakeUsers
@@ -80,6 +81,7 @@ class FakeTidings:
         self._replacements = FakeReplacements()
         self._templates = None if templates is None else FakeTemplates(templates)
         self._users = FakeUsers()
+        self._mutes = FakeMutes()
         self._lock = Lock()
 
     def refuse(self, code: str = "invalid_request", status: int = 422) -> None:
@@ -144,9 +146,27 @@ class FakeTidings:
                 response = {"counts": {"unseen": 0, "unread": 0, "revision": 0, "newest": None}}
             case ["GET", "senders"]:
                 response = {"senders": []}
+            case [_, "users", name, "mutes" | "preferences"]:
+                response = self._answer_about_mutes(kind, call, route, name, query.get("topic"))
             case _:
                 response = self._answer_about_users(kind, call, route, query)
         return response
+
+    def _answer_about_mutes(
+        self, kind: type, call: RecordedCall, route: list[str], name: str, topic: str | None
+    ) -> object:
+        user_id = self._external_id_of(name)
+        match call.method, route[-1]:
+            case "GET", "mutes":
+                return self._mutes.page(user_id)
+            case "POST", "mutes":
+                self._mutes.change(user_id, call.body)
+            case "PATCH", "preferences" if topic:
+                self._mutes.choose(user_id, topic, call.body)
+        return _answer_other_call(kind, call, route)
+
+    def _external_id_of(self, name: str) -> str:
+        return str(self._users.export(name)["user"].get("external_id", name))
 
     def _answer_about_users(
         self, kind: type, call: RecordedCall, route: list[str], query: Mapping[str, str]
@@ -171,8 +191,11 @@ class FakeTidings:
                 response = self._users.export(name)
             case ["POST", "users", "erase"]:
                 response = self._users.erase(call.body)
+                self._mutes.forget(call.body.get("external_id", ""))
             case ["DELETE", "users", name]:
+                external_id = self._external_id_of(name)
                 self._users.delete(name, query.get("include_paired"))
+                self._mutes.forget(external_id)
             case _:
                 response = _answer_other_call(kind, call, route)
         return response

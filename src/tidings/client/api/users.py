@@ -206,10 +206,15 @@ class PeopleClient(HttpClient):
         return await self._http.read(Preferences, path_of(user_id, "preferences"))
 
     async def choices(
-        self, user_id: UserName, *, locale: str | None = None, include_obstacles: bool = False
+        self,
+        user_id: UserName,
+        *,
+        locale: str | None = None,
+        include_obstacles: bool = False,
+        topic: str | None = None,
     ) -> Choices:
         """A user's preferences, with the names of the channels and categories in the user's language."""
-        params = query(locale=locale, include_obstacles=include_obstacles or None)
+        params = query(locale=locale, include_obstacles=include_obstacles or None, topic=topic)
         return await self._http.read(Choices, path_of(user_id, "choices"), params=params)
 
     async def set_preferences(self, user_id: UserName, preferences: NewPreferences) -> Preferences:
@@ -218,16 +223,21 @@ class PeopleClient(HttpClient):
         return await self._http.repeatable(Preferences, "PUT", path, body=preferences)
 
     async def change_preferences(
-        self, user_id: UserName, patch: PreferencesPatch, *, by_recipient: bool = False
+        self,
+        user_id: UserName,
+        patch: PreferencesPatch,
+        *,
+        by_recipient: bool = False,
+        topic: str | None = None,
     ) -> Preferences:
         """Change preferences. Fields that you leave out do not change, None resets, lists are replaced.
 
         Recipients' own opt-outs cannot be reversed by callers. With `by_recipient`, you state that the
         recipient made the change, for example on a settings page of yours. It then counts as their own
-        choice.
+        choice. With a `topic`, the switches only apply there.
         """
         path = path_of(user_id, "preferences")
-        params = {"by": "recipient"} if by_recipient else {}
+        params = query(by="recipient" if by_recipient else None, topic=topic)
         return await self._http.repeatable(Preferences, "PATCH", path, body=patch, params=params)
 
     async def add_device(

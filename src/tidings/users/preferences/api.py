@@ -11,6 +11,7 @@ from msgspec import convert, to_builtins
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
+from tidings.contracts.topics import TopicOrPrefix
 from tidings.contracts.users import (
     Category,
     CategoryChoicePatch,
@@ -23,6 +24,7 @@ from tidings.contracts.users import (
     StoredQuietHours,
 )
 from tidings.contracts.warnings import warning_headers
+from tidings.kit.errors import invalid_field
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
@@ -34,6 +36,10 @@ from tidings.users.people.store import UserStore
 from tidings.users.preferences.effects import check_switches, implied_choices, usual_sender_of
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
+from tidings.users.topics import switches
+from tidings.users.topics.api import validate_topic
+from tidings.users.topics.store import MuteStore
+from tidings.users.validation import refuse
 
 EXAMPLE = Preferences(
     categories={"marketing": StoredChoice(push=False)},
@@ -53,6 +59,10 @@ People = NamedDependency[UserStore]
 By = Annotated[
     Literal["caller", "recipient"],
     QueryParameter(description="Set this to `recipient` if the recipients turned the switches themselves"),
+]
+TopicOfSwitches = Annotated[
+    str | None,
+    QueryParameter(description="Change the switches only for this topic, or for a prefix such as `acme/`"),
 ]
 
 
@@ -105,7 +115,7 @@ async def set_preferences(
 @routes.patch(
     summary="Change a user's preferences",
     operation_class=example_of(request=PATCH, response_body=EXAMPLE),
-    errors={**CHANGE_REFUSED, 403: "`missing_scope` or `live_key_required`"},
+    errors={**CHANGE_REFUSED, 403: "`missing_scope` or `live_key_required`", 409: "`too_many_mutes`"},
 )
 async def change_preferences(
     *,
@@ -114,8 +124,10 @@ async def change_preferences(
     preferences_store: Store,
     store: People,
     category_store: NamedDependency[CategoryStore],
+    mute_store: NamedDependency[MuteStore],
     request: AuthenticatedRequest,
     by: By = "caller",
+    topic: TopicOfSwitches = None,
     if_match: IfMatch = None,
 ) -> Response[Preferences]:
     """Applies a JSON Merge Patch (RFC 7396).
@@ -124,11 +136,21 @@ async def change_preferences(
     `by=recipient`, the changes count as the recipient's own, as in the preference centre. Only then can you
     remove the recipient's opt-outs. That needs a live key.
 
+    With `topic`, the switches are stored as mutes, which also needs a live key. The response then has each
+    switch as it takes effect there.
+
     If a switch that you turn on has no effect, the header `Tidings-Warning` says why.
     """
     person = await store.id_of(user_id)
     actor = request.user.owner
     categories = await category_store.all()
+    if topic is not None:
+        _check_change_in_topic(topic, data, categories, request.user, if_match)
+        await mute_store.revise(person, partial(switches.changes_for, topic, data, categories), actor=actor)
+        contact = await preferences_store.read_contact(person)
+        shown = switches.preferences_in(topic, contact, categories.values(), request.user.senders)
+        warnings = check_switches(data, contact, categories, usual_sender_of(request.user), topic)
+        return Response(_visible_to(request.user, shown, data), headers=warning_headers(warnings))
     if by == "recipient":
         refuse_test_key(request.user)
         implied = partial(implied_choices, data, categories, usual_sender_of(request.user))
@@ -139,6 +161,20 @@ async def change_preferences(
     return _build_response(changed, data, contact, categories, request.user)
 
 
+def _check_change_in_topic(
+    topic: str,
+    patch: PreferencesPatch,
+    categories: Mapping[str, Category],
+    caller: Principal,
+    if_match: str | None,
+) -> None:
+    refuse_test_key(caller)
+    validate_topic("topic", topic, TopicOrPrefix)
+    if if_match is not None:
+        raise invalid_field("$.topic", "The switches of a topic have no `ETag`. Leave out `If-Match`")
+    refuse(list(switches.find_faults(patch, categories)))
+
+
 def _build_response(
     stored: Preferences,
     sent: NewPreferences | PreferencesPatch,
@@ -146,10 +182,16 @@ def _build_response(
     categories: Mapping[str, Category],
     caller: Principal,
 ) -> Response[Preferences]:
-    """The preferences as they are now; without `users:read`, only what the caller has just sent."""
     warnings = check_switches(sent, contact, categories, usual_sender_of(caller))
     headers = {"ETag": tag_of(stored), **warning_headers(warnings)}
+    return Response(_visible_to(caller, stored, sent), headers=headers)
+
+
+def _visible_to(
+    caller: Principal, stored: Preferences, sent: NewPreferences | PreferencesPatch
+) -> Preferences:
+    """The preferences as they are now; without `users:read`, only what the caller has just sent."""
     if caller.may(Scope.USERS_READ):
-        return Response(stored, headers=headers)
+        return stored
     shown = patched(Preferences(), sent) if isinstance(sent, PreferencesPatch) else sent
-    return Response(convert(to_builtins(shown), Preferences), headers=headers)
+    return convert(to_builtins(shown), Preferences)

@@ -48,6 +48,7 @@ def check_switches(
     contact: Contact,
     categories: Mapping[str, Category],
     usual_sender: str,
+    topic: str | None = None,
 ) -> Iterator[RequestWarning]:
     """A warning for each switch that a request turns on, and whose notifications are still stopped."""
     for channel in Channel:
@@ -63,7 +64,7 @@ def check_switches(
             elif key in categories:
                 switches.append((field, categories[key], categories[key].sender or usual_sender))
         for field, category, sender in switches:
-            if obstacle := find_refusal(contact, category, channel, sender):
+            if obstacle := find_refusal(contact, category, channel, sender, topic):
                 yield warn_of_obstacle(field, obstacle)
 
 

@@ -7,6 +7,7 @@ from litestar.params import QueryParameter
 
 from tidings.contracts.base import LONGEST_TAG
 from tidings.contracts.codes import Channel
+from tidings.contracts.topics import TopicOrPrefix
 from tidings.contracts.users import Preferences
 from tidings.contracts.users.choices import Choices
 from tidings.kit.http.examples import example_of
@@ -15,6 +16,7 @@ from tidings.kit.security.auth import AuthenticatedRequest, requires
 from tidings.users.categories.api import EXAMPLE as MARKETING
 from tidings.users.people.api import UserInPath
 from tidings.users.people.store import UserStore
+from tidings.users.topics.api import validate_topic
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 
 EXAMPLE = Choices(
@@ -25,6 +27,12 @@ Language = Annotated[
     QueryParameter(max_length=LONGEST_TAG, description="Language of the names, instead of the user's own"),
 ]
 IncludeObstacles = Annotated[bool, QueryParameter(description="Also return `obstacles`")]
+TopicOfSwitches = Annotated[
+    str | None,
+    QueryParameter(
+        description="Return each switch as it takes effect for this topic, or a prefix such as `acme/`"
+    ),
+]
 
 routes = Routes(guards=[requires("users:read")], tags=["preferences"])
 
@@ -43,6 +51,7 @@ async def read_choices(
     store: NamedDependency[UserStore],
     locale: Language = "",
     include_obstacles: IncludeObstacles = False,
+    topic: TopicOfSwitches = None,
 ) -> Choices:
     """Returns the preferences, and the channels and categories with names in the user's language.
 
@@ -55,4 +64,5 @@ async def read_choices(
         accepted,
         request.user.senders,
         include_obstacles=include_obstacles,
+        topic=None if topic is None else validate_topic("topic", topic, TopicOrPrefix),
     )

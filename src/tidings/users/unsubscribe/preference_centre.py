@@ -35,6 +35,7 @@ from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
 from tidings.users.topics.store import MuteStore
+from tidings.users.topics.switches import preferences_in
 from tidings.users.unsubscribe.rules import PageSender, Submitted, frequencies, mute_id
 from tidings.users.unsubscribe.store import Newsletters, NewsletterStore
 from tidings.users.unsubscribe.switches import Switches
@@ -197,6 +198,7 @@ class PreferenceCentre:
         senders: Sequence[str],
         *,
         include_obstacles: bool,
+        topic: str | None = None,
     ) -> Choices:
         """A user's preferences, with the categories of `senders`, or of all. Raises the errors of `open`."""
         user = await self.people.user(user_id)
@@ -208,21 +210,21 @@ class PreferenceCentre:
         ]
         newsletters = await self.newsletter_store.find(user.id)
         return Choices(
-            preferences=user.preferences,
+            preferences=preferences_in(topic, contact, known, senders) if topic else user.preferences,
             channels={channel: language.channels[channel] for channel in self.channels},
             categories=[named(one, language, wanted) for one in known],
-            obstacles=list(self._list_obstacles(contact, known, senders)) if include_obstacles else [],
+            obstacles=list(self._list_obstacles(contact, known, senders, topic)) if include_obstacles else [],
             newsletters=[one.id for one in known if one.id in newsletters.own],
             other_newsletters=[one.id for one in known if one.id in newsletters.others],
         )
 
     def _list_obstacles(
-        self, contact: Contact, categories: Sequence[Category], key_senders: Sequence[str]
+        self, contact: Contact, categories: Sequence[Category], key_senders: Sequence[str], topic: str | None
     ) -> Iterator[CategoryObstacle]:
         for category in categories:
             sender = choose_sender(None, category.sender, key_senders).id
             for channel in self.channels:
-                if found := find_obstacle(contact, category, channel, sender):
+                if found := find_obstacle(contact, category, channel, sender, topic):
                     yield CategoryObstacle(
                         category=category.id, channel=channel, reason=found.reason, message=found.message
                     )
