@@ -34,6 +34,7 @@ async def start_upload(service):
             reader, writer = await asyncio.open_connection(service.base_url.host, service.base_url.port)
             response = asyncio.create_task(reader.readuntil(b"}"))
             stack.push_async_callback(asyncio.gather, response, return_exceptions=True)
+            stack.callback(writer.close)  # a writer without a reference would close its connection now
             stack.callback(writer.transport.abort)
             length = b"Transfer-Encoding: chunked" if chunked else b"Content-Length: %d" % (size + 1)
             writer.write(b"POST %b HTTP/1.1\r\nHost: service\r\n%b%b\r\n\r\n" % (path, headers, length))
