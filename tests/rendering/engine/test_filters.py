@@ -140,6 +140,7 @@ def test_each_render_has_its_own_locale(make_template: Make) -> None:
         ("v|datetime", 1798031200000, "datetime: 1798031200000 is too large for seconds. Divide"),
         ("v|date(zone='Mars/Base')", WHEN, "date: the time zone 'Mars/Base' does not exist"),
         ("v|date(5)", WHEN, "date: write date(format)"),
+        ("v|date('ddd, d MMM')", WHEN, "date: a day is d or dd. For the weekday, write EEE or EEEE"),
         ("v|number", "many", "number: 'many' is not a number"),
         ("v|number", True, "number: True is not a number"),
         ("v|number", "1e999999", "number: '1e999999' is too large to show"),
