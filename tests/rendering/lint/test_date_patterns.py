@@ -37,7 +37,11 @@ def test_correct_patterns() -> None:
     for name in ("ar", "de", "en", "es", "fr", "hi", "ja", "ko", "pl", "pt", "ru", "tr", "zh"):
         locale = Locale(name)
         patterns |= {each.pattern for each in (*locale.date_formats.values(), *locale.time_formats.values())}
-        patterns |= {each.pattern for each in locale.datetime_skeletons.values()}
-    # Unicode's `ddd` is an ordinal day, such as 4th, which Babel cannot print.
-    source = "".join(f'{{{{ a|date("{pattern}") }}}}' for pattern in patterns if "ddd" not in pattern)
+        # Babel cannot print the ordinal day `ddd`, and some of CLDR's patterns with an era have mistakes.
+        patterns |= {
+            each.pattern
+            for skeleton, each in locale.datetime_skeletons.items()
+            if "ddd" not in each.pattern and "G" not in skeleton
+        }
+    source = "".join(f'{{{{ a|date("{pattern}") }}}}' for pattern in patterns)
     assert list(mistaken_patterns(source + "|date('YYYY') {# a|date('YYYY') #}")) == []
