@@ -20,6 +20,15 @@ from mkdocs.utils import get_relative_url
 
 ROOT = Path(__file__).parents[2]
 MERMAID = "assets/mermaid.js"
+# The site's colours apply only to this theme and look. Others are unreadable on a dark page.
+DIAGRAM_SETTINGS = """---
+config:
+  theme: default
+  look: classic
+  flowchart: { minNodeWidth: 0, wrappingWidth: 200 }
+  state: { minNodeWidth: 0 }
+---
+"""
 ADDED = {
     "quick-start.md": "README.md",
     **{name: name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md")},
@@ -93,7 +102,8 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
 def on_page_content(html: str, page: Page, **_: object) -> str:
     """Mark diagrams and wide tables for site.css, and load Mermaid on the pages with diagrams."""
     html = re.sub(r"(?s)<table>.*?</table>", lambda table: _stackable(table[0]), html)
-    html = re.sub(r'(?s)<pre class="mermaid">.*?</pre>', r'<div class="diagram">\g<0></div>', html)
+    diagram = rf'<div class="diagram" data-search-exclude>\1{DIAGRAM_SETTINGS}\2</div>'
+    html = re.sub(r'(?s)(<pre class="mermaid"><code>)(.*?</pre>)', diagram, html)
     # Otherwise the theme would get Mermaid from another host.
     script = f'<script src="{get_relative_url(MERMAID, page.url)}"></script>'
     return html + script if 'class="mermaid"' in html else html
