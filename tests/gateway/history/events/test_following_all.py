@@ -17,6 +17,7 @@ from support.ports import free_port
 from support.servers import open_schema
 from support.serving import service_process, serving
 from support.timeouts import TIMEOUT
+from support.world import fresh_address
 from tidings.contracts.codes import Status
 from tidings.gateway.app import open_app
 from tidings.gateway.history.app import event_stream_jobs
@@ -51,6 +52,16 @@ async def test_filters_of_the_feed(follow: Follow, workers: Workers, person: str
         )
         await workers.report([step(phone, Status.SUPPRESSED)])
         assert states_of(await push.take(1)) == [("suppressed", 1)]
+
+
+async def test_feed_of_an_address(follow: Follow, workers: Workers) -> None:
+    """An address in `user_id` selects the events of its guest."""
+    address = fresh_address()
+    other, mine = await workers.accept(), await workers.accept(user_id=None, to=address)
+    async with follow(FEED, user_id=address) as reader:
+        await reader.next()
+        await workers.report([step(other, Status.SENT), step(mine, Status.SENT)])
+        assert [one.data["notification_id"] for one in await reader.take(1)] == [str(mine)]
 
 
 @pytest.mark.parametrize("patch", [None, {"scopes": ["users:read"]}], ids=["revoked", "changed"])

@@ -34,6 +34,14 @@ async def test_merged_recipients_get_one_notification(
         assert found["recipient"]["outcome"] == "sent"
 
 
+async def test_broadcasts_of_a_confirmed_address(caster, audience):
+    """The list takes an account's confirmed address as its `user_id`."""
+    [member] = await audience.fill(*people(1, confirmed=True))
+    broadcast_id = await listed(caster, audience)
+    found = (await caster.http.get("/v1/broadcasts", params={"user_id": member["email"]})).json()
+    assert [one["id"] for one in found["broadcasts"]] == [str(broadcast_id)]
+
+
 async def test_member_merged_into_another_user(caster, audience, world, admin):
     """A listed member still gets the broadcast, and the remaining user's export shows that it waits."""
     [member] = await audience.join(*people(1))

@@ -154,3 +154,11 @@ async def test_deleting_all_needs_confirmation(letters: Letters) -> None:
     """Without a filter, nothing is deleted."""
     response = await letters.gateway.delete(DEAD_LETTERS)
     assert (response.status_code, response.json()["code"]) == (422, "filter_required")
+
+
+async def test_address_in_the_filter(letters: Letters) -> None:
+    """The user's address finds their dead letters, and an unknown address finds none."""
+    (letter,) = await letters.die()
+    user = (await letters.gateway.get(f"/v1/users/{letters.user_id}")).json()
+    assert [one["id"] for one in await letters.all(user_id=user["email"])] == [letter["id"]]
+    assert await letters.all(user_id="nobody@unknown.example.com") == []
