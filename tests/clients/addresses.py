@@ -82,12 +82,20 @@ async def a_former_address_counts(client: AsyncTidings) -> None:
             assert len((await client.erase(ada, addresses=address)).erased) == 2
 
 
+async def a_former_address_subscribes_as_a_guest(client: AsyncTidings) -> None:
+    ada, address = new_person()
+    account = await client.identify(ada, email=address, confirmed=True)
+    await client.identify(ada, email=f"new-{address}", confirmed=True)
+    assert (await client.subscribe(await new_list(client), address)).user_id != account.id
+
+
 async def wrong_requests_are_refused(client: AsyncTidings) -> None:
     news = await new_list(client)
     ada, address = new_person()
     account = await client.identify(ada, email=address, confirmed=True)
     with pytest.raises(Refused, match="address_not_stored"):
-        await client.subscribe(news, {"external_id": ada, "email": f"new-{address}"})
+        await client.subscribe(news, {"external_id": ada, "email": f"new-{address}", "name": "Eve"})
+    assert (await client.find_user(ada)).name is None
     for name in (address, account.id):
         with pytest.raises(Refused, match="not_an_external_id"):
             await client.erase(name)
@@ -115,6 +123,7 @@ CASES = (
     put_merges_attributes,
     an_erasure_waits_for_the_decision,
     a_former_address_counts,
+    a_former_address_subscribes_as_a_guest,
     wrong_requests_are_refused,
     a_shared_address_chooses_no_account,
 )

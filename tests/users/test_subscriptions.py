@@ -316,12 +316,14 @@ async def test_subscribe_explains_addresses(users):
 
 @pytest.mark.parametrize(("kind", "fresh"), [("email", new_address), ("phone", fresh_phone)])
 async def test_subscription_at_another_address_is_refused(users, kind, fresh):
-    """The list would go to the account's confirmed address. With `confirmed`, it gets the new one."""
+    """The list would go to the confirmed address, so nothing is stored. `confirmed` stores the new one."""
     name = uuid4().hex
     ada = await identify(users, name, **{kind: fresh()}, confirmed=True)
     to = {"external_id": name, kind: fresh()}
-    refused = await users.post("/audiences/weekly/subscribe", json={"to": to})
+    before = (await users.get(f"/users/{ada}")).json()
+    refused = await users.post("/audiences/weekly/subscribe", json={"to": to | {"name": "Eve"}})
     assert (refused.status_code, refused.json()["code"]) == (422, "address_not_stored")
+    assert (await users.get(f"/users/{ada}")).json() == before
     assert refused.json()["errors"][0]["field"] == f"$.to.{kind}"
     assert await lists_of(users, ada) == []
     await change(users, "subscribe", to | {"confirmed": True})

@@ -86,13 +86,7 @@ export class FakeUsers {
     checkConfirmation(asRecipient(to), "$.to");
     const addresses = addressesIn(asRecipient(to));
     channel ??= addresses.has("phone") && !addresses.has("email") ? "sms" : "email";
-    const user = subscribed ? this.storeRecipient(to) : this.#findRecipient(to);
-    for (const [kind, address] of addresses) {
-      if (subscribed && user && CHANNELS[kind] === channel && !hasAddress(user, address)) {
-        const message = "The list's messages do not go to this address. Change it with `identify` first";
-        throw invalidField(`$.to.${kind}`, message, "address_not_stored");
-      }
-    }
+    const user = subscribed ? this.#storeSubscriber(to, channel) : this.#findRecipient(to);
     category ??= this.categoryOf(audience);
     return { user_id: user?.id ?? crypto.randomUUID(), audience, category, channel, subscribed, obstacle: null };
   }
@@ -140,6 +134,25 @@ export class FakeUsers {
     if (!user) return;
     this.#checkErasure(user, name, { isDecided: includePaired !== null });
     this.#eraseUsers([user, ...includePaired === "true" ? this.#findGuests(addressesIn(user).values()) : []]);
+  }
+
+  /** Store a subscriber. An address alone no longer names an account that has left it. */
+  #storeSubscriber(to: unknown, channel: unknown): User | undefined {
+    const named = asRecipient(to);
+    const addresses = addressesIn(named);
+    for (const address of named.external_id == null ? addresses.values() : []) {
+      for (const one of this.#findOwners(address)) this.#addresses.get(one.id)?.set(address, hasAddress(one, address));
+    }
+    const before = this.#findRecipient(to);
+    const user = this.storeRecipient(to);
+    for (const [kind, address] of addresses) {
+      if (before && user && CHANNELS[kind] === channel && !hasAddress(user, address)) {
+        this.#store(before);
+        const message = "The list's messages do not go to this address. Change it with `identify` first";
+        throw invalidField(`$.to.${kind}`, message, "address_not_stored");
+      }
+    }
+    return user;
   }
 
   #checkErasure(user: User, name: unknown, { isDecided }: { isDecided: boolean }): void {

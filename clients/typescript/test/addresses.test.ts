@@ -74,11 +74,18 @@ for (const confirmed of [false, true]) {
   });
 }
 
+withPerson("A former address subscribes as a guest", async (ada, email, news) => {
+  const { id } = await tidings.identify(ada, { email, confirmed: true });
+  await tidings.identify(ada, { email: `new-${email}`, confirmed: true });
+  assert.notEqual((await tidings.subscribe(news, email)).user_id, id);
+});
+
 withPerson("Wrong requests are refused", async (ada, email, news) => {
   const { id } = await tidings.identify(ada, { email, confirmed: true });
-  await assert.rejects(tidings.subscribe(news, { external_id: ada, email: `new-${email}` }), {
+  await assert.rejects(tidings.subscribe(news, { external_id: ada, email: `new-${email}`, name: "Eve" }), {
     code: "address_not_stored",
   });
+  assert.notEqual((await tidings.findUser(ada))?.name, "Eve");
   for (const external_id of [email, id]) {
     await assert.rejects(tidings.erase({ external_id }), { code: "not_an_external_id" });
   }

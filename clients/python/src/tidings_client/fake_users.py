@@ -71,16 +71,7 @@ class FakeUsers:
         _check_confirmation(_as_recipient(to), "$.to")
         addresses = _addresses_in(_as_recipient(to))
         channel = request.get("channel", "sms" if [*addresses] == ["phone"] else "email")
-        user = self.store_recipient(to) if subscribed else self._find_recipient(to)
-        for kind, address in addresses.items():
-            if (
-                subscribed
-                and user
-                and _CHANNELS[kind] == channel
-                and _addresses_in(user).get(kind) != address
-            ):
-                message = "The list's messages do not go to this address. Change it with `identify` first"
-                raise invalid_field(f"$.to.{kind}", message, "address_not_stored")
+        user = self._store_subscriber(to, channel) if subscribed else self._find_recipient(to)
         return {
             "user_id": user["id"] if user else uuid5(NAMESPACE_URL, str(to)),
             "audience": audience,
@@ -126,6 +117,22 @@ class FakeUsers:
             self._check_erasure(user, name, is_decided=include_paired is not None)
             addresses = _addresses_in(user).values() if include_paired == "true" else ()
             self._erase_users([user, *self._find_guests(addresses)])
+
+    def _store_subscriber(self, to: object, channel: str) -> Json | None:
+        """Store a subscriber. An address alone no longer names an account that has left it."""
+        named = _as_recipient(to)
+        addresses = _addresses_in(named)
+        for address in () if named.get("external_id") else addresses.values():
+            for owner in self._find_owners(address):
+                self._addresses[owner["id"]][address] = address in _addresses_in(owner).values()
+        before = self._find_recipient(to)
+        user = self.store_recipient(to)
+        for kind, address in addresses.items():
+            if before and user and _CHANNELS[kind] == channel and _addresses_in(user).get(kind) != address:
+                self._save_user(before)
+                message = "The list's messages do not go to this address. Change it with `identify` first"
+                raise invalid_field(f"$.to.{kind}", message, "address_not_stored")
+        return user
 
     def _check_erasure(self, user: Json, name: str, *, is_decided: bool) -> None:
         if name not in {user["id"], user.get("external_id")}:
