@@ -15,6 +15,7 @@ from django.utils.functional import SimpleLazyObject
 
 from client.remote import Remote, Reply
 from clients.django_site import in_django, set_up_site
+from tidings.contracts.users.erasures import MAX_ADDRESSES
 from tidings_client import Unavailable, tidings
 from tidings_client.django.accounts import delete_account, identify
 from tidings_client.testing import FakeTidings, fake_tidings
@@ -135,6 +136,17 @@ def test_deletion_names_only_verified_addresses(fake: FakeTidings, address: str)
     erasure = {"external_id": external_id, "addresses": [address], "unsubscribe": True}
     assert fake.calls[-1].body == erasure | {"after": fake.sent[0]["id"]}
     assert not get_user_model().objects.filter(username=address).exists()
+
+
+def test_deletion_covers_more_addresses_than_one_erasure(fake: FakeTidings, address: str) -> None:
+    """Each call stays within the gateway's limit, and the result names all guests."""
+    user = create_user(address)
+    others = [f"{number}-{address}" for number in range(2 * MAX_ADDRESSES)]
+    for one in others:
+        user.emailaddress_set.create(email=one, verified=True)
+    guests = [tidings.subscribe("news", one).user_id for one in (address, *others)]
+    assert sorted(delete_account(user).erased) == sorted(guests)
+    assert max(len(call.body.get("addresses", ())) for call in fake.calls) == MAX_ADDRESSES
 
 
 @pytest.mark.usefixtures("fake")

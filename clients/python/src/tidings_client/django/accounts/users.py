@@ -5,6 +5,7 @@ Django imports this module before any model can be imported, so the functions im
 
 from django.db import router, transaction
 from django.db.models import Model, QuerySet
+from msgspec import structs
 
 from tidings_client.answers import ErasureResult
 from tidings_client.django.addresses import MAX_NAME_CHARS
@@ -12,6 +13,9 @@ from tidings_client.django.backend import get_default_client
 from tidings_client.errors import Refused
 from tidings_client.options import UserChanges, UserName
 from tidings_client.users import LastNotification
+
+MAX_ERASED_ADDRESSES = 20
+"""The gateway's limit for one erasure."""
 
 
 def identify(user: Model) -> None:
@@ -64,8 +68,9 @@ def delete_account(user: Model, *, after: LastNotification | None = None) -> Era
 def _erase_account(
     external_id: UserName, addresses: list[str], after: LastNotification | None
 ) -> ErasureResult:
+    first, further = addresses[:MAX_ERASED_ADDRESSES], addresses[MAX_ERASED_ADDRESSES:]
     try:
-        return get_default_client().erase(external_id, addresses=addresses, unsubscribe=True, after=after)
+        result = get_default_client().erase(external_id, addresses=first, unsubscribe=True, after=after)
     except Refused as error:
         if error.code == "merged_user":
             return ErasureResult(erased=[])
@@ -74,7 +79,11 @@ def _erase_account(
         valid = [one for index, one in enumerate(addresses) if f"$.addresses[{index}]" not in rejected]
         if valid == addresses:
             raise
-    return _erase_account(external_id, valid, after)
+        return _erase_account(external_id, valid, after)
+    if not further:
+        return result
+    erased = dict.fromkeys([*result.erased, *_erase_account(external_id, further, after).erased])
+    return structs.replace(result, erased=list(erased))
 
 
 def _list_verified_addresses(user: Model) -> list[str]:
