@@ -1,9 +1,11 @@
 """What an account turns off stops the guest at its unconfirmed address. Its export leaves that guest out."""
 
+import asyncio
 from uuid import uuid4
 
 import pytest
 
+from support.locks import until_waiting
 from support.world import fresh_address
 from users.conftest import fresh_phone
 from users.obstacles import choose, obstacles_of
@@ -75,6 +77,19 @@ async def test_account_cannot_end_the_guests_own_opt_out(users, news, guest, ada
         await change(users, "unsubscribe", to, news)
     assert (await change(users, "subscribe", ada["id"], news))["obstacle"]["reason"] == OFF
     assert await obstacles_of(users, guest) == STOPPED
+
+
+@pytest.mark.parametrize("turn", [by_call, by_switch])
+async def test_account_cannot_end_a_concurrent_no(*, users, connection, news, email, guest, ada, turn):
+    """The second account says the same "no" before the first has committed."""
+    bob = await identify(users, email=email)
+    async with asyncio.TaskGroup() as requests, connection.transaction():
+        await connection.execute("lock table audit_log in share mode")
+        for account, statement in ((ada, "audit_log"), (bob, "opt_outs")):
+            requests.create_task(turn(users, news, account, wanted=False))
+            await until_waiting(connection, statement)
+    (await turn(users, news, ada, wanted=True)).raise_for_status()
+    assert [await obstacles_of(users, one) for one in (ada["id"], bob["id"], guest)] == [{}, STOPPED, STOPPED]
 
 
 @pytest.mark.parametrize("returns", [True, False])
