@@ -71,7 +71,7 @@ def test_outdated_process_is_not_an_unfinished_upgrade():
 
 @pytest.mark.parametrize(
     ("service", "setting", "beside"),
-    [("push", "email_sender", "email"), ("users", "gateway_url", "inbox"), ("sms", "gateway_url", "gateway")],
+    [("push", "email_sender", "email"), ("sms", "gateway_url", "gateway")],
 )
 def test_setting_that_another_service_makes_necessary(service, setting, beside):
     """It is only missed while that service runs."""

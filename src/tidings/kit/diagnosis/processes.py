@@ -79,7 +79,6 @@ def _check_missing_settings(running: Sequence[ProcessReport]) -> Iterable[Findin
     # Each setting, the services that need it, the service that makes it necessary, and the effect without it.
     needs = [
         ("email_sender", channels - {"email"}, "email", "`sender` has no name in templates"),
-        ("gateway_url", {"users"}, "inbox", "inboxes stay open when an external id takes over a user"),
         ("gateway_url", channels, "gateway", "cancelled notifications may be sent if Redis fails"),
     ]
     for setting, needing, beside, effect in needs:
