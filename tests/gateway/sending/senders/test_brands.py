@@ -240,11 +240,11 @@ async def test_limited_key_changes_only_its_own_categories(brands: Brands) -> No
     built_in = {"name": "Mine", "required": True, "sender": "shop"}
     assert result(await brands.shop.put("/v1/categories/transactional", json=built_in)) == NOT_ALLOWED
     allowed = [
-        await brands.shop.put("/v1/categories/offers", json={"name": "Offers", "sender": "shop"}),
-        await brands.shop.put("/v1/categories/offers", json={"name": "Sales", "sender": "shop"}),
-        await brands.shop.delete("/v1/categories/offers"),
-        await brands.shop.put("/v1/categories/tips", json={"name": "Tips"}),
-        await brands.shop.put("/v1/categories/tips", json={"name": "Tips"}),
+        await brands.shop.put("/v1/categories/shop-offers", json={"name": "Offers", "sender": "shop"}),
+        await brands.shop.put("/v1/categories/shop-offers", json={"name": "Sales", "sender": "shop"}),
+        await brands.shop.delete("/v1/categories/shop-offers"),
+        await brands.shop.put("/v1/categories/shop-tips", json={"name": "Tips"}),
+        await brands.shop.put("/v1/categories/shop-tips", json={"name": "Tips"}),
     ]
     assert [response.status_code for response in allowed] == [201, 200, 204, 201, 200]
 
