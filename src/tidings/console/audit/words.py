@@ -60,7 +60,7 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "broadcast_draft.edited": Phrase("continued the draft of a broadcast"),
     "broadcast_draft.deleted": Phrase("deleted the draft of a broadcast"),
     "user.created": Phrase("added", "person"),
-    "user.replaced": Phrase("replaced the details of", "person"),
+    "user.replaced": Phrase("replaced the details of", "person"),  # only in entries before 2.0
     "user.changed": Phrase("changed the details of", "person"),
     "user.merged": Phrase("merged another user into", "person"),
     "user.erasure_requested": Phrase("requested the erasure of", "person"),
