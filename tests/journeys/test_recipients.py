@@ -157,6 +157,19 @@ async def test_unsubscribing_from_one_of_two_brands(world: Stack) -> None:
 
 
 @pytest.mark.usefixtures("news")
+async def test_dry_run_finds_the_accounts_no_without_a_guest(world: Stack) -> None:
+    """The guest whom a send would store is stopped by the account that has the address unconfirmed."""
+    name = uuid4().hex
+    await new_person(world, name, external_id=name)
+    off = {"categories": {"marketing": {"email": False}}}
+    (await world.http.patch(f"{world.gateway}/v1/users/{name}/preferences", json=off)).raise_for_status()
+    content = {"email": {"subject": "News", "text": "There is news."}}
+    body = {"request_id": name, "to": f"{name}@example.com", "category": "marketing", "content": content}
+    result = (await world.http.post(f"{world.gateway}/v1/notifications/dry-run", json=body)).json()
+    assert (result["would"], result["reason"]) == ("not_send", "category_switched_off")
+
+
+@pytest.mark.usefixtures("news")
 async def test_quiet_hours(world: Stack) -> None:
     """Newsletters wait and show until when; critical emails are sent."""
     user_id = await new_person(world, "xenia", time_zone="Asia/Kolkata")
