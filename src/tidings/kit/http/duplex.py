@@ -1,4 +1,4 @@
-"""A response that starts while the request's body is still arriving."""
+"""A streamed response that reports the progress of long work, such as an import."""
 
 import asyncio
 
@@ -7,15 +7,14 @@ from litestar.types import Receive, Send
 
 
 class DuplexResponse(ASGIStreamingResponse):
-    """Sends the data from its iterator, while the iterator reads the request's stream.
+    """Sends the data from its iterator, which neither waits for the client nor is cancelled when that leaves.
 
-    Litestar's own streaming response listens for a lost client, and would take the body's chunks away; here,
-    reading notices a lost client. A client that sends everything before it reads anything must not block both
-    sides. So the data that it does not read waits in memory, and an iterator must not produce more than fits
-    there. If the iterator raises, the response breaks off.
+    Litestar's own streaming response would cancel it, even during a commit. Here, the iterator stops itself
+    (`callers.py`). The data that a client does not read waits in memory, so an iterator must not produce more
+    than fits there. If the iterator raises, the response breaks off.
     """
 
-    async def send_body(self, send: Send, receive: Receive) -> None:  # noqa: ARG002 - the iterator receives
+    async def send_body(self, send: Send, receive: Receive) -> None:  # noqa: ARG002 - see the class
         waiting: asyncio.Queue[bytes | str | None] = asyncio.Queue()
 
         async def produce() -> None:

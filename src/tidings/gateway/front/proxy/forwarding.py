@@ -9,14 +9,14 @@ from typing import Any
 import aiohttp
 import msgspec
 from litestar import Request
-from litestar.exceptions import ClientException, HTTPException
+from litestar.exceptions import ClientException
 from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
 from yarl import URL
 
 from tidings.contracts.channels import ENABLED_BY
 from tidings.kit.errors import Problem, ProblemError, TooSlow, Unavailable
-from tidings.kit.http.callers import check_caller, until_caller_leaves
+from tidings.kit.http.callers import until_caller_leaves
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.problems import PROBLEM_JSON
 from tidings.kit.telemetry.logs import trace_headers
@@ -80,7 +80,6 @@ class Forwarder:
                 allow_redirects=False,
                 auto_decompress="content-encoding" not in policy.response_headers,
             )
-            upload.response = response
             return await _relay_response(response, request.scope["path"], policy.response_headers)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             if upload.fault is not None:
@@ -108,11 +107,10 @@ def query_of(request: Request[Any, Any, Any]) -> str:
 
 
 class _Upload:
-    """A caller's body on its way to a service, which may respond before it is complete."""
+    """A caller's body on its way to a service."""
 
     def __init__(self, request: Request[Any, Any, Any]) -> None:
         self._request = request
-        self.response: aiohttp.ClientResponse | None = None
         self.fault: Exception | None = None
         """The caller's mistake that ended the upload. The service is not to blame then."""
 
@@ -121,12 +119,8 @@ class _Upload:
         try:
             async for part in self._request.stream():
                 yield part
-        except (ProblemError, HTTPException) as error:  # too slow, too large, or gone
-            if isinstance(error, ProblemError | ClientException):
-                self.fault = error
-            # The service waits for the rest of the body, and we would wait for its response.
-            if self.response is not None:
-                self.response.close()
+        except (ProblemError, ClientException) as error:  # too slow, or too large
+            self.fault = error
             raise
 
 
@@ -134,7 +128,7 @@ async def _relay_response(
     response: aiohttp.ClientResponse, path: str, response_headers: Collection[str]
 ) -> ASGIResponse:
     headers = {name: response.headers[name] for name in response_headers if name in response.headers}
-    # The response to an import has no length, and may begin during the upload.
+    # The response to an import has no length.
     if response.content_length is None and response.status not in WITHOUT_BODY:
         return DuplexResponse(
             iterator=_stream_response_body(response), status_code=response.status, headers=headers
@@ -157,9 +151,5 @@ def _rewrite_problem_path(path: str, body: bytes) -> bytes:
 async def _stream_response_body(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
     async with response:
         with suppress(TooSlow):  # leaving closes our connection, so the service stops too
-            try:
-                while chunk := await until_caller_leaves(response.content.readany()):
-                    yield chunk
-            except aiohttp.ClientError:
-                check_caller()  # if the caller has left during its upload, we have closed the response
-                raise
+            while chunk := await until_caller_leaves(response.content.readany()):
+                yield chunk
