@@ -154,7 +154,7 @@ def subscribe(world: World, user: User, switch: Switch, other_categories: set[st
         world.consent.end_switches(user, whole_channel)
         for other in others:
             world.consent.pass_switch(user, other)
-    if any(one.switch == whole_channel and one.binds(user) for one in world.consent.refusals):
+    if any(one.switch == whole_channel and one.stops(user) for one in world.consent.refusals):
         for other in others:
             world.consent.opt_out(user, other)
         world.consent.opt_in(user, whole_channel, world.sharing_with(user))
