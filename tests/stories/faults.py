@@ -26,7 +26,7 @@ def comments(**options) -> list[Send]:
     return [Send(name, category="comments", topic=f"acme/{name}", **options) for name in ("m", "n")]
 
 
-ONE_NAMES_THE_ADDRESS = [Send("m", category="comments", by="id and address"), Send("n", category="comments")]
+ONE_NAMES_THE_ADDRESS = [Send("m", category="comments", by="address"), Send("n", category="comments")]
 FAILED_BROADCAST = [Trouble("ada", "reject"), Broadcast("b"), Trouble("ada", None)]
 CAPPED_AND_QUIET = [Store("ada"), Cap("ada", 1, "day"), QuietHours("ada", 8, 13)]
 

@@ -64,6 +64,8 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """Paths of secret values in the message, such as `["variables", "code"]` (contracts/secrets.py)."""
     address: str | None = None
     """The email address or phone number that the request named, which replaces the user's own."""
+    follows_account: bool | msgspec.UnsetType = msgspec.UNSET
+    """Set if the account's present address replaces `address`, once the notification has had to wait."""
     topic: str | None = None
     actor_id: str | None = None
     """The user who caused it."""

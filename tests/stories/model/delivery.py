@@ -11,6 +11,8 @@ from stories.timetable import MAX_ATTEMPTS, RETRY_DELAY
 
 def settle(world: World) -> None:
     """Do everything that is due at the world's time."""
+    for message in world.messages:
+        message.has_waited |= message.is_open and world.now > message.accepted
     for user in identity.find_due_erasures(world):
         if world.doubts.maybe():  # If a jump of the clock makes other work due too, either can be first.
             identity.erase(world, user)
@@ -73,6 +75,8 @@ def _is_probed(world: World, message: Message) -> bool:
 
 
 def _attempt(world: World, message: Message) -> None:
+    if message.named:
+        message.named = next(iter(message.places), message.named)
     state, message.handled = verdict(message, world.consent, world.now), world.now
     if state is State.STOPPED and _may_not_know_bounce(world, message):
         state = State.FAILED

@@ -28,6 +28,7 @@ def digest_time(event: Message, since: float) -> float:
 
 def hold(event: Message, since: float) -> None:
     """Put an event into its open digest."""
+    event.has_waited = True
     event.state, event.due = State.HELD, since if event.follows_digest else digest_time(event, since)
 
 
@@ -85,6 +86,8 @@ def _close(world: World, events: list[Message]) -> None:
 def _send_together(world: World, events: list[Message]) -> None:
     for event in events:
         event.state = State.DIGESTED
+        if event.follows_account:
+            event.named, event.follows_account = None, False
     world.add_like(events[0], name="digest", topic=None, events=events, version=world.version)
 
 

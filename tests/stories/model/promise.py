@@ -61,6 +61,9 @@ class Message:
     topic: str | None = None
     named: Place | None = None
     """The address in the request."""
+    follows_account: bool = False
+    """Whether the account's present address replaces `named`, once the message has waited."""
+    has_waited: bool = False
     copy: Place | None = None
     critical: bool = False
     expires: float | None = None
@@ -130,7 +133,8 @@ class Message:
 
     @property
     def places(self) -> set[Place]:
-        return {self.named} if self.named else self.user.places_on(self.channel)
+        is_fixed = self.named and not (self.follows_account and self.has_waited)
+        return {self.named} if is_fixed else self.user.places_on(self.channel)
 
     @property
     def text(self) -> str:

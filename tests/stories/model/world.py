@@ -131,6 +131,7 @@ class World:
             "counts_for": None,
             "arrival": None,
             "is_parked": False,
+            "has_waited": False,
             "reached": set(),
             "bounced": set(),
             "reports": set(),

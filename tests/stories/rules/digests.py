@@ -56,8 +56,9 @@ DIGESTS = [
         Cancel("m"),
         *events("o"),
     ),
-    story(
-        "an open digest and addresses", *events("m", "n", by=NAMED), *events("o", "p"), Move("ada", ("new",))
+    *(
+        story(f"an open digest by {by}", *events("m", "n", by=by), *events("o", "p"), Move("ada", ("new",)))
+        for by in ("address", NAMED)
     ),
     story(
         "a single event stays open in quiet hours",

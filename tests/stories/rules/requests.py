@@ -1,6 +1,6 @@
 """Stories about requests: addresses, keys, cancellations, repeats, schedules and the outbox."""
 
-from stories.rules.parts import ACCEPT, BOTH, DEFER, NAMED, NO, REJECT, story
+from stories.rules.parts import ACCEPT, BOTH, DEFER, NAMED, NO, QUIET, REJECT, story
 from stories.steps.actions import (
     Cancel,
     CancelFor,
@@ -23,7 +23,7 @@ from stories.steps.step import Until
 
 REQUESTS = [
     story(
-        "a named address is kept",
+        "only an address alone is kept",
         *[
             Send(f"m{index}", at="night", by=by, also="sms")
             for index, by in enumerate(["address", NAMED, "user id"])
@@ -31,18 +31,29 @@ REQUESTS = [
         *[Move("ada", ("new",)), Move("ada", ("new",), "sms")],
     ),
     story(
+        "a security email keeps its address",
+        Send("m", at="night", by=NAMED, category="security"),
+        Move("ada", ("new",)),
+    ),
+    story("a retry follows the account", DEFER, Send("m", by=NAMED), Move("ada", ("new",)), ACCEPT),
+    story("quiet hours follow the account", *QUIET, Send("m", by=NAMED), Move("ada", ("new",))),
+    story(
+        "a repeat follows the address that was used",
+        *[Send("m", at="afternoon", by=NAMED), Move("ada", ("new",)), Until("night"), Repeat("ada", "m")],
+    ),
+    story(
         "the named address is suppressed",
-        Send("m", at="night", by=NAMED),
+        Send("m", at="night", by="address"),
         Move("ada", ("new",)),
         Suppress("ada"),
     ),
     story(
         "another address is suppressed",
-        Send("m", at="night", by=NAMED),
+        Send("m", at="night", by="address"),
         Move("ada", ("new",)),
         Suppress("new"),
     ),
-    story("an opt-out stops a named address", Send("m", at="night", by=NAMED), Move("ada", ("new",)), NO),
+    story("an opt-out stops a named address", Send("m", at="night", by="address"), Move("ada", ("new",)), NO),
     story(
         "an erasure stops a named address", Send("m", BOTH, at="night", by=NAMED), Erase("ada"), Store("ada")
     ),

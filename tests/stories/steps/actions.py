@@ -210,6 +210,8 @@ def _send_again(world: World, message: Message, *, to_current_address: bool | No
     if broadcast:
         again.version, again.revision = broadcast.version, broadcast.revision
         again.is_extra = message.state is State.SENT
+    if to_current_address is False:
+        again.follows_account = False
     if to_current_address:
         again.named, again.events = None, [replace(event, named=None) for event in events]
 

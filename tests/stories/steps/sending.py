@@ -7,7 +7,7 @@ from stories.application import UnexpectedResponse, given
 from stories.model import digests, identity, replacing
 from stories.model.broadcasts import Mailing
 from stories.model.people import Place, User, mailbox_of
-from stories.model.promise import Message, State, is_turned_off
+from stories.model.promise import SECURITY, Message, State, is_turned_off
 from stories.model.world import KeyedRequest, World, Written
 from stories.steps.step import Step
 from stories.timetable import ACTS, DEDUPE_WINDOW, FALLBACK_AFTER, HALF_HOUR, PERIODS, just_before
@@ -194,6 +194,7 @@ class Send(Step):
         due = just_before(self.at) - (user.zone if self.local else 0) if self.at else world.now
         due = max(due, world.now)
         copy = Place("email", self.copy) if self.copy and channel == "email" else None
+        named = next((place for place in addresses if place.channel == channel), None)
         return Message(
             self.name,
             user,
@@ -203,7 +204,11 @@ class Send(Step):
             accepted=world.now,
             due=due,
             topic=self.topic,
-            named=next((place for place in addresses if place.channel == channel), None),
+            named=named,
+            follows_account=self.by == "id and address"
+            and not any(map(mailbox_of, self.to))
+            and named in user.places
+            and self.category != SECURITY,
             copy=copy,
             critical=self.critical,
             expires=self._expiry(due, written),

@@ -24,6 +24,7 @@ from time import monotonic
 from typing import Any, Final
 
 import structlog
+from msgspec import structs
 
 from tidings.contracts.codes import Priority, Reason, Status, Step, Verdict
 from tidings.contracts.messages import SOURCE, DeliveryMessage
@@ -55,6 +56,8 @@ SLOT_WAIT_SECONDS: Final = 0.004
 """How long a list waits for each slot that it lacks, before a part of it starts."""
 YIELD_SECONDS: Final = 0.001
 """How long a list waits for each message in progress, unless providers are slow."""
+MAX_PROMPT_DELAY: Final = timedelta(minutes=1)
+"""A message that is older has waited, for example for the end of quiet hours or of an outage."""
 
 log = structlog.get_logger(__name__)
 
@@ -274,7 +277,14 @@ def _read_job(delivery: Delivery) -> DeliveryJob | Reject:
     if isinstance(message, Reject):
         return message
     add_log_ids(notification_id=id_text(message.notification_id), attempt=delivery.attempt)
+    if message.follows_account and _has_waited(message, delivery):
+        message = structs.replace(message, address=None)
     return DeliveryJob(delivery, message)
+
+
+def _has_waited(message: DeliveryMessage, delivery: Delivery) -> bool:
+    """Whether a message has waited. Otherwise it keeps its address, which the next request may replace."""
+    return bool(message.due_at) or delivery.attempt > 1 or now() - message.accepted_at > MAX_PROMPT_DELAY
 
 
 def _retry_after_bug(message: DeliveryMessage, error: BaseException) -> Attempt:

@@ -74,3 +74,28 @@ async def test_address_that_is_not_stored_warns(gateway):
     assert warnings_in(await send(gateway, moved | {"confirmed": False})) == []
     assert warnings_in(await send(gateway, [moved])) == [("address_not_stored", "$.to[0].confirmed")]
     assert (await gateway.get(f"/v1/users/{name}")).json()["email"] == account["email"]
+
+
+@pytest.mark.parametrize("as_list", [False, True])
+@pytest.mark.parametrize(
+    ("in_to", "fields", "follows"),
+    [
+        ({}, {}, True),
+        ({"confirmed": True}, {}, True),
+        ({"confirmed": False}, {}, False),
+        ({"external_id": None}, {}, False),
+        ({"email": "not-stored@example.com"}, {}, False),
+        ({}, {"category": "security"}, False),
+        ({}, {"confidential": True}, False),
+    ],
+)
+async def test_which_notifications_follow_the_account(*, gateway, admin, in_to, fields, follows, as_list):
+    """A link, a warning or a secret must not reach the address that the account gets while it waits."""
+    name = uuid4().hex
+    account = {"external_id": name, "email": f"{name}@example.com"}
+    (await gateway.post("/v1/users/identify", json=account | {"confirmed": True})).raise_for_status()
+    to = account | in_to
+    body = {"request_id": name, "to": [to] if as_list else to, **TEXT, **fields}
+    accepted = (await gateway.post("/v1/notifications", json=body)).raise_for_status().json()
+    stored = "select message ->> 'address', message ? 'follows_account' from notifications where id = $1"
+    assert tuple(await admin.fetchrow(stored, accepted["id"])) == (to["email"], follows)

@@ -24,6 +24,7 @@ KEPT_BECAUSE = {
         "sandbox",
         "provider_under_test",
         "is_fallback",
+        "follows_account",
         "is_digest",
         "owner",
         "of_events.some_have_fallbacks",

@@ -9,7 +9,6 @@ from zoneinfo import ZoneInfo
 import msgspec
 from msgspec.structs import replace
 
-from tidings.contracts.channels import CHANNELS
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import Contact
@@ -17,6 +16,7 @@ from tidings.gateway.notifications.storage.resolved import LeftOutReason, Resolv
 from tidings.gateway.sending.accept.ids import group_id_of, sibling_id
 from tidings.gateway.sending.accept.quota import FanOutQuota
 from tidings.gateway.sending.accept.recipients import FanOutParticipants, RecipientFinder
+from tidings.gateway.sending.accept.rows import with_named_address
 from tidings.gateway.sending.accept.timing import resolve_send_time
 from tidings.gateway.sending.time_zones import DEFAULT_ZONE
 
@@ -116,11 +116,11 @@ class FanOut:
                     one,
                     notification_id=sibling_id(self.group_id, channel, number),
                     user_id=recipient.user_id,
-                    address=CHANNELS[one.channel].address_of(recipient.named),
                 )
                 for channel, one in enumerate(self._common)
             ]
-            copies.append(RecipientCopy(recipient, messages, send_at))
+            addressed = [with_named_address(one, recipient.named, self._category_id) for one in messages]
+            copies.append(RecipientCopy(recipient, addressed, send_at))
         return copies
 
     async def build_unsent_message(self) -> DeliveryMessage:

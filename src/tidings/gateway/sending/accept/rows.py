@@ -13,6 +13,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.secrets import CONTENT, VARIABLES
+from tidings.contracts.users.consent import SECURITY
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.accept.content import CheckedContent
@@ -59,13 +60,12 @@ def build_messages(
     accepted_at = now()
     inline = request.content
     has_options = email.parts is not None or bool(caller.senders)
-    return [
+    messages = [
         DeliveryMessage(
             notification_id=notification_id,
             request_id=request.request_id or key,
             channel=channel,
             user_id=user_id,
-            address=CHANNELS[channel].address_of(named),
             template_id=request.template_id or INLINE_ID,
             template_version=template.version,
             variables=request.variables,
@@ -86,6 +86,21 @@ def build_messages(
         )
         for notification_id, channel in zip(ids, channels, strict=True)
     ]
+    return [with_named_address(message, named, template.category) for message in messages]
+
+
+def with_named_address(
+    message: DeliveryMessage, named: FoundRecipient, category: str | None
+) -> DeliveryMessage:
+    """A message with the address that its request named for the channel, if any.
+
+    A secret or a warning must not reach an account's next address, whoever sets that. Without a `category`,
+    the template is unknown, and the message may be either.
+    """
+    address = CHANNELS[message.channel].address_of(named)
+    is_ordinary = not message.secrets and category not in {SECURITY.id, None}
+    follows = is_ordinary and address in named.account_addresses
+    return msgspec.structs.replace(message, address=address, follows_account=follows or msgspec.UNSET)
 
 
 def build_rows(

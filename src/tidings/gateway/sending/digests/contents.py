@@ -17,7 +17,7 @@ from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.digests.holding import category_of
-from tidings.gateway.sending.digests.store import HeldNotification
+from tidings.gateway.sending.digests.store import FIXED_ADDRESS, HeldNotification
 from tidings.kit.ids import new_id, now
 from tidings.kit.postgres.database import Connection
 
@@ -87,6 +87,7 @@ async def add_single_notifications(
             key_order=found["key_order"] or msgspec.UNSET,
             accepted_at=now(),
             due_at=None,
+            address=None if original.follows_account else original.address,
             of_events=EventFacts(some_have_fallbacks=event.fallback_id is not None),
         )
         rows[event] = _build_row(message, found, origin)
@@ -200,9 +201,9 @@ select place, count(*), count(distinct actor_id) as actor_count,
     (array_agg(id order by accepted_at desc, id desc))[:$5] as newest,
     min(coalesce(topic, '')) as first_topic, max(coalesce(topic, '')) as last_topic,
     bool_or(fallback_id is not null) as some_have_fallbacks,
-    bool_or(message ->> 'address' is null) as some_name_no_address,
+    bool_or({FIXED_ADDRESS} is null) as some_name_no_address,
     count(distinct coalesce(message #>> '{{email,from_name}}', '')) = 1 as has_one_name,
-    max(message ->> 'address') as address,
+    max({FIXED_ADDRESS}) as address,
     bool_and(message ->> 'priority' = 'bulk') as is_bulk
 from {_EVENTS} group by place order by place
 """  # noqa: S608 - a text of ours

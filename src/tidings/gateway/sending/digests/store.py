@@ -31,8 +31,10 @@ MAX_KEYS: Final = 250
 _OURS: Final = f"{HELD} and channel = any('{{{','.join(Channel)}}}'::text[])"
 NEXT_DIGEST: Final = f"select send_at from notifications where {_OURS} order by send_at limit 1"
 WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"
-EVENT_COLUMNS: Final = """
-id, digest_key, user_id, channel, message ->> 'address', topic, accepted_at, send_at,
+FIXED_ADDRESS: Final = "case when message ->> 'follows_account' is null then message ->> 'address' end"
+"""SQL for the address that a held notification goes to, even if its user has another one by then."""
+EVENT_COLUMNS: Final = f"""
+id, digest_key, user_id, channel, {FIXED_ADDRESS}, topic, accepted_at, send_at,
 case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
 fallback_id, fallback_of, group_id
 """

@@ -96,6 +96,10 @@ class ResendPreparer:
         )
         finder = self.resolver.recipients
         is_secret = await self._is_secret(message, is_own=original.is_own)
+        if message.follows_account:  # its last attempt may have gone to a later address than the named one
+            message = replace(message, address=original.address or message.address)
+        if is_secret or to_current is False:
+            message = replace(message, follows_account=msgspec.UNSET)
         message = await _choose_address(
             finder, message, original.address, to_current_address=bool(to_current), is_secret=is_secret
         )
