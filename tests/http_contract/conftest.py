@@ -13,21 +13,19 @@ from http_contract.stocking import TIMES, VARIABLES, Stock
 from support.patience import patient
 from support.polling import eventually
 from support.ports import free_port
-from support.senders import email_senders
+from support.senders import serving_domains
 from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.serving import serving
 from support.timeouts import TIMEOUT
 from support.world import open_world
 from tidings.contracts.codes import Reason
 from tidings.contracts.scopes import RECIPIENT_SCOPE
-from tidings.email.api import list_sending_domains
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.app import open_inbox
 from tidings.inbox.settings import InboxSettings
-from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.ids import now
-from tidings.kit.security.auth import Authenticator, ServiceTokens
+from tidings.kit.security.auth import ServiceTokens
 
 API_KEY = "tdg_live_" + "k" * 32
 DESCRIPTION = "/schema/openapi.json"
@@ -72,14 +70,7 @@ async def world(postgres_admin_url, service_token):
 @pytest.fixture(scope="module")
 async def email_url():
     """The part of the email service that lists its domains."""
-    tokens = ServiceTokens("email", SERVICE_SECRET)
-    app = build_app(
-        HttpApi(name="email", version="1", routes=[list_sending_domains]),
-        authenticator=Authenticator(tokens),
-        checks={},
-        provides=[email_senders("hello@shop.example")],
-    )
-    async with serving(app, free_port()) as url:
+    async with serving_domains("hello@shop.example") as url:
         yield url
 
 

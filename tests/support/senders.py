@@ -1,12 +1,20 @@
 """Senders of emails, as the email service resolves them."""
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from typing import Any
 
+from support.ports import free_port
+from support.servers import SERVICE_SECRET
+from support.serving import serving
 from tidings.contracts.email import RenderedEmail
+from tidings.email.api import list_sending_domains
 from tidings.email.composed_email import AttachedFile, ComposedEmail
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.senders.sender import EmailSender, EmailSenders
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.mail.addresses import sender_address
+from tidings.kit.security.auth import Authenticator, ServiceTokens
 
 SENDER = "Tidings <hello@mail.example.com>"
 
@@ -28,3 +36,17 @@ def composed(
 ) -> ComposedEmail:
     """An email of the category `news`."""
     return ComposedEmail(email, sender or email_sender(), files, "news")
+
+
+@asynccontextmanager
+async def serving_domains(sender: str, *further: str) -> AsyncIterator[str]:
+    """The URL of the part of the email service that lists its domains: the sender's, and further ones."""
+    domains = {**email_senders(sender).domains, **{name: SendingDomain(name) for name in further}}
+    app = build_app(
+        HttpApi(name="email", version="1", routes=[list_sending_domains]),
+        authenticator=Authenticator(ServiceTokens("email", SERVICE_SECRET)),
+        checks={},
+        provides=[EmailSenders(sender_address(sender), domains)],
+    )
+    async with serving(app, free_port()) as url:
+        yield url

@@ -184,6 +184,30 @@ async def test_rejected_sender_does_not_delay_other_brand(
 
 
 @pytest.mark.usefixtures("senders")
+async def test_from_has_the_identity_of_its_domain(
+    *,
+    ways: Ways,
+    simulator: Simulator,
+    brands: tuple[Brand, Brand],
+    news: Callable[..., Any],
+    address: str,
+) -> None:
+    """DKIM and the return path follow `email.from`, not the sender. Without its domain, the email waits."""
+    shop, bank = brands
+    message = news("bank", email=EmailParts(from_address="mill@shop.example"))
+    async with open_handler(ways(smtp("one", simulator), bank.table())) as handler:
+        settlement = await handler.deliver(message)
+    assert isinstance(settlement, Delay)
+    assert not settlement.counted
+    tables = (shop.table(bounce_domain='"bounces.shop.example"'), bank.table())
+    async with open_handler(ways(smtp("one", simulator), *tables)) as handler:
+        assert await handler.deliver(message) == Acknowledge()
+    email, raw, _ = await arrived(simulator, address)
+    assert (email["from"], shop.signed(raw), bank.signed(raw)) == ("Bank <mill@shop.example>", True, False)
+    assert email["return_path"].endswith("@bounces.shop.example")
+
+
+@pytest.mark.usefixtures("senders")
 async def test_email_waits_for_removed_domain(
     ways: Ways, simulator: Simulator, brands: tuple[Brand, Brand], reports: Reports, news: Callable[..., Any]
 ) -> None:
@@ -209,6 +233,8 @@ async def test_email_waits_for_removed_domain(
         (EmailParts(sender="other"), Reason.UNKNOWN_SENDER),
         (EmailParts(key_senders=["bank"]), Reason.SENDER_NOT_ALLOWED),
         (EmailParts(key_senders=["bank", "shop"]), "hello@shop.example"),
+        (EmailParts(sender="default", from_address="mill@shop.example"), "mill@shop.example"),
+        (EmailParts(key_senders=["shop"], from_address="mill@shop.example"), Reason.SENDER_NOT_ALLOWED),
     ],
     ids=str,
 )

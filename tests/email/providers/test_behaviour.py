@@ -121,13 +121,14 @@ async def test_email_arrives_complete(outside: Outside) -> None:
 
 async def test_custom_headers_arrive(outside: Outside) -> None:
     """Custom headers, all reply addresses and the headers for unsubscribing arrive."""
-    replies = {"reply_to": "help@example.com", "further_reply_to": ["ada@example.com"]}
+    replies = {"reply_to": "help@example.com", "further_reply_to": ['"Müller, Eve" <eve@example.com>']}
     async with sending(outside.config()) as client:
         given = outbound(parts=EmailParts(headers={"X-Order": "4711"}, **replies))
         assert isinstance(await client.send(given), ProviderAccepted)
     _, message = await outside.arrived()
     assert message["X-Order"] == "4711"
-    assert [one.addr_spec for one in message["Reply-To"].addresses] == ["help@example.com", "ada@example.com"]
+    shown = [(one.display_name, one.addr_spec) for one in message["Reply-To"].addresses]
+    assert shown == [("", "help@example.com"), ("Müller, Eve", "eve@example.com")]
     assert message["List-Unsubscribe"] == "<https://example.com/u/token>"
     assert message["List-Unsubscribe-Post"] == "List-Unsubscribe=One-Click"
     assert message["Auto-Submitted"] == "auto-generated"

@@ -177,9 +177,10 @@ async def test_misspelt_value(
 
 @pytest.mark.parametrize("name", ["from", "from_email", "sender"])
 async def test_address_for_from(gateway, new_body, name):
-    """Wherever a request names its own address, the error says where From comes from."""
+    """If an address is not in `email.from`, the error says where From comes from."""
     address = {name: "shop@example.com"}
-    for fields in [{"email": address}] if name == "sender" else [{"email": address}, address]:
+    inner = {"email": address}
+    for fields in {"from": [address], "from_email": [inner, address], "sender": [inner]}[name]:
         for path, body in (
             ("/v1/notifications", new_body() | fields),
             ("/v1/notifications/batch", {"notifications": [new_body() | fields]}),

@@ -11,6 +11,7 @@ from gateway.keys import add_key
 from gateway.sending.digests.conftest import DIGESTED, NOT_NEEDED, QUEUED, WAITING, Comments, new_comments
 from support.polling import eventually
 from support.ports import free_port
+from support.senders import serving_domains
 from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.digests import MAX_LISTED
@@ -131,6 +132,16 @@ async def test_digest_has_a_from_name_only_if_all_events_do(comments, older, sho
     await comments.close(events[0])
     [digest] = await comments.digests()
     assert (digest["variables"]["count"], digest["email"].get("from_name")) == (2, shown)
+
+
+async def test_each_from_address_has_its_own_digest(comments, open_quiet):
+    """No customer's events go out in the name of another."""
+    addresses = ["mill@shop.example", "farm@shop.example"]
+    async with serving_domains("hello@shop.example") as url, open_quiet(email_url=url) as gateway:
+        events = [await comments.send_all(gateway, email={"from": one}) for one in addresses * 2]
+    await comments.close(*(one for (one,) in events))
+    found = {one["email"]["from_address"]: one["variables"]["count"] for one in await comments.digests()}
+    assert found == dict.fromkeys(addresses, 2)
 
 
 async def test_one_mailbox_has_one_digest(comments):
