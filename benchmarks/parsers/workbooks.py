@@ -7,13 +7,13 @@ from zipfile import ZipFile
 
 from xlsxwriter import Workbook
 
-from tidings.users.imports.reading.workbooks import HiddenRows, RefusedWorkbook, read_sheet
+from tidings.users.imports.reading.workbooks import RefusedWorkbook, UnclearRows, read_sheet
 
 Shape = Callable[[int], Callable[[], object]]
 
 
 def _read(content: bytes) -> None:
-    with suppress(HiddenRows, RefusedWorkbook):
+    with suppress(UnclearRows, RefusedWorkbook):
         read_sheet(content, None)
 
 

@@ -23,7 +23,7 @@ async def test_file_with_a_meaning(stack: Stack, tmp_path: Path) -> None:
 
     assert "needs --means unsubscribes" in (await run())[1]
     assert "--category: There is no category" in (await run("--means", "complaints", "--category", "x"))[1]
-    assert "add --category <id>" in (await run("--means", "complaints", "--dry-run"))[1]
+    assert "except for receipts" in (await run("--means", "complaints", "--dry-run"))[1]
     code, shown = await run("--means", "unsubscribes", "--category", "marketing")
     assert (code, "1 person no longer gets News and offers by email" in shown) == (0, True)
     file.write_text(f"email,created\n{uuid4().hex}@example.com,1\n")

@@ -287,6 +287,15 @@ async def test_consent_to_one_category(page, check, stack, table, name):
     assert await opt_outs_at(stack, address) == [category]
 
 
+async def test_question_about_yes_and_no(page):
+    """A column of answers is not left out without a question."""
+    await page.goto("/import-people")
+    await choose(page, "fair.csv", f"Email,Keep me informed\n{uuid4().hex}@example.com,No".encode())
+    await answer(page, "Keep me informed", "wants marketing messages")
+    await page.get_by_role("button", name="Use this answer").click()
+    await page.get_by_text("1 person no longer gets").wait_for()
+
+
 async def test_changed_meaning_needs_a_new_preview(plain_page):
     """Without scripts, a meaning that is changed after the preview is not imported unseen."""
     page = plain_page
@@ -298,7 +307,7 @@ async def test_changed_meaning_needs_a_new_preview(plain_page):
     await page.get_by_label("People who reported spam").check()
     await choose(page, "list.csv", content)
     await page.get_by_role("button", name="Import 1 user").click()
-    await page.get_by_text("not even password resets").wait_for()
+    await page.get_by_text("who reported spam gets no emails").wait_for()
     await expect(page.get_by_role("button", name="Import 1 line")).to_be_visible()
 
 

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from xlsxwriter import Workbook
 
-from tidings.users.imports.reading.workbooks import HiddenRows, RefusedWorkbook, UnclearSheet, read_sheet
+from tidings.users.imports.reading.workbooks import RefusedWorkbook, UnclearRows, UnclearSheet, read_sheet
 
 ERRORS = ["#N/A", "#REF!", "#DIV/0!"]
 CELLS = st.text('aé <>&",\n0', max_size=6) | st.integers(0, 10**6) | st.booleans() | st.sampled_from(ERRORS)
@@ -51,9 +51,10 @@ def test_every_cell_and_hidden_row_is_found(rows):
     texts = [[str(one).lower() if isinstance(one, bool) else str(one) for one in cells] for cells, _ in rows]
     expected = {number: cells for number, cells in enumerate(texts, 1) if any(cells)}
     if hidden := [number for number in expected if rows[number - 1][1]]:
-        with pytest.raises(HiddenRows) as refused:
+        with pytest.raises(UnclearRows) as refused:
             read_sheet(workbook(rows), None)
-        assert refused.value.args == (hidden[0], len(hidden))
+        line, message = refused.value.args
+        assert (line, f"Hidden rows with data: {len(hidden)}." in message) == (hidden[0], True)
     lines, notes = read_sheet(workbook([(cells, False) for cells, _ in rows]), None)
     assert {row[0]: [*row[1], "", ""][:3] for row in map(json.loads, lines.splitlines())} == expected
     short = [row for row, (cells, _) in enumerate(rows, 1) if type(cells[0]) is int and cells[0] < 10_000]
@@ -73,7 +74,7 @@ def test_damaged_xml_has_only_documented_errors(rows, chance, damage):
             parts[name] = parts[name][:place] + piece + parts[name][place + chance.randrange(3) :]
         for name, part in parts.items():
             archive.writestr(name, part, ZIP_DEFLATED)
-    with suppress(HiddenRows, RefusedWorkbook, UnclearSheet):
+    with suppress(UnclearRows, RefusedWorkbook, UnclearSheet):
         read_sheet(content.getvalue(), None)
 
 
@@ -82,5 +83,5 @@ def test_damaged_archive_has_only_documented_errors(chance, damage):
     """A file with other bytes anywhere is read or rejected. Most land in the directory at its end."""
     content = workbook([(["email", 7, "#N/A"], False)])
     place = len(content) - 1 - chance.randrange(chance.choice([700, len(content)]))
-    with suppress(HiddenRows, RefusedWorkbook, UnclearSheet):
+    with suppress(UnclearRows, RefusedWorkbook, UnclearSheet):
         read_sheet(content[:place] + damage + content[place + len(damage) :], None)

@@ -9,7 +9,7 @@ import pytest
 from tidings.contracts.readings import READINGS
 
 TABLE = """\
-external_id;First Name;Last Name;Paying;Active;Total;Last Order;Tags;City;Shop ID
+external_id;First Name;Last Name;attributes.paying;attributes.active;Total;Last Order;Tags;City;Shop ID
 ann;Ann Marie;True;TRUE;1;14,30;11/5/2026;"vip, beta";NULL;1.10
 bob;Bob;Null;FALSE;0;1.250,50;3/24/2026 11:30 PM;beta;Graz;1.1
 eve;Eve;Lee;NULL;0;1,25E+03;0000-00-00;[];Wien;1793836800

@@ -64,7 +64,6 @@ def faults(rows: list[Row]) -> dict[int, str]:
         CLEAN.encode("utf-8-sig"),
         b"\xff\xfe" + CLEAN.replace(",", "\t").encode("utf-16-le"),
         b"\xfe\xff" + CLEAN.encode("utf-16-be"),
-        CLEAN.encode("utf-16-le"),
         CLEAN.replace("\n", "\r\n"),
         CLEAN.replace("\n", "\r"),
         CLEAN.rstrip("\n"),

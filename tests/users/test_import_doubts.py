@@ -88,16 +88,16 @@ async def test_all_names_like_consent_are_doubted_at_once(users, others):
 @pytest.mark.parametrize(
     "content",
     [
-        "email,OPTIN_IP,OPTIN_TIME,UNSUB_REASON,cookie_consent,subscription_plan\n<ADA>,no,no,no,no,no",
+        "email,OPTIN_IP,OPTIN_TIME,UNSUB_REASON,cookie_consent,subscription_plan\n<ADA>,,,,all,pro",
         "email,Subscriber ID,subscriber_uuid,Subscriber country,Mailing City,subscription_date\n<ADA>",
         "email,attributes.consent,attributes.unsubscribe_reason,visit reason\n<ADA>,no,Moved,Repair",
         "email,company,Order status\n<ADA>,Gordon Otis,cancelled",
         "email,status\n<ADA>,trial\n<BEA>,active",
         "email,Newsletter\n<ADA>,\n<BEA>,no",
         "email,phone,Email consent\n<ADA>,,yes\n<BEA>,,no\n,<PHONE>,",
-        "email,joined,unsubscribed_at\n<ADA>,2026-03-04",
+        "email,name,joined,unsubscribed_at\n<ADA>,Ada",
         'email,name,note\n<ADA>,Ada,"Met at the fair.\nCopy <BEA>, her assistant, on invoices"',
-        "email,Do not call,Email tracking consent\n<ADA>,yes,no",
+        "email,gender,joined,attributes.vip\n<ADA>,F,2026-03-04,no\n<BEA>,M,2026-03-05,yes",
         "email,Unsubscribed\n<ADA>,\n<BEA>,x",
         "email,Unsubscribed,Unsubscribe reason\n<ADA>,,\n<BEA>,yes,Moved",
         "email,phone,SMS consent\n<ADA>,,\n<BEA>,<PHONE>,yes",
@@ -324,6 +324,9 @@ async def test_second_table(users, kind, first, second):
     [
         ("email,name,city,unsubscribed\n<ADA>,Ada,Hull,no\n<BEA>,Bea,yes", "This line has 3 cells"),
         ("email,city,newsletter,note\n<ADA>,Hull,no,\n<BEA>,no,", "This line has 3 cells"),
+        ("email,name,city,unsubscribed\n<ADA>,Ada,Hull,0\n<BEA>,Bea,1", "This line has 3 cells"),
+        ("email,name,opted out at,city,note\n<ADA>,Ada,,,\n<BEA>,2026-03-04", "This line has 2 cells"),
+        ("email,name\n<ADA>,Ada\nUnsubscribed,Unsubscribed\n<BEA>,Bea", "'Unsubscribed' looks like"),
         ("email,name\n<ADA>,Ada\nUnsubscribed,\n<BEA>,Bea", "'Unsubscribed' looks like a heading"),
         ("email\n<ADA>\nDo not contact:\n<BEA>", "'Do not contact:' looks like a heading"),
     ],
@@ -334,11 +337,82 @@ async def test_refusal_outside_its_column(users, content, words):
     assert fault["message"].startswith(f"Line 3: {words}")
 
 
-async def test_empty_box_means_no(users):
-    """It is the counterpart of a ticked box."""
-    content, ada, _ = filled("email,Newsletter\n<ADA>,☐\n<BEA>,☑")
-    await imported(users, content)
-    assert await refused(users, ada) == MARKETING
+async def test_title_about_people_who_left(users):
+    """Above the header, it says what the whole file means."""
+    content, ada, _ = filled("Unsubscribed\nemail,name\n<ADA>,Ada")
+    (fault,) = await refusal(users, content)
+    await imported(users, content, means=fault["remedies"][0]["value"])
+    await imported(users, f"email\n{ada}")
+    assert await refused(users, ada) == ALL
+
+
+@pytest.mark.parametrize(
+    ("no", "yes", "meaning"),
+    [("☐", "☑", "subscribed"), ("❌", "✅", "subscribed"), ("Do Not Allow", "Allow", "marketing opt out")],
+)
+async def test_other_ways_to_say_no(users, no, yes, meaning):
+    """Boxes, crosses and the words of Dynamics are read."""
+    ada, bea = fresh_address(), fresh_address()
+    content = f"email,Mailings\n{ada},{no}\n{bea},{yes}"
+    await imported(users, content, column=f"Mailings={meaning}")
+    assert (await refused(users, ada), await refused(users, bea)) == (MARKETING, [])
+
+
+async def test_cross_below_unsubscribed(users):
+    """It can mean no, or mark who has left, so its line is rejected."""
+    assert (await imported(users, f"email,Unsubscribed\n{fresh_address()},❌"))["failed"] == 1
+
+
+@pytest.mark.parametrize(("others", "otherwise"), [("ignore", "ignore"), ("attributes", "attribute")])
+@pytest.mark.parametrize(
+    ("column", "cells"),
+    [
+        ("Would you like to hear from us?", ["No"]),
+        ("Okay to mail", ["N", "Y", "ask"]),
+        ("Receive updates", ["FALSE", "TRUE"]),
+        ("Keep me informed", ["No thanks", "Yes please"]),
+        ("email_notifications", ["0", "1"]),
+        ("Nieuwsbrief", ["nee", "ja"]),
+        ("Updates by phone", ["off", "on"]),
+        ("status", ["0", "1"]),
+    ],
+)
+async def test_yes_and_no_need_a_meaning(users, *, others, otherwise, column, cells):
+    """Such a column is doubted whatever its name. If it is not consent, `other_columns` still holds."""
+    lines = {fresh_address(): cell for cell in cells}
+    content = "\n".join([f"email,{column}", *map(",".join, lines.items())])
+    (fault,) = await refusal(users, content, other_columns=others)
+    assert (fault["code"], choices_in(fault)) == ("doubtful_column", [*NAMED, otherwise])
+    assert (await imported(users, content, column=f"#2={otherwise}", dry_run=True))["failed"] == 0
+    await imported(users, content, column="#2=subscribed")
+    assert await refused(users, next(iter(lines))) != []
+
+
+async def test_unknown_ticks_and_keys(users):
+    """Ticks are a yes too, and a key of NDJSON is doubted like a column."""
+    (fault,) = await refusal(users, filled("email,Post\n<ADA>,x\n<BEA>,")[0], other_columns="ignore")
+    assert "subscribed:empty_means_no" in choices_in(fault)
+    line = json.dumps({"email": fresh_address(), "hear_from_us": False})
+    (fault,) = await refusal(users, line, kind=NDJSON, other_columns="ignore")
+    assert "The key 'hear_from_us' answers with yes or no" in fault["message"]
+
+
+async def test_struck_addresses(users):
+    """An address that is struck through refuses the sheet. Another cell does not."""
+
+    def strike(place):
+        content = BytesIO()
+        with Workbook(content, {"in_memory": True}) as workbook:
+            sheet = workbook.add_worksheet()
+            struck = workbook.add_format({"font_strikeout": True})
+            sheet.write_row("A1", ["email", "name"])
+            for column, cell in enumerate([fresh_address(), "Ada", ""]):
+                sheet.write(1, column, cell, struck if column >= place else None)
+        return content.getvalue()
+
+    (fault,) = await refusal(users, strike(0), kind=XLSX)
+    assert fault["message"].startswith("Line 2: This row's address is struck through")
+    assert (await imported(users, strike(1), kind=XLSX))["created"] == 1
 
 
 async def test_hidden_rows(users):

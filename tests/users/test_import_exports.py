@@ -188,7 +188,7 @@ async def test_ambiguous_status_is_reported(users: httpx.AsyncClient, column: st
     """It could mean that the user unsubscribed, so the line is not stored."""
     answer = await sent(users, f"email,{column}\n{uuid4().hex}@example.com,platinum\n")
     assert f"whether this user wants {wanted}" in answer.text
-    assert "attributes.<name>" in answer.text
+    assert "put 'attributes.' before its name" in answer.text
     assert '"failed":1' in answer.text
 
 

@@ -81,7 +81,7 @@ def postmark_file(form: str, rows: list[tuple[str, str, str]]) -> tuple[str | by
         ({"means": "unsubscribes"}, REQUIRED),
         ({"means": "unsubscribes", "category": "newsletter"}, ALL - {"newsletter"}),
         ({"means": "bounces"}, REQUIRED),
-        ({"means": "complaints"}, set()),
+        ({"means": "complaints"}, REQUIRED),
         ({"means": "complaints", "category": "newsletter"}, REQUIRED),
     ],
 )
@@ -113,19 +113,28 @@ async def test_imported_bounce_does_not_expire(users: httpx.AsyncClient) -> None
 
 
 @pytest.mark.parametrize(
-    ("column", "first", "second"),
+    ("header", "row"),
     [
-        ("other", {"means": "complaints"}, {"means": "complaints", "category": "newsletter"}),
-        ("bounced", {}, {"means": "bounces"}),
+        ("first_name,email,created_at,status", "Ada,{},2026-01-05,bounced"),
+        ("first_name,email,created_at,status", "Ada,{},2026-01-05,complained"),
+        ("Email,Klaviyo ID,Email Suppressions", '{},01H,"[{{""reason"": ""HARD_BOUNCE""}}]"'),
+        ("Email Address,CLEAN_TIME,LEID,EUID", "{},2026-01-05 10:00:00,17,a1"),
     ],
 )
-async def test_earlier_entry_that_stops_resets(
-    users: httpx.AsyncClient, column: str, first: Any, second: Any
-) -> None:
+async def test_export_of_subscribers_allows_resets(users, header, row):
+    """Its bounces and complaints stop the same emails as in a file with `means`."""
+    address = fresh_address()
+    result = await imported(users, f"{header}\n{row.format(address)}")
+    assert (result["suppressed"], result["warnings"], await arriving(users, address)) == (1, "", REQUIRED)
+
+
+@pytest.mark.parametrize(("reason", "means"), [("complaint", "complaints"), ("hard_bounce", "bounces")])
+async def test_earlier_entry_that_stops_resets(users, reason, means):
     """An import warns if an earlier entry still stops resets, and removing that entry helps."""
     address = fresh_address()
-    file = f"email,{column}\n{address},yes\n"
-    await imported(users, file, **first)
+    file = f"email\n{address}\n"
+    second = {"means": means}
+    await users.post("/suppressions", json={"email": address, "reason": reason})
     for dry_run in (True, False):
         result = await imported(users, file, dry_run=dry_run, **second)
         assert result["adjustments"] == {"stricter_suppressions": 1}
@@ -195,7 +204,8 @@ async def test_postmark_suppressions(users: httpx.AsyncClient, form: str, path: 
     query = {"means": "unsubscribes"} if path == "users" else {"reason": "unsubscribe"}
     result = await imported(users, *postmark_file(form, rows), path, **query)
     assert result["adjustments"] == {"other_reasons": 2}
-    assert [await arriving(users, row[0]) for row in rows] == [REQUIRED, set(), set()]
+    complaint = REQUIRED if path == "users" else set()
+    assert [await arriving(users, row[0]) for row in rows] == [REQUIRED, set(), complaint]
 
 
 @pytest.mark.parametrize(
@@ -208,7 +218,7 @@ async def test_postmark_suppressions(users: httpx.AsyncClient, form: str, path: 
         ("status", "unsubscribed", ALL - {"updates"}),
         ("status", "blocklisted", REQUIRED),
         ("Unsubscribed from all email", "yes", REQUIRED),
-        ("complained", "yes", set()),
+        ("complained", "yes", REQUIRED),
     ],
 )
 async def test_category_of_subscribers(
@@ -254,7 +264,9 @@ async def test_effects(users: httpx.AsyncClient) -> None:
     ada, bo, cy, di = (fresh_address() for _ in range(4))
     lines = [f"{ada},yes,,", f"{bo},no,,", f"{bo},no,,", f"{cy},no,yes,", f"{di},no,,yes"]
     file = "\n".join(["email,subscribed,blocklisted,bounced", *lines])
-    assert (await imported(users, file, category="newsletter", dry_run=True))["effects"] == [
+    *effects, bounced = (await imported(users, file, category="newsletter", dry_run=True))["effects"]
+    assert bounced.startswith("1 person whose address bounced gets no emails, except for receipts")
+    assert effects == [
         (
             "This file imports 1 person without unsubscribing them. Earlier opt-outs and the suppression "
             "list still apply, but an opt-out from one category, such as marketing, does not stop a list "
@@ -262,7 +274,6 @@ async def test_effects(users: httpx.AsyncClient) -> None:
         ),
         "1 person no longer gets optional emails. They still get password resets and other required emails.",
         "1 person no longer gets Newsletter by email. They still get password resets and other categories.",
-        "1 person whose address bounced gets no emails, not even password resets.",
     ]
 
 
@@ -271,7 +282,6 @@ async def test_effects(users: httpx.AsyncClient) -> None:
     [
         (LISTMONK, "means=unsubscribes"),
         ("Email Address,UNSUB_TIME,LEID", "category=<id>"),
-        ("Email Address,CLEAN_TIME,LEID", "means=bounces"),
     ],
 )
 async def test_known_exports(users: httpx.AsyncClient, header: str, advice: str) -> None:

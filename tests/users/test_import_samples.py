@@ -11,7 +11,6 @@ from users.conftest import fresh_phone
 from users.test_import_consent import (
     ALL,
     MARKETING,
-    REJECTED,
     fresh_address,
     imported,
     refusal,
@@ -364,7 +363,7 @@ SAMPLES = {
         full_name | Zoë Lark | Ben Okafor
         phone | <ZOE> | \N
         locale | en_GB | \N
-        is_paying | t | f
+        attributes.is_paying | t | f
         roles | {admin,billing} | {}
         created_at | 2024-01-22 09:15:00.104512+00 | 2024-05-06 17:40:00+00
         unsubscribed_at | \N | 2025-03-04 05:06:07+00
@@ -376,7 +375,7 @@ SAMPLES = {
 }
 RECOGNISED = ("Mailchimp", "Kit", "Brevo", "Klaviyo", "beehiiv", "Substack", "listmonk")
 """Products whose exports need no option at all."""
-HAVE_A_HINT = {"Mailchimp, unsubscribed", "Mailchimp, cleaned", "listmonk"}
+HAVE_A_HINT = {"Mailchimp, unsubscribed", "listmonk"}
 """Exports whose first warning names `means` or `category`."""
 
 
@@ -426,7 +425,7 @@ async def test_whole_export_needs_no_changes(users, product):
         (
             "subscriber_id,api_subscription_id,email,status",
             "1,sub_1,{},{}",
-            {"active": [], "inactive": ALL, "invalid": [], "paused": REJECTED}
+            {"active": [], "inactive": ALL, "invalid": [], "paused": ALL}
             | dict.fromkeys(["pending", "validating", "needs_attention"], MARKETING),
             1,
         ),
@@ -436,8 +435,10 @@ async def test_whole_export_needs_no_changes(users, product):
             {"enabled": [], "disabled": ALL, "blocklisted": ALL},
             0,
         ),
+        ("email,status,created_at,first_name,tags", "{},{},2024-01-22,Ada,vip", {"cancelled": ALL}, 0),
+        ("subscriber_id,email,status,premium?", "1,{},{},No", {"active": [], "inactive": ALL}, 0),
     ],
-    ids=["Kit", "beehiiv", "listmonk"],
+    ids=["Kit", "beehiiv", "listmonk", "Kit in another order", "beehiiv with fewer ids"],
 )
 async def test_statuses_of_known_exports(users, header, row, statuses, suppressed):
     """Without an option, only the readers who get the newsletter there are left without an obstacle."""
@@ -445,6 +446,19 @@ async def test_statuses_of_known_exports(users, header, row, statuses, suppresse
     result = await imported(users, "\n".join([header, *(row.format(*one) for one in lines.items())]))
     assert [await refused(users, address) for address in lines] == list(statuses.values())
     assert result.get("suppressed", 0) == suppressed
+
+
+async def test_substack_in_another_order(users):
+    """An export is recognised by its columns, wherever they stand."""
+    address = fresh_address()
+    await imported(users, f"email_disabled,plan,email,expiry,active_subscription\ntrue,free,{address},,false")
+    assert await refused(users, address) == ALL
+
+
+async def test_table_of_accounts_is_not_an_export(users):
+    """It has Kit's columns too, but its other columns may be secrets."""
+    content = f"id,first_name,email,created_at,status,password\n7,Ada,{fresh_address()},2024-01-22,active,s3"
+    assert "Unknown column: 'id', 'created_at', 'password'" in (await refusal(users, content))[0]["message"]
 
 
 async def test_known_export_with_a_column_of_its_own(users):

@@ -36,7 +36,7 @@ def export(program: str, domain: str) -> list[list[object]]:
                 "Last Name": last,
                 "Address": "1 Mill Lane",
                 "Spent": spent,
-                "Paying": "Yes" if paying else "No",
+                "attributes.paying": "Yes" if paying else "No",
                 "OPTIN_TIME": joined,
                 "UNSUB_TIME": "" if wants else LEFT,
                 "TAGS": ",".join(f'"{tag}"' for tag in tags),
@@ -52,7 +52,7 @@ def export(program: str, domain: str) -> list[list[object]]:
                 "deleted_at": "",
                 "labels": ",".join(tags),
                 "spent": spent,
-                "paying": paying,
+                "attributes.paying": paying,
             },
             "database": {
                 "email": email,
@@ -62,7 +62,7 @@ def export(program: str, domain: str) -> list[list[object]]:
                 "joined_at": joined,
                 "unsubscribed_at": "NULL" if wants else LEFT,
                 "spent": spent or "NULL",
-                "paying": "t" if paying else "f",
+                "attributes.paying": "t" if paying else "f",
                 "tags": "{" + ",".join(tags) + "}",
             },
         }[program]
@@ -238,7 +238,7 @@ async def test_dry_run(users: httpx.AsyncClient) -> None:
     """It stores nothing, shows how each column is read, and otherwise responds like the import."""
     known, new = fresh_address(), fresh_address()
     await users.post("/users", json={"email": known})
-    lines = [f"{known},Ada,yes,11/5/2026,x", "nobody,,,,", *[f"{new},Bea,no,1/2/2026,"] * 600]
+    lines = [f"{known},Ada,yes,11/5/2026,Call back", "nobody,,,,", *[f"{new},Bea,no,1/2/2026,"] * 600]
     content = "\n".join(["E-Mail,Vorname,Unsubscribed,attributes.renews,Notes", *lines])
     query = {"other_columns": "ignore", "date_order": "day_first"}
     plan = await imported(users, content, dry_run=True, **query)

@@ -86,7 +86,7 @@ async def test_imported_cells_keep_their_meaning(users, add_user):
     """Filters still read `yes` as true, and a cell with commas as tags."""
     other = uuid4().hex
     into = await add_user(external_id=uuid4().hex, attributes={"interests": ["golf"]})
-    lines = f'external_id,email,sailor,interests\n{other},{fresh()},yes,"chess, polo"\n'
+    lines = f'external_id,email,attributes.sailor,interests\n{other},{fresh()},yes,"chess, polo"\n'
     headers = {"Content-Type": "text/csv"}
     await users.post("/users/import?other_columns=attributes", content=lines, headers=headers)
     assert (await merge(users, into, other))["user"]["attributes"]["interests"] == ["golf", "chess", "polo"]

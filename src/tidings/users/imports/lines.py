@@ -106,7 +106,7 @@ class TextFile:
         _refuse_other_format(head)
         mark, marked = read_mark(head)
         self._start = len(mark)
-        self._encoding = marked or _find_utf_16(head) or charset or UTF_8
+        self._encoding = marked or charset or UTF_8
         try:
             self._text = TextIOWrapper(file, self._encoding, "surrogateescape", newline="")
         except (LookupError, ValueError) as error:
@@ -178,9 +178,3 @@ def _refuse_other_format(head: bytes) -> None:
         raise UnreadableImport(1, advise(message, code=ImportProblem.UNSUPPORTED_SPREADSHEET))
     if head.startswith(_GZIP):
         raise UnreadableImport(1, "This file is compressed with gzip. Unpack it, and import the file inside")
-
-
-def _find_utf_16(head: bytes) -> str | None:
-    """Recognise UTF-16 without a byte-order mark, because one half of its first letter is zero."""
-    halves = {(True, False): "utf-16-be", (False, True): "utf-16-le"}
-    return halves.get((head[0] == 0, head[1] == 0)) if len(head) > 1 else None

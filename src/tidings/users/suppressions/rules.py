@@ -62,16 +62,18 @@ def allowed_after(
     """The emails that a new entry allows. `is_required` is about the category of the cause.
 
     An entry never allows more later, so a complaint allows required ones while its category is being read.
-    An imported bounce may be years old, so required emails are sent until one of them bounces.
+    An imported bounce or complaint may be years old, so required emails are sent until one of them has one.
     """
-    if reason is SuppressionReason.HARD_BOUNCE:
-        return AllowedEmails.REQUIRED if is_imported else AllowedEmails.ONE_SECURITY_A_DAY
-    if reason is not SuppressionReason.COMPLAINT:
+    if reason not in {SuppressionReason.HARD_BOUNCE, SuppressionReason.COMPLAINT}:
         return None
+    if is_imported:
+        return AllowedEmails.REQUIRED
+    if reason is SuppressionReason.HARD_BOUNCE:
+        return AllowedEmails.ONE_SECURITY_A_DAY
     is_optional = cause.category is not None and not is_required
     if is_optional or cause.is_category_pending:
         return AllowedEmails.REQUIRED
-    if is_imported or cause.category in {None, SECURITY.id}:
+    if cause.category in {None, SECURITY.id}:
         return None
     return AllowedEmails.ONE_SECURITY_A_DAY
 

@@ -2,13 +2,16 @@
 
 from collections.abc import Iterator
 
-from tidings.contracts.users.imports import AS_CATEGORY
+from tidings.contracts.users.imports import AS_ATTRIBUTE, AS_CATEGORY, AS_NOTHING
 from tidings.kit.errors import FieldFault
+from tidings.users.imports.advice import advise
 from tidings.users.imports.reading.attribute_keys import AttributeKeys
 from tidings.users.imports.reading.cells import Cells
-from tidings.users.imports.reading.columns import ColumnNames, OtherColumns, describe_unknown
+from tidings.users.imports.reading.columns import ACCOUNT_ID, ColumnNames, OtherColumns, describe_unknown
+from tidings.users.imports.reading.confirmations import may_state_confirmation
+from tidings.users.imports.reading.consent import is_about_consent, says_subscribed
 from tidings.users.imports.reading.doubts import Watch
-from tidings.users.imports.reading.exports import doubt_provider_list
+from tidings.users.imports.reading.exports import UNSUBSCRIBES, doubt_provider_list, find_export
 from tidings.users.imports.reading.names import EVERYTHING, TEXTS, ColumnPart, is_consent
 from tidings.users.imports.reading.subjects import Subject
 
@@ -16,11 +19,15 @@ from tidings.users.imports.reading.subjects import Subject
 class ColumnDoubts:
     """Sees every row before the first one is stored."""
 
-    def __init__(self, header: ColumnNames, subject: Subject, keys: AttributeKeys) -> None:
+    def __init__(
+        self, header: ColumnNames, subject: Subject, keys: AttributeKeys, others: OtherColumns
+    ) -> None:
         self._header = header
+        self._others = others
         self._keys = keys
         self._choices = [(place, one) for place, one in enumerate(header.first_fields) if is_consent(one)]
         fields: dict[int, str | None] = dict.fromkeys(header.unknown) | dict(self._choices)
+        is_export = find_export(header.cells) is not None  # its own columns say who gets messages
         self._watches = {
             place: Watch(
                 header.cells[place],
@@ -28,6 +35,8 @@ class ColumnDoubts:
                 subject,
                 is_stated=place in header.stated,
                 knows_empty=place in header.empty_cells,
+                doubts_answers=not (is_export or self._has_own_advice(header.cells[place])),
+                otherwise=AS_NOTHING if others is OtherColumns.IGNORE else AS_ATTRIBUTE,
             )
             for place in sorted(fields)
         }
@@ -39,6 +48,11 @@ class ColumnDoubts:
         }
         """For each column about only one channel, the columns with that channel's addresses."""
         self._attributes = [place for place, one in enumerate(header.fields) if one == ColumnPart.ATTRIBUTES]
+
+    def _has_own_advice(self, name: str) -> bool:
+        """Whether a column may identify or confirm accounts, which another fault or a warning says."""
+        is_advised = "external_id" in self._header.fields or self._others is OtherColumns.REFUSE
+        return bool(ACCOUNT_ID.fullmatch(name)) or (is_advised and may_state_confirmation(name))
 
     def see(self, row: Cells) -> None:
         """Take note of a row's cells."""
@@ -60,12 +74,19 @@ class ColumnDoubts:
                 self._header.read_as_subscription(place)
                 del self._watches[place]
 
-    def list_faults(self, others: OtherColumns | None) -> Iterator[FieldFault]:
-        """All doubts. If `others` refuses unknown columns, the last fault names the remaining ones."""
+    def list_faults(self) -> Iterator[FieldFault]:
+        """All doubts. If unknown columns are refused, the last fault names the remaining ones."""
         names = self._header.cells
         if doubt := doubt_provider_list(names, [names[place] for place in self._header.stated]):
             yield doubt
             return
+        for title in (cell for row in self._header.above for cell in row.cells):
+            if is_about_consent(title) and not says_subscribed(title):
+                yield advise(
+                    f"The title {title!r} may say that these people want no messages. If so, {UNSUBSCRIBES}. "
+                    "Otherwise remove the title",
+                    UNSUBSCRIBES,
+                )
         unknown = []
         for place, watch in self._watches.items():
             if doubt := watch.describe_doubt(names[place]):
@@ -73,5 +94,5 @@ class ColumnDoubts:
             elif watch.consent is None:
                 unknown.append(names[place])
         yield from self._keys.describe_doubts()
-        if unknown and others is OtherColumns.REFUSE:
+        if unknown and self._others is OtherColumns.REFUSE:
             yield describe_unknown(unknown)

@@ -37,7 +37,7 @@ IGNORED = ""
 """The field of an ignored column."""
 
 _PHONE = re.compile(r"'?\+?(?:[- ()./]*+\d){7,15}")
-_ACCOUNT_ID = re.compile(r"(user|account|customer|member|u)?[ _-]?id", re.IGNORECASE)
+ACCOUNT_ID = re.compile(r"(user|account|customer|member|u)?[ _-]?id", re.IGNORECASE)
 _NUMBERED = "Column {}"
 _PARTS: dict[str, str] = {ColumnPart.GIVEN_NAME: FIRST_NAME, ColumnPart.FAMILY_NAME: LAST_NAME}
 _GIVEN_BESIDE_FAMILY = {"name", "nombre"}
@@ -84,10 +84,10 @@ class ColumnNames:
         """The first field of each column; empty if it has none."""
         return [(one or "").partition("\n")[0] for one in self.fields]
 
-    def read_as_subscription(self, place: int) -> None:
+    def read_as_subscription(self, place: int, part: ColumnPart = ColumnPart.STATUS) -> None:
         """Read a column `status` as the state of the subscription, not of the account."""
         for fields in (self.fields, self.first_fields):
-            fields[place] = str(fields[place]).replace(ColumnPart.ANY_STATUS, ColumnPart.STATUS, 1)
+            fields[place] = str(fields[place]).replace(ColumnPart.ANY_STATUS, part, 1)
 
 
 Names = Callable[[str], str | None]
@@ -278,7 +278,7 @@ def _suggest_meaning(column: str) -> FieldFault | None:
     if may_state_confirmation(column):
         remedy = read_as(column, CONFIRMED)
         return advise(f"If {column!r} says whether a line's addresses are confirmed, {remedy}", remedy)
-    if _ACCOUNT_ID.fullmatch(column):
+    if ACCOUNT_ID.fullmatch(column):
         remedy = read_as(column, "external_id")
         return advise(f"If {column!r} has the ids of your accounts, {remedy}", remedy)
     return None
@@ -286,7 +286,7 @@ def _suggest_meaning(column: str) -> FieldFault | None:
 
 def _id_warning(column: str, others: OtherColumns) -> FieldFault | None:
     """The warning for an unknown column that may identify accounts; None for other columns."""
-    if not _ACCOUNT_ID.fullmatch(column):
+    if not ACCOUNT_ID.fullmatch(column):
         return None
     remedy = read_as(column, "external_id")
     state = "left out" if others is OtherColumns.IGNORE else "only an attribute"

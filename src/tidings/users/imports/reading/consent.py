@@ -1,7 +1,7 @@
 """Reads consent from exports: opt-outs from emails and text messages, and addresses that bounced."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -9,8 +9,8 @@ from enum import Enum, auto
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import SuppressionReason
 from tidings.contracts.users.imports import AS_CATEGORY
-from tidings.users.imports.advice import rename_to_attribute
 from tidings.users.imports.reading.names import (
+    ATTRIBUTE,
     EVERYTHING,
     MAY_REFUSE,
     TEXTS,
@@ -28,9 +28,8 @@ _REFUSING_CELL = re.compile(
     r"(?:dnc|werbesperre|keinewerbung|no(?:e?mails?|marketing|contact|consent)|nepascontacter|nocontactar|optin)"
 )
 _LETTERS = re.compile(r"[^\W\d_]{2}")
+_FIRST_WORD = re.compile(r"([^\W\d_]{2,})[, !]")
 _WORD = re.compile(r"[^\W\d_][^\W\d_A-Z]*")
-NOT_CONSENT = rename_to_attribute("<name>", "attributes.<name>")
-"""The remedy in every error of `consent_in`."""
 
 
 class Answer(Enum):
@@ -56,10 +55,10 @@ class _Meaning(Enum):
 
 
 _CLEAR = {
-    _Meaning.AGREED: "subscribed optedin abonniert abonne suscrito",
+    _Meaning.AGREED: "subscribed optedin abonniert abonne suscrito allow",
     _Meaning.NEVER_AGREED: "notsubscribed nonsubscribed neversubscribed notoptedin",
     _Meaning.REFUSED: "unsubscribed unsubscribe optedout optout abgemeldet abbestellt desabonne "
-    "desinscrit dadodebaja",
+    "desinscrit dadodebaja donotallow",
     _Meaning.BLOCKED: "blocklisted blacklisted suppressed usersuppressed",
     _Meaning.BOUNCED: "cleaned bounced bounce hardbounce hardbounced invalidemail undeliverable",
     _Meaning.COMPLAINED: "complained spamcomplaint spamreport markedasspam",
@@ -81,7 +80,8 @@ _UNCLEAR = frozenset({"canceled", "paused"})
 _ENDED = frozenset({"inactive", "cancelled", "removed"})
 """Below a column such as `do not email`, these words can describe the subscription or the opt-out."""
 _SWITCHES = {_Meaning.YES: "on", _Meaning.NO: "off none never ☐"}
-_TICKS = frozenset("xX✓✔☑✅")
+_SIGNS = dict.fromkeys("xX✓✔☑✅", _Meaning.YES) | dict.fromkeys("❌✗✘", _Meaning.NEVER_AGREED)
+"""A cross is not simply a no, because below `unsubscribed` it can mark those who have left."""
 
 
 def _by_word(words: dict[_Meaning, str]) -> dict[str, _Meaning]:
@@ -199,6 +199,19 @@ def read_answer(cell: str) -> Answer:
     return Answer.NO if meaning else Answer.OTHER
 
 
+def has_yes_and_no(cells: Collection[str]) -> bool:
+    """Whether most of the different values in a column are a yes, a no or a tick."""
+    values = [cell for cell in cells if not is_nothing(cell)]
+    return sum(map(_is_yes_or_no, values)) * 2 > len(values)
+
+
+def _is_yes_or_no(cell: str) -> bool:
+    if phrase := _FIRST_WORD.match(cell):  # forms write `No, thanks`
+        return boolean_of(phrase[1]) is not None
+    is_answer = _meaning_of(cell) in {_Meaning.YES, _Meaning.NO, _Meaning.NEVER_AGREED}
+    return is_answer and not is_date(cell)
+
+
 def read_yes_or_no(cell: str) -> bool | None:
     """Whether a cell has a yes, a tick or a date. A cell without a value says no; None for other cells."""
     meaning = _meaning_of(cell)
@@ -245,8 +258,8 @@ def is_about_consent(cell: str) -> bool:
 def _meaning_of(cell: str) -> _Meaning | None:
     if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
         return _Meaning.YES if boolean else _Meaning.NO
-    if cell.removesuffix("\ufe0f") in _TICKS:  # this selector turns a sign into an emoji
-        return _Meaning.YES
+    if sign := _SIGNS.get(cell.removesuffix("\ufe0f")):  # this selector turns a sign into an emoji
+        return sign
     if meaning := _WORDS.get(plain(cell) or cell):
         return meaning
     if is_nothing(cell) or _UNSET.fullmatch(cell):
@@ -275,7 +288,8 @@ def _parse_consent(channel: Channel, part: ColumnPart, cell: str, category: str 
         words = "yes or no" if part is ColumnPart.SUBSCRIBED else "subscribed or unsubscribed"
     raise ValueError(
         f"{cell!r} in the column for {part.value!r} does not say whether this user wants "
-        f"{_WANTED[channel]}. Write {words}. If the column is about something else, {NOT_CONSENT}"
+        f"{_WANTED[channel]}. Write {words}. If the column is about something else, put {ATTRIBUTE!r} "
+        "before its name"
     )
 
 

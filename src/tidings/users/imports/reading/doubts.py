@@ -21,6 +21,7 @@ from tidings.users.imports.reading.consent import (
     Answer,
     Consent,
     clear_consent_in,
+    has_yes_and_no,
     is_about_consent,
     may_be_refusal,
     part_of,
@@ -33,6 +34,7 @@ from tidings.users.imports.reading.names import (
     TEXTS,
     ColumnPart,
     attribute_named,
+    has_known_answers,
     is_about_other_things,
     is_about_texts,
     is_reason,
@@ -49,7 +51,6 @@ MAX_REMEMBERED = 100
 
 _STATUS = re.compile(r"(?:member|contact|list|reader)?(?:state|status)")
 """Names of unknown columns in which a word such as `cancelled` may be about the subscription."""
-_NOT_CONSENT = ("it is not about consent", AS_ATTRIBUTE)
 
 _Choice = tuple[str, str]
 """A condition, and the meaning that the column has under it."""
@@ -62,7 +63,8 @@ class Watch:
     """Collects what the cells of one column or key show.
 
     `consent` is the field with which it is read as consent. `is_stated` says that the caller has named its
-    meaning, and `knows_empty` that the meaning of its empty cells is known too.
+    meaning, and `knows_empty` that the meaning of its empty cells is known too. With `doubts_answers`, a
+    column of yes and no is a doubt, whatever its name. `otherwise` is the meaning if it is not consent.
     """
 
     name: str
@@ -70,6 +72,8 @@ class Watch:
     subject: Subject
     is_stated: bool = False
     knows_empty: bool = False
+    doubts_answers: bool = False
+    otherwise: str = AS_ATTRIBUTE
     has_subscribers: bool = False
     """Whether a cell shows that a column `status` is about subscriptions."""
     _answers: dict[Answer, int] = field(default_factory=dict)
@@ -78,7 +82,7 @@ class Watch:
     _is_doubted: bool = field(init=False)
     _is_open_status: bool = field(init=False)
     _reads_words: bool = field(init=False)
-    counts_answers: bool = field(init=False)
+    _counts_answers: bool = field(init=False)
     gives_reasons: bool = field(init=False)
 
     def __post_init__(self) -> None:
@@ -89,8 +93,9 @@ class Watch:
             part is ColumnPart.ANY_STATUS or (is_unread and bool(_STATUS.fullmatch(plain(self.name))))
         )
         self._reads_words = is_unread and not self._is_doubted and not is_about_other_things(self.name)
+        self.doubts_answers &= (is_unread or self._is_open_status) and not has_known_answers(self.name)
         self.gives_reasons = is_unread and is_reason(self.name)
-        self.counts_answers = (
+        self._counts_answers = (
             self._is_doubted
             or part is ColumnPart.SUBSCRIBED
             or (not self.is_stated and self.subject.find_unread_category(self.name) is not None)
@@ -100,9 +105,9 @@ class Watch:
         """Take note of a cell, also an empty one."""
         if cell in self._seen:
             return
-        if len(self._seen) < MAX_REMEMBERED:
+        if is_remembered := len(self._seen) < MAX_REMEMBERED:
             self._seen.add(cell)
-        if self.counts_answers:
+        if self._counts_answers or (self.doubts_answers and is_remembered):
             self._answers.setdefault(read_answer(cell), line)
         if self._is_open_status and says_subscribed(cell):
             self.has_subscribers = True
@@ -131,7 +136,7 @@ class Watch:
                 sentences.append(f"If {condition}, {remedies[-1]}")
             else:
                 sentences.append(f"If {condition}, {self._describe_change(meaning)}")
-        if column and self._has_gaps():
+        if column and any(meaning.endswith(EMPTY_MEANS_NO) for _, meaning in choices):
             sentences.append("You can also write no in the empty cells")
         return advise(". ".join(sentences), *remedies, code=ImportProblem.DOUBTFUL_COLUMN)
 
@@ -142,28 +147,34 @@ class Watch:
             choices = self._agree("it says who wants that category", AS_CATEGORY + category.id)
             if self.consent:
                 choices += self._agree("it is about other messages", self._own_meaning())
-            return finding, [*choices, _NOT_CONSENT]
+            return finding, [*choices, self._not_consent]
         if self._is_doubted:
             return "may say who wants no messages, but its meaning is unknown", self._list_meanings()
         if self._suspect:
             return self._doubt_cell(*self._suspect)
-        if self.consent and self._has_gaps():
+        if self.doubts_answers and has_yes_and_no(self._seen):
+            return "answers with yes or no, but its meaning is unknown", self._list_meanings()
+        if self.consent and self._counts_answers and self._has_gaps():
             finding = f"has yes in some lines, and an empty cell in line {self._answers[Answer.EMPTY]}"
             choices = self._agree("yes means that the user agrees", self._own_meaning())
-            return finding, [*choices, _NOT_CONSENT]
+            return finding, [*choices, self._not_consent]
         return None
 
     def _doubt_cell(self, line: int, cell: str) -> _Doubt:
         evidence = f"has {cell[:100]!r} in line {line}"
         if self.gives_reasons:
             choice = ("any text in it means an opt-out", self._channel + ColumnPart.OPT_OUT_REASON)
-            return f"{evidence}, but that line has no opt-out", [choice, _NOT_CONSENT]
+            return f"{evidence}, but that line has no opt-out", [choice, self._not_consent]
         if self.consent:
             return f"{evidence}, which can describe a subscription or an account", [
                 ("these users want no messages", ColumnPart.STATUS),
                 ("it describes accounts, which still get messages", AS_ACCOUNT_STATUS),
             ]
         return f"{evidence}, but is not read as consent", self._list_meanings()
+
+    @property
+    def _not_consent(self) -> _Choice:
+        return "it is not about consent", self.otherwise
 
     @property
     def _channel(self) -> str:
@@ -183,7 +194,7 @@ class Watch:
             ("yes means that the user only refuses marketing", f"{sms}marketing opt out"),
             *self._agree("yes means that the user wants messages", f"{sms}subscribed"),
             ("it has words such as subscribed and unsubscribed", f"{sms}subscription status"),
-            _NOT_CONSENT,
+            self._not_consent,
         ]
 
     def _agree(self, condition: str, meaning: str) -> list[_Choice]:

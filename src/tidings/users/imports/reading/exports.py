@@ -1,6 +1,5 @@
 """Recognises the exports of other products by their headers, and knows what their columns mean."""
 
-import re
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
@@ -15,25 +14,31 @@ from tidings.users.imports.reading.subjects import Subject
 class Export(NamedTuple):
     """A product's export of its subscribers. It has no secrets, so its other columns become attributes.
 
-    `header` is a pattern for the plain names, joined by commas. With `has_status`, the column `status` is
-    about the subscription. The product also sends to users with an empty cell in the `optional` columns.
+    It has the `columns`, in any order. If their names are common ones, they must be `among_first` so many.
+    With `has_status`, the column `status` is about the subscription. The product also sends to users with an
+    empty cell in the `optional` columns.
     """
 
-    header: str
+    columns: set[str]
+    among_first: int | None = None
     has_status: bool = False
     optional: Collection[str] = ()
 
 
-LISTMONK = Export("^uuid,email,name,attributes,status", has_status=True)
+LISTMONK = Export({"uuid", "email", "name", "attributes", "status"}, has_status=True)
 """The header that `ExportSubscribers` writes, in listmonk's cmd/subscribers.go."""
+_KIT = {"firstname", "createdat", "status"}
 _EXPORTS = {
-    "beehiiv": Export("subscriberid,apisubscriptionid", has_status=True),
-    "Brevo": Export("addedtime,modifiedtime", optional=("optin", "subscribed")),
-    "Kit": Export("^firstname,email(?:address)?,createdat,status", has_status=True),
-    "Klaviyo": Export("klaviyoid", optional=("acceptsmarketing",)),
+    "beehiiv": Export({"apisubscriptionid"}, has_status=True),
+    "beehiiv, without the ids of its API": Export({"subscriberid", "status", "premium?"}, has_status=True),
+    "Brevo": Export({"added_time", "modified_time"}, optional=("optin", "subscribed")),
+    "Kit": Export(_KIT | {"tags", "referrer", "utmsource"}, has_status=True),
+    "Kit, with few columns": Export(_KIT, among_first=4, has_status=True),
+    "Klaviyo": Export({"klaviyoid"}, optional=("acceptsmarketing",)),
     "listmonk": LISTMONK,
-    "Mailchimp": Export("memberrating,optintime|leid,euid"),
-    "Substack": Export("activesubscription,expiry,(?:plan,)?emaildisabled"),
+    "Mailchimp": Export({"memberrating", "optintime"}),
+    "Mailchimp, with few columns": Export({"leid", "euid"}),
+    "Substack": Export({"activesubscription", "emaildisabled"}),
 }
 
 _SENDGRID = {"email", "created"}
@@ -41,16 +46,20 @@ _SENDGRID = {"email", "created"}
 _MANY_DETAILS = 7
 """More unread columns than the lists of SendGrid, Postmark and listmonk have."""
 _SUBSCRIBERS = suggest("means", ImportMeaning.SUBSCRIBERS)
-_UNSUBSCRIBES = suggest("means", ImportMeaning.UNSUBSCRIBES)
+UNSUBSCRIBES = suggest("means", ImportMeaning.UNSUBSCRIBES)
 _BOUNCES = suggest("means", ImportMeaning.BOUNCES)
 _COMPLAINTS = suggest("means", ImportMeaning.COMPLAINTS)
-_CONDITIONS = {_UNSUBSCRIBES: "have unsubscribed", _BOUNCES: "bounced", _COMPLAINTS: "have reported spam"}
+_CONDITIONS = {UNSUBSCRIBES: "have unsubscribed", _BOUNCES: "bounced", _COMPLAINTS: "have reported spam"}
 
 
 def find_export(names: Iterable[str]) -> Export | None:
     """The export that has this header; None for other files."""
-    header = ",".join(map(plain, names))
-    return next((one for one in _EXPORTS.values() if re.search(rf"\b(?:{one.header})\b", header)), None)
+    cells = list(names)
+    for export in _EXPORTS.values():
+        first = cells[: export.among_first]
+        if export.columns <= {*map(plain, first), *map(str.casefold, first)}:
+            return export
+    return None
 
 
 def describe_export(names: Collection[str], subject: Subject) -> FieldFault | None:
@@ -70,12 +79,6 @@ def describe_export(names: Collection[str], subject: Subject) -> FieldFault | No
             f"out of all optional emails. To stop only one category, {ADD_CATEGORY}"
         )
         return advise(message, ADD_CATEGORY)
-    if "cleantime" in letters:
-        message = (
-            "This looks like Mailchimp's cleaned contacts. They are stored as users who get no emails, not "
-            f"even password resets. To only suppress their addresses, {_BOUNCES}"
-        )
-        return advise(message, _BOUNCES)
     return None
 
 
@@ -120,13 +123,13 @@ def describe_contacts(unread: Collection[str], subject: Subject) -> FieldFault |
 def _find_provider_list(letters: set[str]) -> tuple[str, list[Remedy]] | None:
     """The content of a list with these columns, and what it can mean."""
     if "suppressionreason" in letters:
-        return "Postmark's suppressions", [_UNSUBSCRIBES]
+        return "Postmark's suppressions", [UNSUBSCRIBES]
     if letters == _SENDGRID:
-        return "SendGrid's unsubscribes or spam reports", [_UNSUBSCRIBES, _COMPLAINTS]
+        return "SendGrid's unsubscribes or spam reports", [UNSUBSCRIBES, _COMPLAINTS]
     if letters == _SENDGRID | {"ip"}:
         return "SendGrid's spam reports", [_COMPLAINTS]
     if letters - {"status"} == _SENDGRID | {"reason"}:
         return "SendGrid's bounces or invalid addresses", [_BOUNCES]
     if letters - _SENDGRID - {"createdat"} in ({"groupid"}, {"groupid", "groupname"}):
-        return "SendGrid's group unsubscribes", [_UNSUBSCRIBES]
+        return "SendGrid's group unsubscribes", [UNSUBSCRIBES]
     return None

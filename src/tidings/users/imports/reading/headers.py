@@ -139,7 +139,7 @@ def read_header(
             if letters in export.optional:
                 empty_cells.setdefault(place, "")
             if export.has_status and letters == "status" and place not in meant:
-                read.read_as_subscription(place)
+                read.read_as_subscription(place, ColumnPart.STATED_STATUS)
     hint = describe_export(header.cells, subject)
     warnings = [*filter(None, [hint]), *read.warnings, *_warn_of_missing_header(read, corrections)]
     return replace(read, warnings=warnings, stated=stated, empty_cells=empty_cells)

@@ -20,7 +20,7 @@ from tidings.users.imports.reading.columns import (
     is_contact,
     read_below,
 )
-from tidings.users.imports.reading.consent import Consent, clear_consent_in, is_about_consent, is_choice
+from tidings.users.imports.reading.consent import is_about_consent, is_choice
 from tidings.users.imports.reading.names import is_consent, plain
 
 MAX_NAMED_LINES = 20
@@ -78,9 +78,10 @@ def _describe_damage(row: Cells, header: ColumnNames) -> str | None:
                 "they look like separate rows. If they are, remove the quotation marks. Otherwise remove the "
                 "line breaks"
             )
-    if not any(cells[1:]) and not is_consent(header.first_fields[0]) and is_about_consent(cells[0]):
+    heading, *others = dict.fromkeys(filter(None, cells))  # a merged cell repeats its text
+    if not others and is_about_consent(heading):
         return (
-            f"{cells[0]!r} looks like a heading for the lines below it. Give those lines their own file, or "
+            f"{heading!r} looks like a heading for the lines below it. Give those lines their own file, or "
             "say it in a column such as 'unsubscribed'"
         )
     # Excel leaves out the separators before empty last cells. A line that was broken looks the same, but has
@@ -97,14 +98,14 @@ def _describe_damage(row: Cells, header: ColumnNames) -> str | None:
 
 
 def _may_hide_refusal(cells: list[str], header: ColumnNames) -> bool:
-    """Whether a short row has a word that opts out if the missing cells are before it, not at the end."""
+    """Whether a cell of a short row can belong to a column of consent, if a cell before it is missing."""
     fields = header.first_fields
-    moved = [
-        (field, cell)
-        for own, field, cell in zip(fields, fields[len(fields) - len(cells) :], cells, strict=False)
-        if is_consent(field) and not is_consent(own) and not any(map(str.isdecimal, cell))
-    ]
-    return clear_consent_in(moved, has_phone=False) != Consent()
+    missing = len(fields) - len(cells)
+    return any(
+        cell and is_consent(field) and is_choice(field, cell)
+        for place, cell in enumerate(cells)
+        for field in fields[place + 1 : place + 1 + missing]
+    )
 
 
 def _split_into_lines(cells: Sequence[str], separator: str) -> Iterator[list[str]]:

@@ -29,7 +29,7 @@ class ColumnPart(StrEnum):
     SUBSCRIBED = "subscribed"
     STATUS = "subscription status"
     STATED_STATUS = "status of the subscription"
-    """Like `STATUS`, but the caller has said so. Then `canceled` and `paused` are not about a payment."""
+    """Like `STATUS`, but known from the caller or the export. `canceled` and `paused` are opt-outs."""
     ANY_STATUS = "status of the subscription or the account"
     SUBSCRIBER_TYPE = "subscriber type"
     """Like `STATUS`, but its other words name kinds of subscribers, such as Buttondown's `premium`."""
@@ -124,6 +124,8 @@ _NEAR_CONSENT = re.compile(
 )
 _HARMLESS = frozenset({"activesubscription", "emailsuppressionstimestamp", "smstransactionalconsent"})
 """Substack's column for paying readers, and two of Klaviyo's whose opt-outs its other columns repeat."""
+_OTHER_ANSWERS = frozenset({"complimentaryplan", "enrichmentoptout", "taxexempt"})
+"""Columns with yes and no in every export of Ghost, HubSpot and Shopify."""
 _SHORT_REFUSAL = re.compile(r"(?<![a-z])(?:dnc|dnd|dne|dnm)(?![a-z])", re.IGNORECASE)
 """Abbreviations of "do not contact", "disturb", "email" and "mail"."""
 _EMAILS = re.compile(r"mail|correo|courriel")
@@ -200,6 +202,11 @@ def is_about_other_things(header: str) -> bool:
     if _OTHER_CHANNEL.search(letters) and not _EMAILS.search(letters):
         return True
     return letters in _HARMLESS or any(other.search(letters) for other in (_OTHER_TOPIC, _DETAIL_OF_REFUSAL))
+
+
+def has_known_answers(header: str) -> bool:
+    """Whether yes and no in a column are known not to be about consent."""
+    return plain(header) in _OTHER_ANSWERS | _HARMLESS
 
 
 def is_reason(header: str) -> bool:

@@ -17,6 +17,7 @@ _STYLED_NUMBER = re.compile(
     rb'<c (?![^<>]*\bt="[^n])(?=[^<>]*\br="([A-Z]{1,3})(\d{1,9})")'
     rb'(?=[^<>]*\bs="(\d{1,9})")[^<>]*><v>(\d+)</v>'
 )
+_STYLED_CELL = re.compile(rb'<c (?=[^<>]*\br="([A-Z]{1,3})(\d{1,9})")(?=[^<>]*\bs="(\d{1,9})")')
 _NOT_DIGITS = re.compile(r'"[^"]*"|\[[^\[\]]*\]|\\.|[.;].*')
 """The parts of a number format that are not the digits before the decimal mark: texts, colours, decimals."""
 
@@ -67,6 +68,22 @@ class Sheet:
         """The numbers of the rows that a person or a filter has hidden, from 1."""
         return set(map(int, _HIDDEN_ROW.findall(self._xml))) if b"hidden=" in self._xml else set()
 
+    def struck_cells(self) -> list[tuple[int, int]]:
+        """The row and column of each cell that is struck through, from 0."""
+        styles = self._parse_styles()
+        fonts = {
+            str(number)
+            for number, font in enumerate(styles.iterfind("{*}fonts/{*}font"))
+            if any(one.get("val") not in {"0", "false"} for one in font.iterfind("{*}strike"))
+        }
+        formats = enumerate(styles.iterfind("{*}cellXfs/{*}xf"))
+        struck = {number for number, one in formats if one.get("fontId") in fonts}
+        return [
+            (int(row) - 1, _parse_column_letters(letters))
+            for letters, row, style in (_STYLED_CELL.findall(self._xml) if struck else ())
+            if int(style) in struck
+        ]
+
     def others_with_data(self) -> list[str]:
         """The names of the workbook's other sheets that have a value, even hidden ones."""
         paths = self._parts.keys() & self._others.values()
@@ -75,8 +92,7 @@ class Sheet:
 
     def padded(self) -> dict[str, tuple[int, int]]:
         """The first row and the count of the numbers that are shown with zeros in front, by column."""
-        path = f"{self._folder}/styles.xml"
-        styles = self._parse_part(path) if _normalize_path(path) in self._parts else Element("styleSheet")
+        styles = self._parse_styles()
         zeros = {
             one.get("numFmtId"): _NOT_DIGITS.sub("", one.get("formatCode", "")).count("0")
             for one in styles.iterfind("{*}numFmts/{*}numFmt")
@@ -90,6 +106,10 @@ class Sheet:
                 first, count = columns.get(cell[1].decode(), (int(cell[2]), 0))
                 columns[cell[1].decode()] = first, count + 1
         return columns
+
+    def _parse_styles(self) -> Element:
+        path = f"{self._folder}/styles.xml"
+        return self._parse_part(path) if _normalize_path(path) in self._parts else Element("styleSheet")
 
     def _resolve_path(self, target: str) -> str:
         beside = _normalize_path(f"{self._folder}/{target}")

@@ -16,7 +16,7 @@ from tidings.users.imports.reading.columns import OtherColumns
 from tidings.users.imports.reading.confirmations import CONFIRMED, describe_unread_key, may_state_confirmation
 from tidings.users.imports.reading.consent import consent_in
 from tidings.users.imports.reading.doubts import MAX_DOUBTS, KeyWatches, Watch
-from tidings.users.imports.reading.exports import describe_export, doubt_provider_list
+from tidings.users.imports.reading.exports import describe_export, doubt_provider_list, find_export
 from tidings.users.imports.reading.json_lists import cell_of
 from tidings.users.imports.reading.names import ATTRIBUTE, CONSENT, field_of, plain
 from tidings.users.imports.reading.rows import Options, Row, at_fault
@@ -77,7 +77,14 @@ def _watch_keys(line: int, given: Mapping[str, object], watches: KeyWatches, sub
         if key not in watches and watches.admits(key):
             known = field_of(key)
             is_field = plain(key) in _FIELDS or (known is not None and known not in CONSENT)
-            watches[key] = Watch(key, known if known in CONSENT else None, subject, is_stated=is_field)
+            is_confirmation = "external_id" in given and may_state_confirmation(key)
+            watches[key] = Watch(
+                key,
+                known if known in CONSENT else None,
+                subject,
+                is_stated=is_field,
+                doubts_answers=not (is_confirmation or find_export(given)),
+            )
     cells = [(watches[key], cell_of(value)) for key, value in given.items() if key in watches]
     for watch, cell in cells:
         watch.see(line, cell)

@@ -18,7 +18,7 @@ from tidings.users.imports.reading.cells import Grid
 from tidings.users.imports.reading.column_doubts import ColumnDoubts
 from tidings.users.imports.reading.columns import HINT, OtherColumns, find_header, require_known_column
 from tidings.users.imports.reading.confirmations import CONFIRMED
-from tidings.users.imports.reading.consent import NOT_CONSENT, Consent, clear_consent_in, consent_in
+from tidings.users.imports.reading.consent import Consent, clear_consent_in, consent_in
 from tidings.users.imports.reading.doubts import MAX_DOUBTS
 from tidings.users.imports.reading.empty_cells import DetailColumns
 from tidings.users.imports.reading.exports import find_export
@@ -65,10 +65,10 @@ async def read_users(grid: Grid, options: Options, report: Report) -> AsyncItera
     header = read_header(header, others, options.corrections, subject, confirms_all=bool(options.confirmed))
     keys = AttributeKeys(header, subject, options.corrections)
 
-    doubts = ColumnDoubts(header, subject, keys)
+    doubts = ColumnDoubts(header, subject, keys, others)
     await check_rows(grid, header, doubts.see)
     doubts.settle_statuses()
-    refuse_file([(header.line, fault) for fault in islice(doubts.list_faults(others), MAX_DOUBTS)])
+    refuse_file([(header.line, fault) for fault in islice(doubts.list_faults(), MAX_DOUBTS)])
 
     table = Table(header, report, options.date_order, options.decimal_mark, subject.category)
     row_of = partial(_of_cells, options=options, table=table, keys=keys, columns=DetailColumns(header))
@@ -101,13 +101,13 @@ def _of_cells(
     try:
         consent, unclear = _consent_of(choices, options, has_phone="phone" in given)
     except ValueError as error:
-        faults.append(advise(str(error), NOT_CONSENT))
+        faults.append(advise(str(error)))
     notes = shorten(line, given)
     if unclear:
         drops_phone = given.pop("phone", "")
         effect = WITHOUT_PHONE if drops_phone else "The line is accepted without this cell"
         kind = Adjustment.DROPPED_PHONES if drops_phone else Adjustment.DROPPED_CELLS
-        warning = advise(f"{unclear}. {effect}", NOT_CONSENT, field="$.phone")
+        warning = advise(f"{unclear}. {effect}", field="$.phone")
         notes.append(at_line(line, warning, kind))
     if faults:
         return at_fault(line, faults)

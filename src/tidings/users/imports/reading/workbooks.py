@@ -19,6 +19,7 @@ from tidings.users.imports.advice import advise
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import MAX_BYTES, UNCALCULATED, TooLargeImport, UnreadableImport
 from tidings.users.imports.reading.cells import Cells, ListedGrid
+from tidings.users.imports.reading.columns import is_contact
 from tidings.users.imports.reading.sheets import Sheet
 
 if TYPE_CHECKING:
@@ -38,6 +39,10 @@ _HIDDEN = (
     "{:,}. To leave them out, copy the visible rows to a new workbook. To import them, show all rows and "
     "save the file"
 )
+_STRUCK = (
+    "This row's address is struck through, so it is not clear whether to import it. Such addresses: {:,}. "
+    "Delete them, or remove that format and say in a column 'unsubscribed' who wants no messages"
+)
 _DAMAGED = (
     "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel workbook, or "
     "as “CSV UTF-8”"
@@ -52,8 +57,8 @@ class RefusedWorkbook(Exception):
     """The workbook cannot be read. The text says why."""
 
 
-class HiddenRows(Exception):
-    """The sheet has hidden rows with data. The arguments are the number of the first, and their count."""
+class UnclearRows(Exception):
+    """Rows with data are hidden or struck through. The arguments are the first row, and the error."""
 
 
 class _TooLarge(RefusedWorkbook):
@@ -85,7 +90,7 @@ class Workbooks:
 
         Raises:
             TooLargeImport: the workbook exceeds a limit.
-            UnreadableImport: it is not a workbook, it is not clear which sheet to read, or rows are hidden.
+            UnreadableImport: it is not a workbook, or it is not clear which sheet or which rows to read.
         """
         try:
             rows, notes = await self._pool.run(read_sheet, content, sheet)
@@ -95,8 +100,8 @@ class Workbooks:
             raise TooLargeImport(1, str(error)) from error
         except UnclearSheet as error:
             raise SheetNeeded(list(error.args)) from error
-        except HiddenRows as error:
-            raise UnreadableImport(error.args[0], _HIDDEN.format(error.args[1])) from error
+        except UnclearRows as error:
+            raise UnreadableImport(*error.args) from error
         except RefusedWorkbook as error:
             raise UnreadableImport(1, str(error)) from error
         for warning, count in notes:
@@ -134,6 +139,7 @@ def read_sheet(content: bytes, sheet: str | None) -> tuple[bytes, list[tuple[Imp
             _mark_uncalculated(rows, source.uncalculated())
             _fill_merged(rows, cells.merged_cell_ranges or [])
             _refuse_hidden(rows, source.hidden_rows())
+            _refuse_struck(rows, source.struck_cells())
             return _encode_rows(rows), list(_find_adjustments(source, rows))
     except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
@@ -166,7 +172,16 @@ def _is_rounded(cell: object) -> bool:
 
 def _refuse_hidden(rows: list[list[object]], numbers: set[int]) -> None:
     if hidden := [one for one, row in enumerate(rows, 1) if one in numbers and row.count("") < len(row)]:
-        raise HiddenRows(hidden[0], len(hidden))
+        raise UnclearRows(hidden[0], _HIDDEN.format(len(hidden)))
+
+
+def _refuse_struck(rows: list[list[object]], places: list[tuple[int, int]]) -> None:
+    # A format can lie outside the cells with values.
+    cells = (
+        (row, cell) for row, column in places if row < len(rows) for cell in rows[row][column : column + 1]
+    )
+    if struck := [row + 1 for row, cell in cells if is_contact(str(cell).strip())]:
+        raise UnclearRows(struck[0], _STRUCK.format(len(struck)))
 
 
 def _mark_uncalculated(rows: list[list[object]], places: list[tuple[int, int]]) -> None:

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ImportMeaning, SuppressionReason
-from tidings.contracts.users.imports import ADD_CATEGORY
 from tidings.users.imports.reading.consent import Consent
 from tidings.users.imports.reading.rows import Row
 from tidings.users.imports.reading.subjects import Subject
@@ -92,9 +91,6 @@ class Effects:
 
     def _describe_suppression(self, reason: SuppressionReason, count: int) -> str:
         stopped = f"{_format_people(count)} {_CAUSES[reason]} {_conjugate_get(count)} no emails"
-        nothing = f"{stopped}, not even password resets."
-        if self._subject.adds_users:
-            return nothing
         only_required = f"{stopped}, except for receipts, password resets and other required emails."
         if reason is SuppressionReason.HARD_BOUNCE:
             return (
@@ -102,17 +98,11 @@ class Effects:
                 "get all emails again when your provider reports a delivery, or when they confirm an address "
                 "that their account has as unconfirmed."
             )
-        if reason is not SuppressionReason.COMPLAINT:
-            return nothing
-        if self._subject.category:
-            return only_required
-        if self._subject.means is ImportMeaning.COMPLAINTS:
-            return (
-                f"{nothing} To allow required emails, say which emails they complained about: "
-                f"{ADD_CATEGORY}. If you have imported the file already, first remove these addresses from "
-                "the suppression list."
-            )
-        return nothing
+        return (
+            only_required
+            if reason is SuppressionReason.COMPLAINT
+            else f"{stopped}, not even password resets."
+        )
 
 
 def _find_decisive_parts(effect: _Effect) -> list[Choice | SuppressionReason | None]:
