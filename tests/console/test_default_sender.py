@@ -20,7 +20,7 @@ async def tidings(stack):
     async with Tidings(stack.gateway, stack.ready["api_key"]) as client:
         yield client
         await client.senders.put_default_brand(
-            NewBrand(name=None, logo_url=None, postal_address=None, color=None)
+            NewBrand(name=None, logo_url=None, postal_address=None, color=None, reply_to=None)
         )
 
 
@@ -33,6 +33,7 @@ async def test_saving_the_brand(stack, page, check, tidings):
     await page.get_by_label("Name", exact=True).fill("Mill & Co")
     await page.get_by_label("Postal address").fill("5 Mill Lane, Leeds")
     await page.get_by_label("Colour", exact=True).fill("#0a7f5a")
+    await page.get_by_label("Address for replies").fill("Help <help@mill.example>")
     await page.get_by_label("Logo").fill("logo.png")
     await page.get_by_role("button", name="Save").click()
     await expect(page.get_by_label("Logo")).to_have_attribute("aria-invalid", "true")
@@ -41,6 +42,7 @@ async def test_saving_the_brand(stack, page, check, tidings):
     await page.get_by_text("Saved.").wait_for()
     await expect(page.locator(".look.light rect")).to_have_attribute("fill", "#0a7f5a")
     await check()
+    assert (await tidings.senders.default_brand()).reply_to == "Help <help@mill.example>"
 
     async def shows_the_brand():
         address = f"reader-{uuid4().hex[:8]}@brand.example"

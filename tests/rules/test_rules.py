@@ -222,7 +222,8 @@ async def test_mutes_and_actors(system):
         mutes = [{"topic": cell.topic}, {"topic": project, "channel": cell.channel}]
         mutes += [{"topic": project, "category": cell.category}]
         await system.call("POST", f"/v1/users/{cell.user_id}/mutes", {"add": [in_turn(cell, mutes)]})
-        await is_stopped(cell, "muted" if cell.way.name == "followers" else "topic_muted")
+        left_out = ["muted"] if cell.way.name == "followers" else []  # named users have a record
+        await is_stopped(cell, "topic_muted", *left_out)
 
     async def is_left_out(cell):
         cell.options = {"actor": cell.external_id}
