@@ -281,3 +281,13 @@ async def test_charset_without_byte_order_mark() -> None:
 async def test_rows_that_only_resemble_another_header(content: str) -> None:
     """The import continues below the same header in another spelling, and below a row with an id."""
     assert len(people(await read(content, others=OtherColumns.ATTRIBUTES))) == 2
+
+
+async def test_utf_16_without_a_mark_needs_its_charset(users):
+    """The encoding is not guessed."""
+    content = "email,name\nada-16@example.com,Ada\n".encode("utf-16-le")
+    for kind, status in (("text/csv", 422), ("text/csv; charset=utf-16-le", 200)):
+        answer = await users.post(
+            "/users/import?dry_run=true", content=content, headers={"Content-Type": kind}
+        )
+        assert answer.status_code == status, answer.text

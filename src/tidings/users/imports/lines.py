@@ -98,13 +98,15 @@ class TextFile:
     """The text of an upload. A byte-order mark overrides `charset`; without either, it is UTF-8.
 
     Raises:
-        UnreadableImport: the file is a workbook or an archive, or the `charset` is unknown.
+        UnreadableImport: the file is a workbook or an archive, or its encoding is unknown.
     """
 
     def __init__(self, file: IO[bytes], charset: str | None) -> None:
         head = file.read(_LONGEST_MARK)
         _refuse_other_format(head)
         mark, marked = read_mark(head)
+        if b"\0" in head and not (marked or charset):
+            raise UnreadableImport(1, "The file is not in UTF-8. Save it as “CSV UTF-8”, or give its charset")
         self._start = len(mark)
         self._encoding = marked or charset or UTF_8
         try:
