@@ -266,6 +266,13 @@ async def test_failed_download_is_no_outage(ask: Both, remote: Remote) -> None:
     assert len(remote.asked) == 3
 
 
+async def test_attachments_get_time_for_their_download(ask_hastily: Both, remote: Remote) -> None:
+    """A response that would be too late for another request is awaited if the request has attachments."""
+    remote.replies(Reply(ACCEPTED.body, 202, seconds=1.2))
+    email = {"attachments": [{"filename": "a.pdf", "url": f"{remote.url}/a.pdf"}]}
+    assert (await ask_hastily("send", "ada@example.com", "receipt", email=email)).status == "accepted"
+
+
 async def test_a_limit(ask_hastily: Both, remote: Remote) -> None:
     """If the gateway asks for a wait beyond the client's patience, the call fails and says how long."""
     limited = problem(429, "rate_limited")

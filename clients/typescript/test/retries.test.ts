@@ -122,3 +122,18 @@ test("The default patience outlasts a restart of ten seconds", async () => {
   const client = new Tidings({ url: "https://gateway.test", apiKey: KEY, fetch });
   await assert.rejects(client.send("ada@example.com", "t", {}, { signal: aborting.signal }), /still waiting/);
 });
+
+test("A request with attachments outlasts the timeout of a later one without", async () => {
+  const downloaded = Promise.withResolvers<void>();
+  const slow: Reply = (init) =>
+    new Promise((resolve, reject) => {
+      init.signal!.onabort = () => reject(init.signal!.reason);
+      downloaded.promise.then(() => resolve(accepted(init)));
+    });
+  const { client } = remote([slow], 0);
+  const attachments = [{ filename: "a.pdf", url: "https://files.test/a.pdf" }];
+  const withFile = client.send("ada@example.com", "receipt", {}, { email: { attachments } });
+  await assert.rejects(send(client), { code: "no_answer" });
+  downloaded.resolve();
+  assert.equal((await withFile).id, ID);
+});

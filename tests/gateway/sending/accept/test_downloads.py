@@ -1,9 +1,10 @@
 """The gateway takes the file of an attachment's `url` when it accepts the notification."""
 
 import asyncio
+import json
 from base64 import b64encode
 from datetime import timedelta
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import pytest
 
@@ -18,7 +19,9 @@ from tidings.gateway.sending.accept.downloads import (
     MAX_DOWNLOADS_OF_REQUEST,
     MAX_LARGE_MEBIBYTES,
 )
+from tidings.kit.diagnosis.check_runner import CheckRunner
 from tidings.kit.ids import first_id_at, now
+from tidings.kit.telemetry.failures import FAILURES_NEEDED, OUTAGE_SECONDS, current_failures
 
 PATH = "/v1/notifications"
 BATCH = f"{PATH}/batch"
@@ -233,6 +236,38 @@ async def test_slow_download_delays_no_other_item(gateway, files, new_body):
     await eventually(are_others_stored)
     slow.ready.set()
     assert (await waiting)["accepted"] == 3
+
+
+async def test_doctor_reports_failing_downloads(gateway_app, files, new_body):
+    """Downloads that fail for minutes cause a warning without the link's secret, until one succeeds."""
+    current_failures.set(failures := {})
+    doctor = CheckRunner("gateway", [])
+    gateway = Gateway(gateway_app)  # without a server, whose tasks would not count in `failures`
+    for _ in range(FAILURES_NEEDED):
+        for times, _ in failures.values():
+            times[-1] -= OUTAGE_SECONDS
+        await gateway.post(PATH, json=new_body(email=attaching(files.add(status=503))))
+    (warning,) = [one for one in await doctor.findings() if one.severity == "warning"]
+    assert warning.subject == "downloads of attachments"
+    assert "responded with 503" in warning.detail
+    assert SIGNATURE not in warning.detail
+
+    await send(gateway, new_body(email=attaching(files.add())))
+    assert [one for one in await doctor.findings() if one.severity == "warning"] == []
+
+
+async def test_link_from_an_earlier_release_stays(gateway, admin, files, new_body):
+    """A notification that was stored with a `url` can be sent again, and the worker gets the link."""
+    link = files.add().attachment | {"content_type": "application/pdf"}
+    stored = UUID((await send(gateway, new_body()))["id"])
+    await admin.execute(
+        "update notifications set status = 'sent', message = message || $2::text::jsonb where id = $1",
+        stored,
+        json.dumps({"email": {"attachments": [link]}}),
+    )
+    repeat = await send(gateway, {}, f"{PATH}/{stored}/repeat")
+    query = "select message #>> '{email,attachments,0,url}' from notifications where id = $1"
+    assert await admin.fetchval(query, repeat["id"]) == link["url"]
 
 
 async def test_unused_files_are_deleted(gateway, admin, files, new_body):
