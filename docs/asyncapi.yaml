@@ -1045,6 +1045,8 @@ components:
           - type: string
           - type: 'null'
           default: null
+        follows_account:
+          type: boolean
         topic:
           anyOf:
           - type: string
