@@ -300,20 +300,24 @@ async def test_details_and_devices(page, tidings, ada, check):
     assert (user.time_zone, user.attributes, user.tokens) == ("Europe/Lisbon", {"plan": "silver"}, [])
 
 
-@pytest.mark.parametrize(("choice", "is_erased"), [("Also erase the guests", True), ("Erase only", False)])
-async def test_support_decides_about_the_guest(*, page, tidings, ada, check, choice, is_erased):
-    """The erasure page offers both choices, selects neither, and keeps the choice after a typing mistake."""
+@pytest.mark.parametrize("choice", ["Also erase the guests", "unsubscribe the guest", "Erase only"])
+async def test_support_decides_about_the_guest(*, page, tidings, ada, check, choice):
+    """The erasure page offers three choices, selects none, and keeps the choice after a typing mistake."""
     guest = await tidings.users.add(NewUser(email=ada.email))
     await page.goto(f"/people/{ada.id}/erase")
     await expect(page.get_by_role("link", name="A guest")).to_have_attribute("href", f"/people/{guest.id}")
-    await expect(page.get_by_role("radio", checked=False)).to_have_count(2)
+    await expect(page.get_by_role("radio", checked=False)).to_have_count(3)
     await check()
     await page.get_by_label(choice).check()
     for typed, result in (("ada", "This does not match"), (ada.email, "This user was erased")):
         await page.get_by_label(f"Type {ada.email}").fill(typed)
         await page.get_by_role("button", name="Erase permanently").click()
         await page.get_by_text(result).wait_for()
-    assert ((await tidings.users.read(guest.id)).erased_at is not None) is is_erased
+    is_erased = (await tidings.users.read(guest.id)).erased_at is not None
+    assert is_erased is (choice == "Also erase the guests")
+    if not is_erased:
+        opt_outs = (await tidings.users.read(guest.id)).opt_outs
+        assert bool(opt_outs) is (choice == "unsubscribe the guest")
 
 
 async def test_erasure_asks_about_a_guest_at_a_former_address(page, tidings, ada, check):

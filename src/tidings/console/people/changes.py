@@ -18,6 +18,7 @@ from tidings.console.people.names import PARTS
 from tidings.console.people.person import read_person
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Weekday
+from tidings.contracts.users.erasures import NewErasure
 from tidings.contracts.users.preferences import QUIET_CHANNELS
 from tidings.kit.http.routes import Routes
 
@@ -126,7 +127,11 @@ async def erase(user_id: PersonId, context: SignedIn) -> Response[Any]:
         return await _render_erase_page(
             user_id, context, form=context.form, typed_fault="This does not match"
         )
-    call = context.tidings.users.erase(user_id, include_paired=ERASES_GUEST.get(context.form.text("guest")))
+    guest = context.form.text("guest")
+    if guest == "unsubscribe" and user.external_id:
+        await context.tidings.users.erase_person(NewErasure(external_id=user.external_id, unsubscribe=True))
+        return redirect(f"/people/{user_id}")
+    call = context.tidings.users.erase(user_id, include_paired=ERASES_GUEST.get(guest))
     if isinstance(await submit(call, only={"guest_at_address"}), Rejection):
         return await _render_erase_page(user_id, context, form=context.form, guest_fault=UNDECIDED)
     return redirect(f"/people/{user_id}")
