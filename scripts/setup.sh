@@ -6,6 +6,7 @@ cd "$(dirname "$0")/.."
 
 version=3.15
 tools=.venv-tools
+own_python=.venv-python
 
 say() { printf '%s\n' "setup: $*" >&2; }
 die() {
@@ -50,14 +51,14 @@ find_python() {
     resolve_python "$PYTHON" || die "PYTHON is $PYTHON, which does not run Python $version. Correct or unset it"
     return
   fi
-  for name in .venv/bin/python "/usr/bin/python$version" "python$version" python3 "$tools/python$version/bin/python"; do
+  for name in .venv/bin/python "/usr/bin/python$version" "python$version" python3 "$own_python/bin/python"; do
     resolve_python "$name" && return
   done
   install_python
 }
 
 install_python() {
-  local uv prefix=$PWD/$tools/python$version
+  local uv prefix=$PWD/$own_python
   uv=$(find_uv python3) || exit
   say "installing Python $version"
   if command -v micromamba >/dev/null; then

@@ -400,11 +400,9 @@ def _install(home: Path, config: Path) -> Path:
     python = release / "bin/python"
     install: list[str | Path] = [uv, "pip", "install", *quietly, "--compile-bytecode", "--python", python]
     try:
-        # uv downloads a missing Python. Its usual place, root's home, is closed to the services.
-        _run(
-            [uv, "venv", *quietly, "--python", PYTHON, release],
-            {"UV_PYTHON_INSTALL_DIR": str(home / "python")},
-        )
+        # uv downloads a missing Python. It must not be in root's home, which is closed to the services.
+        outside_home = {"PATH": "/usr/local/bin:/usr/bin", "UV_PYTHON_INSTALL_DIR": str(home / "python")}
+        _run([uv, "venv", *quietly, "--python", PYTHON, release], outside_home)
         _run([*install, "--require-hashes", "-r", locked])
         _run([*install, "--no-deps", wheel])
         if (config / "plugins").exists():
