@@ -39,7 +39,9 @@ class ImageStore:
         faster = ["--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/man/*"]
         _run([*command, "--include=ca-certificates,netbase,tzdata", *faster, suite, root])
         # Debian lacks our version of Python. The builds of uv and conda-forge run in any folder.
-        assert sys.base_prefix not in {"/usr", "/usr/local"}, "Set PYTHON to a Python that has a folder of its own"
+        assert sys.base_prefix not in {"/usr", "/usr/local"}, (
+            "Set PYTHON to a Python that has a folder of its own"
+        )
         python = Path(root, "opt/python")
         shutil.copytree(sys.base_prefix, python, symlinks=True, ignore=_NOT_IN_THE_OFFICIAL_IMAGE)
         Path(root, "usr/local/bin/python").symlink_to("/opt/python/bin/python3")

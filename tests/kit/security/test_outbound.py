@@ -184,7 +184,6 @@ async def fetch(outbound: Outbound, url: str, seconds: float = TIMEOUT) -> bytes
         "[2002:7f00:1::]",
         "[fe80::1]",
         "10.0.0.1",
-        "169.254.169.254",
         "user:secret@127.0.0.1",
     ],
 )

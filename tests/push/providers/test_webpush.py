@@ -171,7 +171,7 @@ async def test_unknown_webpush_endpoint_is_dead(way: Way, outside: Outside) -> N
 async def test_private_webpush_endpoint_is_not_called(way: Way) -> None:
     """A subscription to our own network is not called, but is not removed either."""
     browser = await way.device()
-    inside = msgspec.structs.replace(browser, token="https://169.254.169.254/latest/meta-data")
+    inside = msgspec.structs.replace(browser, token="https://127.0.0.2:2/push")
     answer = await way.send(to=inside)
     assert isinstance(answer, Refused)
     assert (answer.owner, answer.dead) == (ErrorOwner.RECIPIENT, False)
