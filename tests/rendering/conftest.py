@@ -7,7 +7,7 @@ from tidings.contracts.contents import LocalForms
 from tidings.contracts.email import EmailForm
 from tidings.contracts.push import PushForm
 from tidings.contracts.templates import CompiledTemplate
-from tidings.rendering import TemplateReader
+from tidings.rendering.needs import find_required
 
 MakeTemplate = Callable[..., CompiledTemplate]
 
@@ -30,7 +30,7 @@ def make_template() -> MakeTemplate:
             default_locale="en",
             category="transactional",
             forms=by_locale,
-            variables=TemplateReader(by_locale, partials).required_variables(),
+            variables=find_required(by_locale, partials or {}),
             partials=partials or {},
         )
 

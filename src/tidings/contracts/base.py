@@ -126,9 +126,10 @@ class RenderedMessage(Outgoing, frozen=True, kw_only=True):
 class UnfitText(ValueError):
     """The text of a rendered field is not valid there."""
 
-    def __init__(self, field: str, message: str) -> None:
+    def __init__(self, field: str, message: str, *, is_too_long: bool = False) -> None:
         super().__init__(message)
         self.field = field
+        self.is_too_long = is_too_long
 
 
 class ByChannel:

@@ -124,7 +124,7 @@ class InboxForm(Outgoing, frozen=True, kw_only=True):
         if rendered.icon and not _is_icon(rendered.icon):
             rendered = structs.replace(rendered, icon=None)
         if rendered.size > MAX_BYTES:
-            raise UnfitText("body", _too_large(rendered.size))
+            raise UnfitText("body", _too_large(rendered.size), is_too_long=True)
         return rendered
 
 

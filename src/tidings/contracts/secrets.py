@@ -6,7 +6,7 @@
 import html
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -167,11 +167,12 @@ def json_path(path: Sequence[str]) -> str:
 
 def without_secrets(detail: str, message: DeliveryMessage) -> str:
     """A text from outside, such as a provider's response, with dots instead of quoted secrets."""
-    if not message.secrets or not detail:
-        return detail
-    secrets = {
-        form for text in secret_texts(message) if len(text) >= _SHORTEST for form in _list_escaped_forms(text)
-    }
+    return without_texts(detail, secret_texts(message)) if message.secrets and detail else detail
+
+
+def without_texts(detail: str, texts: Iterable[str]) -> str:
+    """A text with dots wherever it quotes one of the secret `texts`, or a part of one."""
+    secrets = {form for text in texts if len(text) >= _SHORTEST for form in _list_escaped_forms(text)}
     for text in sorted(secrets, key=len, reverse=True):
         detail = detail.replace(text, HIDDEN)
 

@@ -94,7 +94,7 @@ class SmsForm(Outgoing, frozen=True, kw_only=True):
         if fault := _too_long(structs.replace(rendered, costly_characters=own)):
             if rendered.costly_characters and not own:
                 fault += ". A variable contains characters outside the GSM alphabet, which make parts shorter"
-            raise UnfitText("text", fault)
+            raise UnfitText("text", fault, is_too_long=True)
         return rendered
 
 

@@ -13,6 +13,7 @@ from tidings.kit.jobs import Job
 from tidings.kit.postgres.database import Database
 from tidings.kit.security.auth import ServiceTokens
 from tidings.kit.telemetry.gauges import GaugeRefresher
+from tidings.rendering.bounded import BoundedRenderer
 
 READ_TIMEOUT = 2.0
 """How long a reader waits for another service."""
@@ -33,6 +34,7 @@ class Connections:
     look_up_session: aiohttp.ClientSession
     database: Database
     broker: Broker
+    renderer: BoundedRenderer
 
     def services(self, seconds: float = READ_TIMEOUT) -> dict[str, ServiceHttp]:
         """The other services by name, without those that have no address.

@@ -2,11 +2,11 @@
 
 import asyncio
 from collections import OrderedDict
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import cache
-from typing import Any, cast
+from typing import Any, ParamSpec, TypeVar, cast
 
 import msgspec
 
@@ -18,15 +18,22 @@ from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.plaintext.conversion import text_from_rendered_html
 from tidings.rendering.renderer import M, Renderer
+from tidings.rendering.trials import ProvidedUses, Trial, find_faults, find_provided_uses, needs_user
 from tidings.rendering.weight import NEVER, max_light_bytes
 
 LIMITS = ProcessLimits(seconds=2, memory=256 * 1024 * 1024)
+PROCESSES = 2
+TRIAL_WAIT_SECONDS = 1
+"""How long a trial waits for a process. A backlog of heavy templates belongs in the workers' queues."""
 KEPT_TEMPLATES = 10_000
 KEPT_MESSAGES = 16
 KEPT_SECONDS = 10
 """Messages may contain personal data and secrets, so they are not kept for longer."""
 SHORT_HTML = 8_000
 """Number of characters whose text form takes at most 25 ms."""
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 _encode = msgspec.json.Encoder().encode
 
@@ -42,6 +49,7 @@ class _RenderProfile:
 
     max_light_bytes: int
     is_personal: bool
+    provided_uses: ProvidedUses
 
 
 class BoundedRenderer:
@@ -52,6 +60,7 @@ class BoundedRenderer:
 
     def __init__(self, pool: ProcessPool) -> None:
         self._pool = pool
+        self._trial_slots = asyncio.Semaphore(PROCESSES)
         self._renderer = Renderer()
         self._profiles: dict[tuple[str, int, Channel], _RenderProfile] = {}
         self._latest: OrderedDict[tuple[object, ...], object] = OrderedDict()
@@ -86,17 +95,41 @@ class BoundedRenderer:
         try:
             return await self._pool.run(_render_in_subprocess, kind, template, variables, locales, extra)
         except LimitExceeded as error:
-            message = f"the template takes too many resources: {error}"
-            raise RenderError([Fault(path="$.content", message=message)]) from error
+            raise RenderError([_build_limit_fault(error)]) from error
+
+    async def find_faults(self, template: CompiledTemplate, trial: Trial) -> Sequence[Fault]:
+        """Why a template fails with the values of a trial. There are no faults if it cannot be tried."""
+        profile = self._cached_profile(template, trial.channel)
+        uses = profile.provided_uses
+        if needs_user(template, uses, trial):
+            return ()
+        if len(_encode(trial.variables)) <= profile.max_light_bytes:
+            return find_faults(self._renderer, template, uses, trial)
+        try:
+            await asyncio.wait_for(self._trial_slots.acquire(), TRIAL_WAIT_SECONDS)
+        except TimeoutError:
+            return ()
+        try:
+            return await self._pool.run(_find_faults_in_subprocess, template, uses, trial)
+        except LimitExceeded as error:
+            return [_build_limit_fault(error)]
+        finally:
+            self._trial_slots.release()
+
+    async def run_limited(
+        self, function: Callable[P, T], *args: P.args, **named: P.kwargs
+    ) -> T | None:
+        """Call a costly function in the subprocess; None if it exceeds a limit."""
+        try:
+            return await self._pool.run(function, *args, **named)
+        except LimitExceeded:
+            return None
 
     async def text_of(self, html: str) -> str | None:
         """Convert rendered HTML to plain text; None if that takes too much time or memory."""
         if len(html) <= SHORT_HTML:
             return text_from_rendered_html(html)
-        try:
-            return await self._pool.run(text_from_rendered_html, html)
-        except LimitExceeded:
-            return None
+        return await self.run_limited(text_from_rendered_html, html)
 
     def _cached_profile(self, template: CompiledTemplate, channel: Channel) -> _RenderProfile:
         """The template's `_RenderProfile` for a channel, which is computed once for each version."""
@@ -112,7 +145,7 @@ class BoundedRenderer:
 @asynccontextmanager
 async def open_renderer() -> AsyncIterator[BoundedRenderer]:
     """Open a `BoundedRenderer` with its process pool. The subprocess starts when it is first needed."""
-    async with open_pool(LIMITS, preload=["tidings.rendering"]) as pool:
+    async with open_pool(LIMITS, preload=["tidings.rendering"], size=PROCESSES) as pool:
         yield BoundedRenderer(pool)
 
 
@@ -125,7 +158,12 @@ def _profile_template(template: CompiledTemplate, channel: Channel) -> _RenderPr
     return _RenderProfile(
         max_light_bytes=NEVER if text_late else min(map(max_light_bytes, sources), default=0),
         is_personal=any(name in piece for name in PROVIDED for piece in pieces),
+        provided_uses=find_provided_uses(template, channel),
     )
+
+
+def _build_limit_fault(error: LimitExceeded) -> Fault:
+    return Fault(path="$.content", message=f"the template takes too many resources: {error}")
 
 
 @cache
@@ -142,3 +180,9 @@ def _render_in_subprocess(
     extra: Mapping[str, str],
 ) -> M | None:
     return _subprocess_renderer().render(kind, template, variables, locales, extra)
+
+
+def _find_faults_in_subprocess(
+    template: CompiledTemplate, uses: ProvidedUses, trial: Trial
+) -> Sequence[Fault]:
+    return find_faults(_subprocess_renderer(), template, uses, trial)

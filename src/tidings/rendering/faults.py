@@ -15,13 +15,19 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True):
     """An error in a template, or in the variables for it.
 
     `path` is a JSONPath to the error: `$.content.en.email.html` in a template, or `$.variables.user.name` for
-    a missing value. `variable` is then `user.name`.
+    a missing value. `variable` is then `user.name`. `cause` is the path of a value that a filter refused.
     """
 
     path: str
     message: str
     variable: str | None = None
     code: str | None = None
+    cause: str | None = None
+
+    @property
+    def request_field(self) -> str:
+        """The field that the caller of a notification has to correct, as exactly as it is known."""
+        return self.path if self.variable else self.cause or "$.variables"
 
 
 class RenderError(ValueError):
@@ -33,7 +39,11 @@ class RenderError(ValueError):
 
 
 class UnfitResult(RenderError):
-    """A template was rendered, but its channel cannot send the result, for example because it is too long."""
+    """A template was rendered, but its channel cannot send the result, such as a link that is none."""
+
+
+class ResultTooLong(UnfitResult):
+    """A template was rendered, but the result is too long for its channel."""
 
 
 def advice_for_missing(variables: Sequence[str]) -> str:

@@ -11,6 +11,7 @@ from tidings.contracts.base import RenderedMessage, UnfitText
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form
+from tidings.contracts.secrets import VARIABLES, json_path
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering.engine.coercion import WrappedValuesNeeded, may_have_zeros
 from tidings.rendering.engine.imported_cells import imported_cells, without_readings
@@ -29,7 +30,7 @@ from tidings.rendering.engine.values import (
     reads_method_names,
     with_null_defaults,
 )
-from tidings.rendering.faults import Fault, RenderError, UnfitResult
+from tidings.rendering.faults import Fault, RenderError, ResultTooLong, UnfitResult
 from tidings.rendering.lint.source import PROVIDED, field_path, is_html_field, uses_partials, written_field
 from tidings.rendering.locales import format_locale, pick_locale
 from tidings.rendering.plaintext.conversion import text_from_rendered_html
@@ -98,9 +99,8 @@ class Renderer:
             return cast("M", template.forms[locale].on(channel).filled(filled))
         except UnfitText as error:
             message = f"{channel}.{error.field} ({locale}) {error}"
-            raise UnfitResult(
-                [Fault(path=field_path(locale, channel, error.field), message=message)]
-            ) from error
+            fault = Fault(path=field_path(locale, channel, error.field), message=message)
+            raise (ResultTooLong if error.is_too_long else UnfitResult)([fault]) from error
 
     def _render_fields(
         self,
@@ -136,8 +136,8 @@ class Renderer:
         if "html" in errors and "text" not in form.written:
             errors.pop("text", None)  # the same error, with a line of a text that the author never sees
         if errors:
-            kind = UnfitResult if all(one.kind == "TooLong" for one in errors.values()) else RenderError
-            raise kind([form.fault_for_error(name, one, self._engine) for name, one in errors.items()])
+            kind = ResultTooLong if all(one.kind == "TooLong" for one in errors.values()) else RenderError
+            raise kind([form.fault_for_error(name, one, self._engine, own) for name, one in errors.items()])
         return filled
 
     def _cached_form(self, template: CompiledTemplate, channel: Channel, locale: str) -> "_CompiledForm":
@@ -245,7 +245,9 @@ class _CompiledForm:
             variable=variable,
         )
 
-    def fault_for_error(self, field_name: str, error: EngineError, engine: Engine) -> Fault:
+    def fault_for_error(
+        self, field_name: str, error: EngineError, engine: Engine, variables: Mapping[str, Any] = _NOTHING
+    ) -> Fault:
         """Convert an engine error to a `Fault` that points to the missing variable or the field."""
         written = self.written.get(field_name, field_name)
         message = f"{self.channel}.{written} ({self.locale}), {error}"
@@ -254,7 +256,25 @@ class _CompiledForm:
         pieces = (self.sources[field_name], *self.partials.values())
         if lacking and any(_PATH_ENDS.split(lacking)[0] in engine.variable_names(piece) for piece in pieces):
             return Fault(path=f"$.variables.{lacking}", message=message, variable=lacking)
-        return Fault(path=field_path(self.locale, self.channel, written), message=message)
+        cause = None
+        if error.refused is not None:
+            read = {name for piece in pieces for name in engine.variable_names(piece)}
+            cause = _find_value({name: variables.get(name) for name in read}, error.refused)
+        return Fault(path=field_path(self.locale, self.channel, written), message=message, cause=cause)
+
+
+def _find_value(variables: Mapping[str, Any], wanted: object) -> str | None:
+    """The JSONPath of a value in a request; None unless exactly one of its values is equal to it."""
+    found: list[str] = []
+    left: list[tuple[list[str], Any]] = [([VARIABLES], variables)]
+    while left:
+        path, value = left.pop()
+        if value == wanted and isinstance(value, bool) == isinstance(wanted, bool):
+            found.append(json_path(path))
+        elif isinstance(value, dict | list):
+            members = value.items() if isinstance(value, dict) else enumerate(value)
+            left += (([*path, str(key)], member) for key, member in members)
+    return found[0] if len(found) == 1 else None
 
 
 class _FieldRenderer(msgspec.Struct, frozen=True):

@@ -2,11 +2,10 @@ from collections.abc import Callable
 
 import pytest
 
-from tidings.contracts.codes import Channel
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.push import RenderedPush, StoredAction
 from tidings.contracts.templates import CompiledTemplate
-from tidings.rendering import Renderer, RenderError, TemplateReader
+from tidings.rendering import Renderer, RenderError
 
 Make = Callable[..., CompiledTemplate]
 
@@ -143,21 +142,6 @@ def test_push_leaves_out_what_is_null_and_can_be_left_out(make_push: Make) -> No
     for fields in ({"link": "{{ n }}"}, {"actions": [StoredAction(id="a", title="A", link="{{ n }}")]}):
         with pytest.raises(RenderError, match="`n` is null"):
             Renderer().render(RenderedPush, make_push("t", **fields), {"n": None})
-
-
-@pytest.mark.parametrize(
-    ("source", "names"),
-    [
-        ("{{ a }} {{ b|title }} {{ c|date('long') }} {{ d|upper|e }}", {"a", "b", "c", "d"}),
-        ("{{ a|default('x') }} {{ b|tojson }} {{ c.d }} {{ e if e else f }} {{ g or h }}", set()),
-        ("{% if a %}{{ a }}{% endif %}{% for b in c %}{{ b }}{% endfor %}{{ d }}", {"d"}),
-        ("{% set a %}x{{ c }}{% endset %}{{ a }}{% set b = 1 %}{{ b }}{{ d }}", {"d"}),
-        ("{{ unsubscribe_url }}{% raw %}{{ a }}{% endraw %}{# {{ b }} #}", set()),
-    ],
-)
-def test_names_that_are_printed_in_any_case_are_known(make_email: Make, source: str, names: set[str]) -> None:
-    """Variables outside of conditions, without a default, are printed whatever their value is."""
-    assert TemplateReader(make_email("s", text=source).forms).unfit_for_null()[Channel.EMAIL] == names
 
 
 def test_nulls_are_found_in_macros(make_email: Make) -> None:

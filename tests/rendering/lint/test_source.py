@@ -69,58 +69,6 @@ def test_source_that_may_work_is_accepted(source: str) -> None:
     assert TemplateReader(text(source)).faults() == []
 
 
-@pytest.mark.parametrize(
-    ("source", "required"),
-    [
-        ("{{ a.b.c }} {% for x in xs %}{{ x }}{{ loop.index }}{% endfor %}", ["a", "xs"]),
-        ("{{ a|default('x') }} {{ b|d }} {% if c is defined %}{{ c }}{% endif %}{{ d }}", ["d"]),
-        ("{{ a.b|default('x') }} b|default {{ b }}", ["b"]),
-        ("{% if a.b.c %}{{ a.b.c|upper }}{% endif %}{% if d['e'] > 1 %}{{ d.e }}{% endif %}", []),
-        ("{{ a.b|default('x') }}{{ a.c }}{% if d.e %}{% endif %}{{ d.e }}", ["a", "d"]),
-        ("{{ a.b|upper|default('x') }}{{ c.get('d') }}{% if e.f + 1 > 2 %}{% endif %}", ["a", "c", "e"]),
-        ("{% if a.b %}{% endif %}{% for one in a.b %}{% endfor %}", ["a"]),
-        ("{% if a.b %}{% else %}{{ a.b }}{% endif %}{% if not c.d %}{{ c.d }}{% endif %}", ["a", "c"]),
-        ("{% if a.b %}{% endif %}{% if c.d is defined %}{{ a.b }}{{ c.e }}{% endif %}", ["a"]),
-        ("{{ a.b ~ ('!' if a.c) }}{{ 1 if d.e else d.f }}{% if g %}{{ g.h }}{% endif %}", ["a", "d", "g"]),
-        ("{% if a.b|length > 1 and a.c %}{% endif %}", ["a"]),
-        ("{% if a.b|default('card') == 'card' %}{{ a.c }}{% endif %}", ["a"]),
-        ("{% if a.b != 1 %}{{ a.b }}{% endif %}", ["a"]),
-        ("{% if a.b == a.c %}{{ a.d }}{% endif %}{% if e.f in [g] %}{{ e.f }}{% endif %}", ["a", "e", "g"]),
-        ("{% if a is defined and b.c|default(1) == 1 %}{{ b.d }}{% endif %}", ["b"]),
-        ("{% if not (a and b.c and a) %}{{ b.c }}{% endif %}", ["a", "b"]),
-        ("{%- if a.b in ['x', 1] and not c and d.e == 'x' -%}{{ a.b }}{{ d.f }}{% endif %}", ["c"]),
-        ("{{ a.b and 'x' }}{{ c.d or '-' }}{{ 'x' if e.f and e.g }}", ["a"]),
-        ("{{ a.b and 'x' or '-' }}{% if (c.d and c.e > 0) %}{% endif %}", ["a", "c"]),
-        ("{{ '' or a.b and 'x' }}{{ c.d and 'x' if true else 'y' }}", ["a", "c"]),
-        ("{% set v = a.b and 'x' %}{{ v }}{% with w = c.d and 'x' %}{{ w }}{% endwith %}", ["a", "c"]),
-        ("{{ person.name|default('there') }}", ["person"]),
-        ("{% set a = 1 %}{{ a }}{{ range(3) }}", []),
-        ("{% if premium %}{{ plan }}{% endif %}", ["plan", "premium"]),
-        ("{% if vip %}{% set hi = 'Dear' %}{% else %}{% set hi = 'Hi' %}{% endif %}{{ hi }}", ["vip"]),
-        ("{% if vip %}{% set hi = 'Dear' %}{% endif %}{{ hi }}", ["hi", "vip"]),
-        ("{% set name = name|title %}{{ name }}", ["name"]),
-        ("{% macro a() %}{{ b() }}{% endmacro %}{% macro b() %}{% endmacro %}{{ a() }}", []),
-        ("{% block a %}x{% endblock %}{{ self.a() }}", []),
-        ("{% from 'p' import a as b, c %}{{ a }}{{ b }}{{ c }}", ["a"]),
-        ("{% for a in b %}{{ a|default('') }}{% else %}{{ a }}{% endfor %}", ["a", "b"]),
-    ],
-)
-def test_required_variables_of_a_source(source: str, required: list[str]) -> None:
-    """Names that a source takes from its variables are required, unless it provides for their absence."""
-    assert TemplateReader(text(source)).required_variables() == {Channel.EMAIL: required}
-
-
-def test_required_variables_are_those_of_all_locales() -> None:
-    """Per channel, what any field in any locale needs is required; a guard counts for its field only."""
-    content = {
-        "en": LocalContent(email=EmailContent(subject="{{ a }}", text="{{ b|default('') }}")),
-        "pt": LocalContent(
-            email=EmailContent(subject="{{ b }}", text="x"), push=PushContent(title="{{ c }}")
-        ),
-    }
-    assert TemplateReader(content).required_variables() == {Channel.EMAIL: ["a", "b"], Channel.PUSH: ["c"]}
-
-
 def test_sources_of_buttons_are_checked() -> None:
     """A push's buttons are named by their number."""
     push = PushContent(title="t", actions=[PushAction(id="a", title="{{ a"), PushAction(id="b", title="b")])
@@ -161,11 +109,7 @@ def test_partial_may_use_what_is_stored_after_it() -> None:
     assert check_partial("{% include 'later' %}{{ name }}") == []
 
 
-def test_provided_variables_are_not_required() -> None:
-    """Callers need not give variables that the platform provides."""
-    assert TemplateReader(
-        text("{{ unsubscribe_url }} {{ preferences_url }} {{ a }}")
-    ).required_variables() == {Channel.EMAIL: ["a"]}
+
 
 
 def test_variables_of_partials_are_required_where_one_is_used() -> None:
@@ -175,9 +119,9 @@ def test_variables_of_partials_are_required_where_one_is_used() -> None:
             email=EmailContent(subject="s", text="{% import 'm' as m %}"), push=PushContent(title="{{ t }}")
         )
     }
-    assert TemplateReader(content, {"m": "{{ brand }}"}).required_variables() == {
-        Channel.EMAIL: ["brand"],
-        Channel.PUSH: ["t"],
+    assert TemplateReader(content, {"m": "{{ brand }}"}).paths_without_default() == {
+        Channel.EMAIL: {("brand",)},
+        Channel.PUSH: {("t",)},
     }
 
 
@@ -240,4 +184,4 @@ def test_mistakes_of_beginners_are_explained(source, words):
 def test_names_with_combining_marks() -> None:
     """A name in a script such as Devanagari is one variable."""
     reader = TemplateReader(text("{{ नाम }} {{ ग्राहक.पता }} {{ ชื่อ|default('') }}"))
-    assert reader.required_variables() == {Channel.EMAIL: ["ग्राहक", "नाम"]}
+    assert reader.paths_without_default() == {Channel.EMAIL: {("ग्राहक", "पता"), ("नाम",)}}

@@ -9,7 +9,7 @@ from cachetools import LRUCache
 
 from tidings.client.http import Answer, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.base import is_slug
-from tidings.contracts.templates import NEWEST_SECONDS, CompiledTemplate, Template
+from tidings.contracts.templates import NEWEST_SECONDS, CompiledTemplate
 from tidings.kit.telemetry.outages import log_outage
 
 KEPT_VERSIONS = 1_000
@@ -82,12 +82,14 @@ class TemplatesClient:
             )
             return seen.template
 
-    async def draft(self, template_id: str) -> Template | None:
-        """The draft of a template; None if it has none."""
+    async def compiled_draft(self, template_id: str) -> CompiledTemplate | None:
+        """The draft of a template, compiled; None if it has none."""
         if not is_slug(template_id):
             return None
         try:
-            return await self._http.read(Template, f"/templates/{template_id}/draft")
+            return (await self._request_compiled(template_id, params={"draft": "true"})).read(
+                CompiledTemplate
+            )
         except RemoteProblem as refused:
             if refused.problem.status == HTTPStatus.NOT_FOUND:
                 return None

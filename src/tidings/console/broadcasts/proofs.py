@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from tidings.console.broadcasts.placeholders import placeholders_in
-from tidings.console.broadcasts.recipient_fields import RecipientField, label_of
+from tidings.console.broadcasts.recipient_fields import RecipientField
 from tidings.console.broadcasts.saving import NO_ACCESS
 from tidings.console.broadcasts.written import OWN, TEXT, WrittenText
 from tidings.console.layout.request_context import RequestContext
@@ -16,13 +16,11 @@ from tidings.console.templates.translation import in_console
 from tidings.contracts.broadcast_drafts import BroadcastPreview
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.channels import CHANNELS
-from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT, Rendered
 from tidings.rendering.faults import CONVERTIBLE, rename_part, split_line_number
 from tidings.rendering.lint.date_patterns import mistaken_patterns
 from tidings.rendering.lint.source import PROVIDED
 from tidings.rendering.lint.usage import find_variable_uses
-from tidings.rendering.syntax.expressions import ITEM, VALUE
 from tidings.rendering.syntax.tags import normalize_source
 
 MAX_NOTES: Final = 5
@@ -30,7 +28,7 @@ MAX_NOTES: Final = 5
 MAX_NAMED: Final = 40
 """The number of placeholders in one message."""
 MAX_LINES: Final = 10
-_QUIET: Final = frozenset({"missing_text", "unused_variable", "missing_default"})
+_QUIET: Final = frozenset({"missing_text", "unused_variable"})
 _VARIABLE: Final = re.compile(r"\$\.variables\.(\w++)")
 _TAG: Final = re.compile(r"\{[{%]([^{}]*+)")
 _NAME: Final = re.compile(r"(?<![\w.])\w++")
@@ -149,10 +147,6 @@ def _find_probable_mistakes(written: WrittenText, rendered: Rendered) -> Iterato
             yield field_id, _start_with_capital(f"{found}: {_shorten_list(tags)}")
         for mistaken in mistaken_patterns(normalize_source(text, markup=True)) if field_id in foreign else ():
             yield field_id, _start_with_capital(f"{_name_field(written, field_id)} has {mistaken.describe()}")
-        for lacking in _without_default(text, written.channel):
-            tag = RecipientField(lacking, "", "…").tag
-            effect = f"Users without a value for “{label_of(lacking)}” will not get this"
-            yield field_id, f"{effect}. Give it a default: `{tag}`"
     for warning in rendered.warnings:
         if warning.code not in {*_QUIET, "merge_tag"}:  # tags and date patterns are named above
             field_id = written.field_at(warning.field)
@@ -164,16 +158,6 @@ def _name_field(written: WrittenText, field_id: str) -> str:
     """A form field in a sentence, such as "the subject"."""
     label = CHANNELS[written.channel].fields.get(field_id.removeprefix(f"{OWN}."), "message")
     return f"the {label if label.isupper() else label.lower()}"
-
-
-def _without_default(text: str, channel: Channel) -> list[str]:
-    """The recipient's fields that a text always needs. The confirmation counts the users who lack them."""
-    uses = [use for use in find_variable_uses(normalize_source(text, markup=True)) if not use.is_compared]
-    named = [(use.path[1], use) for use in uses if use.path[0] == PERSON and use.path[1:]]
-    guarded = {name for name, use in named if use.is_tested} | {ITEM, VALUE}
-    if channel is Channel.EMAIL:
-        guarded.add("email")
-    return [*dict.fromkeys(name for name, use in named if not use.has_fallback and name not in guarded)]
 
 
 def _start_with_capital(text: str) -> str:

@@ -20,7 +20,7 @@ from tidings.gateway.history.search.expected import ExpectedSubjects
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.history.search.user_ids import UserIdResolver
 from tidings.gateway.history.statistics.backlog import BacklogStore
-from tidings.gateway.history.statistics.rejections import DraftImpactChecker
+from tidings.gateway.history.statistics.rejections import COMPILE_TIMEOUT, DraftImpactChecker
 from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.history.tracking.consumer import CONCURRENCY as REPORTS_AT_ONCE
 from tidings.gateway.history.tracking.consumer import StatusReportHandler
@@ -58,7 +58,7 @@ def build_history(
             SearchStore(database),
             user_ids,
             ExpectedSubjects(database, TemplatesClient(connections.services()["templates"])),
-            TemplatesClient(connections.services()["templates"]),
+            TemplatesClient(connections.services(COMPILE_TIMEOUT)["templates"]),
             events,
             feed,
             ExplanationStore(database),
@@ -66,7 +66,7 @@ def build_history(
             OutageFinder(providers, connections.broker),
             outcomes,
             BacklogStore(database),
-            DraftImpactChecker(database),
+            DraftImpactChecker(database, connections.renderer),
             results,
             SentCategoryStore(database),
             Unsubscriptions(database),

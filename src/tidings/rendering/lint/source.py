@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, overload
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
 from tidings.contracts.senders import TEMPLATE_FIELDS
-from tidings.contracts.templates import MUTE_URL
+from tidings.contracts.templates import MUTE_URL, CompiledTemplate
 from tidings.rendering.engine.operators import lines_without_coercion
 from tidings.rendering.engine.sandbox import Engine, EngineError
 from tidings.rendering.faults import Fault, name_part
@@ -25,7 +25,7 @@ from tidings.rendering.lint.samples import build_sample
 from tidings.rendering.lint.sums import line_of_ambiguous_sum
 from tidings.rendering.lint.unencoded_emails import has_unencoded_email
 from tidings.rendering.lint.unnamed_zones import line_of_unnamed_zone, line_of_unzoned_time
-from tidings.rendering.lint.usage import find_optional_objects, find_variable_uses
+from tidings.rendering.lint.usage import find_variable_uses
 from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import normalize_source
 
@@ -41,7 +41,7 @@ The time zone is null if it is not known.
 BODIES = ("html", "text")
 """The fields of an email that must show a link to unsubscribe."""
 
-_PROVIDED_OBJECTS = ("person", "actor", "sender")
+PROVIDED_OBJECTS = ("person", "actor", "sender")
 _NEVER_RIGHT = frozenset(
     {"SyntaxError", "UnknownFilter", "UnknownTest", "UnknownFunction", "TemplateNotFound"}
 )
@@ -109,21 +109,19 @@ class TemplateReader:
             if (mistake := _NUL if "\0" in field.name else self._find_fault(field, engine))
         ]
 
-    def required_variables(self) -> dict[Channel, list[str]]:
-        """For each channel, the sorted names of the variables that some translation needs a value for.
+    def paths_without_default(self) -> dict[Channel, set[Path]]:
+        """For each channel, the paths that some translation reads in variables that are not optional.
 
-        A template field does not need variables that it tests with `is defined`, or gives a `default`, nor
-        objects whose fields are all optional. If it includes a shared template (a partial), the variables of
-        all partials count. Variables that Tidings always adds, such as `unsubscribe_url`, are left out.
+        A variable is optional in a template field that tests it with `is defined`, or gives it a `default`.
+        If the field includes a shared template (a partial), the paths of all partials count. Variables that
+        Tidings always adds, such as `unsubscribe_url`, are left out.
         """
-        shared = set().union(*map(self._required_variables_in, self._partials.values()))
-        names: dict[Channel, set[str]] = {}
+        shared = set[Path]().union(*map(self._paths_without_default_in, self._partials.values()))
+        paths: dict[Channel, set[Path]] = {}
         for field in self._fields:
-            needed = self._required_variables_in(field.source) | (
-                shared if uses_partials(field.source) else set()
-            )
-            names.setdefault(field.channel, set()).update(needed)
-        return {channel: sorted(found - PROVIDED) for channel, found in names.items()}
+            own = self._paths_without_default_in(field.source)
+            paths.setdefault(field.channel, set()).update(own, shared if uses_partials(field.source) else ())
+        return paths
 
     def provided_variables(self) -> list[str]:
         """The sorted names of the template's variables that workers fill in, so that callers need not.
@@ -134,19 +132,9 @@ class TemplateReader:
         uses: dict[str, list[VariableUse]] = {}
         for use in self._all_variable_uses():
             uses.setdefault(use.path[0], []).append(use)
-        found = [name for name in _PROVIDED_OBJECTS if _is_used_as_provided_object(name, uses.get(name, []))]
+        found = [name for name in PROVIDED_OBJECTS if _is_used_as_provided_object(name, uses.get(name, []))]
         found += ["actors"] if {"actors", "events"} <= uses.keys() else []
         return sorted([*found, *uses.keys() & {MUTE_URL}])
-
-    def unfit_for_null(self) -> dict[Channel, set[str]]:
-        """For each channel, the variables that must not be null, as some translation always prints them."""
-        names: dict[Channel, set[str]] = {channel: set() for channel in Channel}
-        for field in self._fields:
-            if not field.may_be_empty:
-                names[field.channel] |= {
-                    use.path[0] for use in self._variable_uses(field.source) if use.always_printed
-                }
-        return {channel: found - PROVIDED for channel, found in names.items()}
 
     def formats_times(self) -> bool:
         """Whether there may be `zoned_times`. This is quick, because it parses nothing."""
@@ -192,11 +180,10 @@ class TemplateReader:
         uses = (use for field in self._fields for use in self._variable_uses(field.source))
         return {use.path for use in uses if use.is_unconditional}
 
-    def fields_without_default(self, name: str) -> list[str]:
-        """The sorted fields of a variable, such as `person`, that some place reads without a default."""
-        uses = (use for use in self._all_variable_uses() if use.path[0] == name)
-        fields = {use.path[1] for use in uses if use.path[1:] and (use.needs_value or not use.has_fallback)}
-        return sorted(fields - {ITEM, VALUE})
+    def fields_of(self, name: str) -> list[str]:
+        """The sorted fields that the template reads in a variable, such as `person`."""
+        paths = (use.path for use in self._all_variable_uses() if use.path[0] == name)
+        return sorted({path[1] for path in paths if path[1:]} - {ITEM, VALUE})
 
     def fallbacks(self) -> dict[str, Path]:
         """The variables whose default is a field of `person` or `sender`, with the path of that field."""
@@ -290,12 +277,10 @@ class TemplateReader:
                 self._known[source] = find_variable_uses(plain)
         return self._known[source]
 
-    def _required_variables_in(self, source: str) -> set[str]:
+    def _paths_without_default_in(self, source: str) -> set[Path]:
         uses = self._variable_uses(source)
-        optional = {use.path[0] for use in uses if use.optional}
-        # Services look for `person` among the required variables to decide whether to fill it in.
-        optional |= find_optional_objects(uses).difference(_PROVIDED_OBJECTS)
-        return {use.path[0] for use in uses} - optional
+        optional = PROVIDED | {use.path[0] for use in uses if use.optional}
+        return {use.path for use in uses if use.path[0] not in optional}
 
     def _find_fault(self, field: _Field, engine: Engine) -> Mistake | None:
         """The error that makes a template field fail whatever its variables are; None if there is none.
@@ -345,6 +330,13 @@ def iter_forms(content: Mapping[str, Local]) -> Iterator[tuple[str, Channel, Sou
         for channel in Channel:
             if form := local.on(channel):
                 yield locale, channel, form
+
+
+def collect_sources(template: CompiledTemplate, channel: Channel) -> list[str]:
+    """The fields of a template for one channel in all languages, and the partials if they load any."""
+    forms = [form for local in template.forms.values() if (form := local.on(channel))]
+    sources = [source for form in forms for source in form.fields().values()]
+    return [*sources, *template.partials.values()] if any(map(uses_partials, sources)) else sources
 
 
 def is_html_field(field: str) -> bool:

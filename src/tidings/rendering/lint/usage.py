@@ -1,12 +1,11 @@
 """Finds out how a source uses its variables: in which loops, with or without a default, and as which type."""
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from tidings.rendering.lint.guards import find_guarded_fields
-from tidings.rendering.syntax.expressions import ITEM, MAX_DEPTH, VALUE, ExpressionReader, Path, VariableUse
+from tidings.rendering.syntax.expressions import ITEM, VALUE, ExpressionReader, Path, VariableUse
 from tidings.rendering.syntax.tags import tag_contents
 
 Names = Mapping[str, Path | None]
@@ -23,23 +22,15 @@ def find_variable_uses(source: str) -> list[VariableUse]:
     for begin, code in tag_contents(source):
         statement = code.strip("-+").strip()
         tag = ExpressionReader(statement, names.known)
-        word = tag.peek()
         printed = None
         if source.startswith("{%", begin):
             names.read_statement(tag)
         else:
             printed = tag.read_expression().use
-            has_alternative = tag.has_any({"or", "if"})  # `a and b` alone prints a missing `a`
-            for use in tag.uses:
-                use.is_tested &= has_alternative
             if printed and len(tag.uses) == 1:
                 printed.is_unconditional = not (names.may_skip or printed.is_tested or _DEFAULT.search(code))
         for use in tag.uses:
             use.always_printed &= use is printed and not names.in_block
-            use.is_compared |= names.is_guarded(use.path)
-            use.follows_test = names.is_tested(use.path[0])
-        if word in {"if", "elif"}:  # only now, because a condition does not follow its own test
-            names.enter_branch(statement.removeprefix(word), tag.uses)
         found += tag.uses
     return found
 
@@ -49,9 +40,7 @@ class _Block:
     """An open template block, such as `for` or `if`, for tracking the scope of the names defined in it.
 
     `before` has the outer bindings to restore when it ends. `after` has the names that every branch of an
-    `if` has defined so far. They stay defined after the block only if it has an `else`. In the current
-    branch, the fields in `guarded` exist because they have passed a comparison, such as `person.plan`.
-    The objects in `tested` exist because the condition has found one of their fields.
+    `if` has defined so far. They stay defined after the block only if it has an `else`.
     """
 
     is_condition: bool = False
@@ -59,8 +48,6 @@ class _Block:
     before: dict[str, Path | None] = field(default_factory=dict)
     after: Names | None = None
     has_else: bool = False
-    guarded: set[Path] = field(default_factory=set)
-    tested: set[str] = field(default_factory=set)
 
 
 class _NameBindings:
@@ -77,20 +64,6 @@ class _NameBindings:
     @property
     def may_skip(self) -> bool:
         return not all(block.always_runs for block in self._blocks[1:])
-
-    def is_guarded(self, path: Path) -> bool:
-        return any(path[:2] in block.guarded for block in self._blocks[-MAX_DEPTH:])
-
-    def is_tested(self, name: str) -> bool:
-        return any(name in block.tested for block in self._blocks[-MAX_DEPTH:])
-
-    def enter_branch(self, condition: str, uses: Collection[VariableUse]) -> None:
-        fields = (
-            ExpressionReader(one, self.known).read_expression() for one in find_guarded_fields(condition)
-        )
-        paths = {one.path for one in fields if one.path}
-        self._blocks[-1].guarded = {use.path[:2] for use in uses if use.is_compared and use.path in paths}
-        self._blocks[-1].tested = {path[0] for path in paths}
 
     def read_statement(self, tag: ExpressionReader) -> None:
         word = tag.next()
@@ -156,22 +129,8 @@ class _NameBindings:
             block.after = {name: self.known[name] for name in names}
         self.known |= block.before
         block.before = {}
-        block.guarded = set()
-        block.tested = set()
         if word.startswith("end"):
             self._blocks.pop()
             self._bind_names(block.after or {} if block.has_else else {})
         else:
             block.has_else = word == "else"
-
-
-def find_optional_objects(uses: Collection[VariableUse]) -> set[str]:
-    """The objects that a request can leave out: each use tolerates that, or follows a test of a field."""
-    needed = {use.path[0] for use in uses if not (_tolerates_missing_object(use) or use.follows_test)}
-    return {use.path[0] for use in uses} - needed
-
-
-def _tolerates_missing_object(use: VariableUse) -> bool:
-    is_replaced = use.has_fallback or (use.is_tested and not use.is_passed_on)
-    is_optional = use.is_compared or (is_replaced and not use.needs_value)
-    return len(use.path) > 1 and is_optional

@@ -23,10 +23,8 @@ _NAME: Final = re.compile(rf"{NAME}\Z")
 _LITERALS: Final = {"true": True, "false": False, "none": None, "True": True, "False": False, "None": None}
 _ENDS: Final = frozenset(["", *")]},:="])
 _JOINING: Final = frozenset({"and", "or", "not", "if", "else", "~"})
-_CALCULATING: Final = frozenset({"+", "-", "*", "/", "//", "%", "**", "~"})
-_ARITHMETIC: Final = _CALCULATING - {"~"} | {"<", ">", "<=", ">="}
+_ARITHMETIC: Final = frozenset({"+", "-", "*", "/", "//", "%", "**", "<", ">", "<=", ">="})
 _OPERATORS: Final = _ARITHMETIC | {"==", "!=", "in"}
-_COMPARING: Final = _OPERATORS - _CALCULATING
 
 _FORMATS: Final = {
     "currency": 12.5,
@@ -45,7 +43,6 @@ _OF_TIMES: Final = frozenset({"date", "datetime", "time"})
 _DEFAULTS: Final = frozenset({"default", "d", "text"})
 _FOR_MISSING: Final = {"|": _DEFAULTS, "is": frozenset({"defined", "undefined"})}
 """Filters and tests that work for a variable without a value."""
-_COMPARING_TESTS: Final = frozenset({"eq", "ne", "lt", "le", "gt", "ge", "in", "none", "string", "number"})
 _NUMERIC: Final = frozenset({"abs", "float", "int", "round"})
 _LIST_KEEPING: Final = frozenset({"rejectattr", "selectattr", "sort", "unique"})
 _OF_LISTS: Final = frozenset({"groupby", "join", "map", "sum", *_LIST_KEEPING})
@@ -61,15 +58,10 @@ class VariableUse:
     unknown. `optional` means that the template renders without the variable, and `always_printed` that it
     prints the variable whatever its value. `has_fallback` means that this place tolerates a missing value, as
     with `default`. `is_tested` means that this place is a condition, and so tolerates null.
-    `is_passed_on` means that an `and` may return this missing value: in brackets, or outside a condition.
-    `is_compared` means that it is compared, or only runs after a comparison that a missing value fails.
-    `follows_test` means that this place only runs if a condition has found a field of the same variable.
-    `needs_value` means that a filter, method or calculation gets the value before any `default` or `or`.
     `is_zoned` means that a filter converts the value to a time zone that may differ from UTC. `default_from`
     is the path of the variable that a `default` uses instead, as in `name|default(person.name)`.
     `is_unconditional` means that this place prints the value outside all conditions and loops, and has no
     other text for a missing one.
-    `differs_from` is the path of the variable before a `!=` that compares it with this one.
     """
 
     path: Path
@@ -78,22 +70,9 @@ class VariableUse:
     always_printed: bool = False
     has_fallback: bool = False
     is_tested: bool = False
-    is_passed_on: bool = False
-    is_compared: bool = False
-    follows_test: bool = False
-    needs_value: bool = False
     is_zoned: bool = False
     default_from: Path | None = None
     is_unconditional: bool = False
-    differs_from: Path | None = None
-
-    def require_value(self) -> None:
-        """Record that the next step fails for a missing value, unless that has been replaced."""
-        self.needs_value |= not (self.has_fallback or self.is_tested)
-
-    def compare(self) -> None:
-        """Record that the next step is a comparison, unless the value has been changed or replaced."""
-        self.is_compared = not (self.needs_value or self.has_fallback or self.is_tested)
 
 
 class Operand(NamedTuple):
@@ -130,10 +109,6 @@ class ExpressionReader:
         """Return the next token without consuming it; an empty string at the end."""
         at = self._at + ahead
         return self._tokens[at] if at < len(self._tokens) else ""
-
-    def has_any(self, tokens: Collection[str]) -> bool:
-        """Whether the tag contains one of these tokens."""
-        return any(token in tokens for token in self._tokens)
 
     def next(self) -> str:
         """Consume and return the next token."""
@@ -181,18 +156,12 @@ class ExpressionReader:
             elif part in _OPERATORS:
                 operator = part
             else:
-                before = self.peek(-1) if count > 1 else ""
                 right = self._read_operand()
-                if right.use:
-                    _note_operators(right.use, {before, self.peek(1 if self.peek() == "not" else 0)})
                 if operator:
                     _infer_examples(left, operator, right)
-                    if right.use and operator == "!=":
-                        right.use.differs_from = left.path
                 elif right.use:
                     is_alone = self.peek() not in {*_OPERATORS, "not"}
                     right.use.is_tested |= is_alone and (is_test or self.peek() in {"and", "or"})
-                    right.use.is_passed_on = not is_test and self.peek() == "and"
                     if is_test and right.use.example is None:
                         right.use.example = True
                 left = right
@@ -253,7 +222,6 @@ class ExpressionReader:
         inside = self.read_arguments()
         use = value.use
         if use and ":" in inside:  # a part of a list is a list
-            use.require_value()
             use.always_printed = False
             return value
         return _access_member(use, _first_literal(inside) if sign == "[" else None)
@@ -270,14 +238,10 @@ class ExpressionReader:
             use.optional |= use.path == (before,)
             use.has_fallback = True
         if sign == "is":
-            if use and name in _COMPARING_TESTS:
-                use.compare()
             return _UNKNOWN
         is_called = self.peek() == "("
         if sign == "." and not is_called:
             return _access_member(use, 0 if name.isdecimal() else name)
-        if use:
-            use.require_value()
         self._at += is_called
         arguments = self.read_arguments() if is_called else {}
         if name == "items":
@@ -321,14 +285,6 @@ def _access_member(use: VariableUse | None, key: object) -> Operand:
     use.always_printed = False
     use.has_fallback = use.is_tested = False
     return Operand(use)
-
-
-def _note_operators(use: VariableUse, beside: set[str]) -> None:
-    """Record whether the tokens on both sides of a value calculate with it, or only compare it."""
-    if beside & _CALCULATING:
-        use.require_value()
-    elif beside & _COMPARING:
-        use.compare()
 
 
 def _infer_examples(left: Operand, operator: str, right: Operand) -> None:

@@ -40,6 +40,7 @@ from tidings.templates.parameters import (
     NameCursor,
     TemplateId,
 )
+from tidings.templates.previews.previews import Previews
 
 Store = NamedDependency[TemplateStore]
 Versions = NamedDependency[Catalogue]
@@ -236,7 +237,10 @@ async def read_compiled(
     template_id: TemplateId,
     catalogue: Versions,
     leases: NamedDependency[NewestLeases],
+    previews: NamedDependency[Previews],
+    *,
     version: Version = None,
+    draft: Draft = False,
     if_none_match: IfNoneMatch = None,
 ) -> Response[CompiledTemplate]:
     """Returns the version that workers render: MJML is translated, CSS inlined, and the text generated.
@@ -244,6 +248,9 @@ async def read_compiled(
     Only the newest version shows whether the template is `archived`, because numbered versions never change.
     """
     template_id_in(template_id)
+    if draft:
+        source = await catalogue.source(template_id, version=version, draft=True)
+        return Response(await previews.compile_draft(source.template))
     if version is None:
         if not await leases.grant(template_id):
             raise TEMPLATE.missing(template_id)

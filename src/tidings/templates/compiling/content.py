@@ -24,6 +24,7 @@ from tidings.contracts.templates import (
 from tidings.rendering import Fault, TemplateReader
 from tidings.rendering.faults import name_part, split_line_number
 from tidings.rendering.lint.source import field_path
+from tidings.rendering.needs import find_required
 from tidings.rendering.plaintext.conversion import text_from_html
 from tidings.rendering.syntax.markup import scan_markup
 from tidings.rendering.syntax.tags import TAGS, normalize_source
@@ -106,7 +107,7 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
         return faults
     return Compiled(
         forms=forms,
-        variables=reader.required_variables(),
+        variables=find_required(forms, imported),
         # As they were written, so that a changed one is noticed; what is imported is still to be read.
         partials={name: imported.get(name, partials[name]) for name in sorted(compiler.expansion.used)},
         warnings=[*reader.warnings(), *not_compiled(forms)],

@@ -8,7 +8,13 @@ import msgspec
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.contents import Rendered
 from tidings.contracts.email import RenderedEmail
-from tidings.contracts.templates import CompiledTemplate, RenderRequest, TemplateContent, TestRequest
+from tidings.contracts.templates import (
+    CompiledTemplate,
+    RenderRequest,
+    Template,
+    TemplateContent,
+    TestRequest,
+)
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of
 from tidings.templates.compiling.rules import compile_checked
@@ -60,6 +66,10 @@ class Previews:
         email = await self._processes.run(preview_email, template, variables, request.locale, provided)
         return email, template.category
 
+    async def compile_draft(self, draft: Template) -> CompiledTemplate:
+        """A draft as workers would get it, if it were published now."""
+        return await self._compile_template(draft.id, draft.version, content_of(draft))
+
     async def _real_sender(
         self, template: CompiledTemplate, variables: dict[str, Any], senders: Sequence[str]
     ) -> dict[str, Any]:
@@ -92,7 +102,7 @@ class Previews:
         version, sample = source.template.version, source.template.sample
         if not request.draft:
             return await self._catalogue.compiled(template_id, version), sample
-        return await self._compile_template(template_id, version, content_of(source.template)), sample
+        return await self.compile_draft(source.template), sample
 
     async def _compile_template(
         self, template_id: str, version: int, content: TemplateContent

@@ -1,6 +1,7 @@
 """Checks the senders of notifications on every channel: they exist, and the API key can use them."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 import msgspec
 
@@ -8,9 +9,10 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.senders import DEFAULT_SENDER, choose_sender, refusal_of_from
+from tidings.contracts.senders import DEFAULT_SENDER, choose_sender, refusal_of_from, sender_variable
 from tidings.kit.errors import Forbidden, Unprocessable, invalid_field
 from tidings.kit.telemetry.outages import log_outage
+from tidings.rendering.trials import stand_in_sender
 
 SENDER_NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
 """The 403 of operations that send, for the API description."""
@@ -90,6 +92,25 @@ class SenderChecks:
             return
         if found is None:
             raise unknown_category_error(category_id, template_id)
+
+    async def find_variable(
+        self, parts: EmailParts | None, category_id: str, key_senders: Sequence[str], *, cached: bool
+    ) -> Mapping[str, Any] | None:
+        """The variable `sender` of a notification's template; None if the user service is down.
+
+        With `cached`, the default sender needs no call, and may be outdated.
+        """
+        try:
+            category = (
+                self._users.categories.get(category_id) if cached else await self._users.category(category_id)
+            )
+            requested = parts.sender if parts else None
+            chosen = choose_sender(requested, category.sender if category else None, key_senders)
+            sender = None if chosen.id == DEFAULT_SENDER else await self._users.sender(chosen.id)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            log_outage("accepted_unchecked", what="sender", error=str(error))
+            return None
+        return stand_in_sender(self._users.default_brand) if sender is None else sender_variable(sender)
 
     async def _find_category_sender(self, category_id: str) -> str | None:
         try:

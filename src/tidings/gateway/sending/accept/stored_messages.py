@@ -1,6 +1,7 @@
 """Checks a stored message before it is sent again."""
 
 from collections.abc import Sequence
+from functools import partial
 
 import msgspec
 
@@ -8,6 +9,7 @@ from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.expiry import with_pending_expiry
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import VARIABLES, deleted_paths, json_path
+from tidings.contracts.templates import CompiledTemplate
 from tidings.gateway.sending.accept.inline_content import UNUSED_VARIABLES
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.timing import check_expiry
@@ -61,7 +63,20 @@ async def revalidate_message(
     if template.secrets is not None:
         secrets = [[VARIABLES, *path] for path in template.secrets]
     message = await resolver.senders.check_resend(message, category, key_senders)
+    # A digest that fails is shortened or sent singly, and only its worker knows the actors of its events.
+    if template.compiled is not None and not message.is_digest:
+        await _try_rendering(resolver, message, template.compiled)
     return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
+
+
+async def _try_rendering(
+    resolver: RequestResolver, message: DeliveryMessage, template: CompiledTemplate
+) -> None:
+    key_senders = message.email.key_senders if message.email else ()
+    find_sender = partial(resolver.senders.find_variable, message.email, template.category, key_senders)
+    await resolver.trials.check(
+        template, message.variables, [message.channel], locale=message.locale, find_sender=find_sender
+    )
 
 
 def _reject_deleted_secrets(message: DeliveryMessage) -> None:

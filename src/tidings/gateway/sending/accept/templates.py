@@ -21,6 +21,7 @@ from tidings.rendering.lint.source import TemplateReader
 from tidings.rendering.schemas.secrets import all_paths, secret_paths
 from tidings.rendering.schemas.variables import check_variables
 from tidings.rendering.syntax.expressions import Path
+from tidings.rendering.trials import list_missing
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +47,6 @@ class TemplateChecks:
 
     def __init__(self, templates: TemplatesClient) -> None:
         self._templates = templates
-        self._unfit_for_null: LRUCache[tuple[str, int], Mapping[Channel, set[str]]] = LRUCache(10_000)
         self._zoned_times: LRUCache[tuple[str, int], Sequence[Path]] = LRUCache(10_000)
         self._reading = asyncio.Lock()
 
@@ -87,11 +87,7 @@ class TemplateChecks:
         if may_lack:
             channels = {one: field for one, field in channels.items() if one in template.variables}
         _check_channels(template, channels)
-        nulls = [name for name, value in variables.items() if value is None]
-        if nulls:
-            unfit = await self._non_nullable_variables(template)
-            nulls = [name for name in nulls if any(name in unfit[channel] for channel in channels)]
-        _check_variables(template, variables, channels, nulls)
+        _check_variables(template, variables, channels)
         secrets = _find_secret_paths(template, variables)
         lifetime = _find_lifetime(template, variables) if needs_expiry else UNSET
         zoned_times = await self._find_zoned_times(template)
@@ -162,19 +158,6 @@ class TemplateChecks:
             return await self._templates.newest(template_id, fresh=fresh)
         return await self._templates.version(template_id, version)
 
-    async def _non_nullable_variables(self, template: CompiledTemplate) -> Mapping[Channel, set[str]]:
-        """The variables that cannot be null on each channel, because the template always prints them."""
-        version = (template.id, template.version)
-        if version in self._unfit_for_null:
-            return self._unfit_for_null[version]
-        async with self._reading:
-            if version not in self._unfit_for_null:
-                # Sources can be long, so they are read once for each version, in a thread.
-                self._unfit_for_null[version] = await asyncio.to_thread(
-                    TemplateReader(template.forms).unfit_for_null
-                )
-            return self._unfit_for_null[version]
-
 
 def _unknown_template_error(template_id: str) -> Unprocessable:
     return invalid_field("$.template_id", f"There is no template {template_id!r}", code="unknown_template")
@@ -196,10 +179,9 @@ def _check_channels(template: CompiledTemplate, channels: Mapping[Channel, str])
 
 
 def _check_variables(
-    template: CompiledTemplate, variables: dict[str, Any], channels: Mapping[Channel, str], nulls: list[str]
+    template: CompiledTemplate, variables: dict[str, Any], channels: Mapping[Channel, str]
 ) -> None:
-    needed = dict.fromkeys(name for channel in channels for name in template.variables[channel])
-    missing = [name for name in needed if name not in variables and name not in template.provided] + nulls
+    missing = list_missing(template, variables, channels)
     if missing:
         raise Unprocessable(
             f"Version {template.version} of {template.id} needs values for: {', '.join(missing)}"

@@ -20,6 +20,7 @@ from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Outcome, Reque
 from tidings.gateway.sending.accept.downloads import AttachmentUnavailable, Downloads
 from tidings.gateway.sending.accept.email_options import resolve_email_options
 from tidings.gateway.sending.accept.fingerprints import encode_with_file_digests
+from tidings.gateway.sending.accept.trials import TrialBudget
 from tidings.gateway.sending.batches.rules import Batch
 from tidings.kit.errors import FieldFault, ProblemError, Unavailable
 from tidings.kit.formats.chunks import in_chunks
@@ -67,10 +68,18 @@ async def accept_batch(
         except ProblemError as problem:
             return problem
         return Submission(
-            request, key, caller, usage, batch_keys=batch.keys, downloads=downloads, quota=quota
+            request,
+            key,
+            caller,
+            usage,
+            batch_keys=batch.keys,
+            downloads=downloads,
+            budget=budget,
+            quota=quota,
         )
 
     downloads = Downloads()
+    budget = TrialBudget()
     items = range(len(batch.items))
     count = max(1, len(items) * PART_BYTES // size)
     async with acceptor.large_batch if size > PART_BYTES else nullcontext():
@@ -192,9 +201,11 @@ async def accept_all_or_nothing(
             _share_email_options(batch.email, new)
             with acceptor.new_quota() as quota:
                 downloads = Downloads()
+                budget = TrialBudget()
                 for one in new:
                     one.quota = quota
                     one.downloads = downloads
+                    one.budget = budget
                 await acceptor.resolve_all(new)
                 _raise_first_error(acceptor, submissions)
                 await acceptor.commit(new, all_or_nothing=True)

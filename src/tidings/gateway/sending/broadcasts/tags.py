@@ -8,9 +8,10 @@ import msgspec
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
-from tidings.gateway.sending.broadcasts.warnings import LINK_TAG, collect_sources, without_hidden_links
+from tidings.gateway.sending.broadcasts.warnings import LINK_TAG, without_hidden_links
 from tidings.kit.errors import invalid_field
 from tidings.rendering.lint.merge_tags import find_merge_tags
+from tidings.rendering.lint.source import collect_sources
 
 MAX_QUOTED: Final = 5
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")

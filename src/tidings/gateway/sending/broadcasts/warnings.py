@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection, Iterator, Mapping
+from itertools import takewhile
 from typing import Final
 
 import msgspec
@@ -22,9 +23,17 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.accept.warnings import nested_field_path
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
 from tidings.rendering.lint.empty_links import describe_empty_links
-from tidings.rendering.lint.source import BODIES, PREFERENCE_LINKS, PROVIDED, TemplateReader, uses_partials
+from tidings.rendering.lint.source import (
+    BODIES,
+    PREFERENCE_LINKS,
+    PROVIDED,
+    TemplateReader,
+    collect_sources,
+    uses_partials,
+)
 from tidings.rendering.lint.usage import find_variable_uses
-from tidings.rendering.syntax.expressions import ITEM, VALUE, VariableUse
+from tidings.rendering.needs import NULLABLE
+from tidings.rendering.syntax.expressions import ITEM, VALUE, Path, VariableUse
 from tidings.rendering.syntax.tags import EXPANDED_FIRST_NAME, normalize_source, tag_contents
 
 READ_ONLY: Final = RequestWarning(
@@ -32,10 +41,6 @@ READ_ONLY: Final = RequestWarning(
 )
 LINK_TAG: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
 _COMMENT: Final = re.compile(r"<!--.*?(?:-->|\Z)", re.DOTALL)
-_NULLABLE: Final = {"name", "locale", "external_id"}
-"""Details that are null, and not missing, for users without them."""
-_STAND_IN: Final = "_first_name"
-"""Stands for `person|first_name`, so that its default does not count for other uses of the name."""
 _FIRST_NAME_ADVICE: Final = 'Write `person|first_name or "there"`, which also uses the first word of the name'
 MAX_NAMED_VARIABLES: Final = 20
 _NOTHING: Final = r"""(?:""|''|\[\]|\{\}|\)|[nN]one\b)"""
@@ -66,13 +71,6 @@ def shows_sender_address(request: NewNotification, template: CompiledTemplate) -
     sources = (source for source in collect_sources(template, Channel.EMAIL) if "postal_address" in source)
     uses = (use for source in sources for use in _uses_beside(request.variables, source))
     return any(use.path == ("sender", "postal_address") for use in uses)
-
-
-def collect_sources(template: CompiledTemplate, channel: Channel) -> list[str]:
-    """The fields of a template for one channel in all languages, and the partials if they load any."""
-    forms = [form for local in template.forms.values() if (form := local.on(channel))]
-    sources = [source for form in forms for source in form.fields().values()]
-    return [*sources, *template.partials.values()] if any(map(uses_partials, sources)) else sources
 
 
 def _uses_beside(given: Collection[str], source: str) -> list[VariableUse]:
@@ -191,41 +189,38 @@ def _missing_link_warning(field: str, subject: str) -> RequestWarning:
     return RequestWarning(code="missing_unsubscribe_link", field=field, message=message)
 
 
-def find_person_fields(
+def list_person_paths(
     template: CompiledTemplate, channel: Channel, given: Collection[str]
-) -> tuple[dict[str, bool], list[RequestWarning]]:
-    """Find the recipient fields (`person.…`) that a template reads, to count recipients who lack them.
+) -> tuple[set[Path], bool]:
+    """The paths that a template reads in `person`, with their parents; and whether it uses all of `person`.
 
-    Returns whether each field is used without a default, and a warning if the list may be incomplete. A field
-    is left out if it is only the default of a variable that is `given`, only compared, or optional and
-    compared with the name. `person|first_name` counts as the name, because it does not need the attribute.
+    A field is left out if it is only the default of a variable that is `given`. `person|first_name` counts as
+    the name, because it does not need the attribute.
     """
-    needs: dict[str, bool] = {}
-    hides_details = False
-    nested: list[str] = []
+    paths = set[Path]()
+    is_whole = False
     for source in collect_sources(template, channel):
-        simplified = normalize_source(source, markup=False).replace(
-            EXPANDED_FIRST_NAME, f"person.{_STAND_IN}|text"
-        )
-        uses = [
-            use
-            for use in _uses_beside(given, simplified)
-            if use.path[0] == PERSON
-            and not use.is_compared
-            and not (use.has_fallback and use.differs_from == (PERSON, "name"))
-        ]
-        named = [(use.path[1], use) for use in uses if use.path[1:2] not in {(), (ITEM,), (VALUE,)}]
-        hides_details |= sum(
-            bool(use.path[1:]) or not (use.is_tested or use.has_fallback) for use in uses
-        ) > len(named)
-        allowed = {name for name, use in named if use.has_fallback or (use.is_tested and not use.needs_value)}
-        allowed -= {name for name, use in named if use.is_unconditional}
-        nested += _find_needed_nested_fields(uses)
-        for name, _ in named:
-            detail = "name" if name == _STAND_IN else name
-            needs[detail] = needs.get(detail, False) or name not in allowed
+        simplified = normalize_source(source, markup=False).replace(EXPANDED_FIRST_NAME, "person.name|text")
+        uses = [use for use in _uses_beside(given, simplified) if use.path[0] == PERSON]
+        for use in uses:
+            named = tuple(takewhile(lambda step: step not in {ITEM, VALUE}, use.path))
+            paths.update(named[:length] for length in range(2, len(named) + 1))
+            is_only_tested = use.path == (PERSON,) and (use.is_tested or use.has_fallback)
+            is_whole |= named == (PERSON,) and not is_only_tested
+    return paths, is_whole
+
+
+def choose_counted_fields(
+    paths: Collection[Path], needed: Collection[Path], *, is_whole: bool
+) -> tuple[dict[str, bool], list[RequestWarning]]:
+    """Choose the recipient fields (`person.…`) for which a dry run counts the recipients who lack them.
+
+    Returns whether each field is `needed`, and a warning if the count may be incomplete.
+    """
+    needs = {path[1]: path[:2] in needed for path in sorted(paths)}
+    nested = sorted(".".join(path) for path in needed if path[2:])
     counted = dict(list(needs.items())[:MAX_DETAILS])
-    if hides_details:
+    if is_whole:
         cause = "uses `person` as a whole, as in `set p = person`. Write `person.plan` for each detail"
     elif nested:
         cause = f'reads a field inside an attribute. Give it a default: `{nested[0]} | default("…")`'
@@ -236,14 +231,6 @@ def find_person_fields(
     message = f"Cannot count all recipients who lack a value, because the template {cause}"
     field = "$.notification.template_id"
     return counted, [RequestWarning(code="unchecked_values", field=field, message=message)]
-
-
-def _find_needed_nested_fields(uses: Collection[VariableUse]) -> list[str]:
-    """Fields such as `person.address.city` that have no default and no test. Only `address` is counted."""
-    optional = {use.path for use in uses if (use.has_fallback or use.is_tested) and not use.needs_value}
-    optional -= {use.path for use in uses if use.is_unconditional and not use.has_fallback}
-    paths = (use.path for use in uses if use.path[2:] and use.path not in optional)
-    return [".".join(path) for path in paths if not {ITEM, VALUE} & set(path)]
 
 
 def missing_value_warnings(
@@ -260,7 +247,7 @@ def missing_value_warnings(
                 f"`person.{name}`, so their notifications fail or show a placeholder such as NULL"
             )
             advice = f'Give it a default: `person.{name} | default("…")`'
-        elif count == recipients and name not in _NULLABLE:
+        elif count == recipients and name not in NULLABLE:
             problem = f"No recipient has a value for `person.{name}`, so all get the default"
             advice = "Check its spelling"
         else:
