@@ -18,12 +18,12 @@ from support.stack import Stack
 
 pytestmark = pytest.mark.journey
 
-FAULTY = {"subject": "{{ count + 1 }} new", "text": "You have {{ count + 1 }}."}
+FAULTY = {"subject": "{{ count }} new", "text": "You have {{ count }} in your {{ person.plan }} plan."}
 CORRECTED = {"subject": "{{ count }} new", "text": "You have {{ count }}."}
 
 
 class Operator:
-    """Runs commands, with a template that cannot render its variables."""
+    """Runs commands, with a template that needs an attribute which the users lack."""
 
     def __init__(self, stack: Stack, folder: Path) -> None:
         self.stack = stack

@@ -75,6 +75,7 @@ async def test_export_contains_variables_and_content(installation):
 async def test_error_quotes_no_part_of_a_secret(installation):
     """An invalid link is quoted in the error, except if it may contain a secret that was cut or changed."""
     link = "{{ 'shop://open/account/reset?token=' if code | length > 15 }}{{ code | upper }}/and/more"
-    _, failed = await send(installation, {"title": "Reset", "link": link})
+    # The attribute leaves the rendering to the worker.
+    _, failed = await send(installation, {"title": "Reset {{ person.plan | text }}", "link": link})
     assert failed["reason"] == "render_failed"
     assert SECRET[:4] not in str(failed).lower()

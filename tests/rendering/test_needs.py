@@ -46,7 +46,12 @@ def test_object_is_required_if_the_sample_fails_without_it(make_email, source, r
 
 def test_required_variables_are_those_of_all_locales():
     """Each channel requires what any of its fields needs in any language. A default counts for its field."""
-    english = EmailForm(subject="{{ a }}", text="{{ b|default('') }} {% if d is defined %}{{ d.e }}{% endif %}")
+    english = EmailForm(
+        subject="{{ a }}", text="{{ b|default('') }} {% if d is defined %}{{ d.e }}{% endif %}"
+    )
     portuguese = EmailForm(subject="{{ b }}", text="{{ d.e|default('') }} {{ f.g }}")
-    forms = {"en": LocalForms(email=english), "pt": LocalForms(email=portuguese, push=PushForm(title="{{ c }}"))}
+    forms = {
+        "en": LocalForms(email=english),
+        "pt": LocalForms(email=portuguese, push=PushForm(title="{{ c }}")),
+    }
     assert find_required(forms, {}) == {Channel.EMAIL: ["a", "b", "f"], Channel.PUSH: ["c"]}

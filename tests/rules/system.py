@@ -27,15 +27,15 @@ from tidings.contracts.codes import Channel
 BRANDS = {"bakery": "Bakery", "bank": "Bank"}
 CATEGORIES = {"invoices": None, "news": None, "bank-news": "bank", "offers": None, "letters": None}
 """Categories that people can turn off, with their senders."""
-SOURCE = "{{ code }} for {{ word }}, part {{ 1 // parts }}"
-"""The text of every template. With 0 `parts`, it is accepted, but cannot be rendered."""
+SOURCE = "{{ code }} for {{ word }}, part {{ 1 if recipient_time_zone else 1 // parts }}"
+"""The text of every template. With 0 `parts`, it is accepted, but fails for users without a time zone."""
 TABLE = "{% for row in rows %}{% for name in row %} {{ name }}={{ row[name] }}{% endfor %}{% endfor %}"
 NOT_A_NUMBER = 2
-"""With so many `parts`, a letter cannot be rendered, and the error quotes the code."""
+"""With so many `parts`, a letter fails in the same way, and the error quotes the code."""
 SOURCES = {
     "offers": SOURCE + " {{ unsubscribe_url }}",
     "invoices": SOURCE + TABLE,
-    "letters": SOURCE + "{% if parts == 2 %}{{ code | number }}{% endif %}",
+    "letters": SOURCE + "{% if parts == 2 %}{{ code | number if not recipient_time_zone }}{% endif %}",
 }
 """The categories whose templates say more."""
 HEADING = "A letter for you"

@@ -116,9 +116,7 @@ class BoundedRenderer:
         finally:
             self._trial_slots.release()
 
-    async def run_limited(
-        self, function: Callable[P, T], *args: P.args, **named: P.kwargs
-    ) -> T | None:
+    async def run_limited(self, function: Callable[P, T], *args: P.args, **named: P.kwargs) -> T | None:
         """Call a costly function in the subprocess; None if it exceeds a limit."""
         try:
             return await self._pool.run(function, *args, **named)

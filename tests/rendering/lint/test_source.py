@@ -109,9 +109,6 @@ def test_partial_may_use_what_is_stored_after_it() -> None:
     assert check_partial("{% include 'later' %}{{ name }}") == []
 
 
-
-
-
 def test_variables_of_partials_are_required_where_one_is_used() -> None:
     """A field that imports a partial needs what the partial needs; other fields do not."""
     content = {

@@ -90,6 +90,7 @@ SKIPPED: Final = {
     "already_expired": "expired",
     "missing_variable": "without a required variable",
     "invalid_variables": "with invalid variables",
+    "render_failed": "with values that the template cannot show",
     "secret_address": "with secret values for an address that has changed",
     "unknown_user": "to a user who does not exist",
     "unknown_sender": "with a sender that does not exist",

@@ -18,7 +18,8 @@ _ORDER_BODY: Final = """\
 {% block body %}
 <mj-text mj-class="title">Thank you, {{ name }}</mj-text>
 <mj-text>We have your order {{ order.number }}, and will write again when it is on its way.</mj-text>
-<mj-text>Total: <strong>TOTAL</strong></mj-text>
+<mj-text>Total: <strong>{{ order.total }} €</strong></mj-text>
+NOTE
 {% endblock %}
 {% block foot %}A question about this order? Reply to this email.{% endblock %}
 """
@@ -31,12 +32,12 @@ def first_templates() -> dict[str, TemplateContent]:
         WELCOME: ours["welcome"],
         NEWSLETTER: ours["digest"],
         CODE: ours["one-time-code"],
-        ORDER: order_template("order.total"),
+        ORDER: order_template(),
     }
 
 
-def order_template(total: str) -> TemplateContent:
-    """The confirmation of an order, which reads the price from the variable `total`."""
-    body = _ORDER_BODY.replace("TOTAL", f"{{{{ {total} }}}} €")
+def order_template(note: str = "") -> TemplateContent:
+    """The confirmation of an order, with a further paragraph if there is a `note`."""
+    body = _ORDER_BODY.replace("NOTE", note)
     email = EmailContent(subject="Your order {{ order.number }}", mjml=body)
     return TemplateContent(content={"en": LocalContent(email=email)}, category="transactional")

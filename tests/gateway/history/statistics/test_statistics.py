@@ -102,6 +102,30 @@ async def test_requests_that_a_draft_would_reject(gateway, world, new_body):
     }
 
 
+async def test_draft_is_rendered_with_recent_requests(gateway, world, new_body):
+    """The review finds a misspelt field and a wrong format, but does not judge the value of a secret."""
+    name = await world.add_template("orders", {"email": {"subject": "Order", "text": "{{ order.total }}"}})
+    schema = {"properties": {"pin": {"writeOnly": True}}}
+    await world.templates.http.put(
+        f"/templates/{name}", json={"schema": schema, "content": in_english("Order")}
+    )
+    for variables in ({"total": 5}, {"total": "5,50"}, {"amount": 5}):
+        body = new_body(template_id=name, variables={"order": variables})
+        assert (await gateway.post("/v1/notifications", json=body)).status_code == 202
+    body = new_body(template_id=name, variables={"order": {"total": 5}, "pin": 1234})
+    assert (await gateway.post("/v1/notifications", json=body)).status_code == 202
+    draft = {"content": in_english("{{ order.total|currency('EUR') }} {{ pin|default(1) + 1 }}")}
+    saved = await world.templates.http.put(f"/templates/{name}/draft", json=draft)
+    assert saved.is_success, saved.text
+    found = (await gateway.get("/v1/statistics/rejections", params={"template_id": name})).json()
+    assert (found["checked"], found["rejected"]) == (4, 2)
+    assert [(one["field"], one["count"]) for one in found["causes"]] == [("$.variables.order.total", 2)]
+
+
+def in_english(text):
+    return {"en": {"email": {"subject": "Order", "text": text}}}
+
+
 def test_days_in_statistics():
     """A day has 23 or 25 hours at a clock change, and begins with the hour that contains midnight."""
     since = datetime(2026, 3, 27, 23, tzinfo=UTC)  # midnight in Berlin

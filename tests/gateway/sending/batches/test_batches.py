@@ -57,17 +57,15 @@ def codes_of(batch: Answer) -> list[str | None]:
 
 
 @pytest.mark.timeout(120)  # seconds; it would take minutes if the sources were read for each notification
-async def test_batch_with_nulls_for_a_long_template(
+async def test_batch_with_a_costly_template(
     gateway: httpx.AsyncClient, world: World, new_body: NewBody
 ) -> None:
-    """The variables that cannot be null are read from a template once, and not for each notification."""
-    # On a slow machine, a much longer template would reach the time limit for publishing.
-    long = "<p>{{ name }}{% if more %}{{ more }}{% endif %}</p>" * 3_000
-    name = await world.add_template("long-and-null", {"email": {"subject": "Hi", "text": long}})
-    nulls = [{"name": None, "more": "x"}, {"name": "Ada", "more": None}]
-    for _ in range(3):
-        bodies = [new_body(template_id=name, variables=nulls[number % 2]) for number in range(1_000)]
-        assert codes_of(await send(gateway, bodies)) == ["missing_variable", None] * 500
+    """Rendering stops when the batch has used its time. The rest is accepted, and left to the workers."""
+    text = "{% for one in range(5000) %}{{ one|number }}{% endfor %}{{ order.total }}"
+    name = await world.add_template("costly", {"email": {"subject": "Hi", "text": text}})
+    bodies = [new_body(template_id=name, variables={"order": {}}) for _ in range(300)]
+    codes = codes_of(await send(gateway, bodies))
+    assert (codes[0], codes[-1]) == ("missing_variable", None)
 
 
 @pytest.mark.expensive

@@ -56,6 +56,7 @@ _STEPS = {
     "template_lacks_channel": Step.TEMPLATE,
     "missing_variable": Step.TEMPLATE,
     "invalid_variables": Step.TEMPLATE,
+    "render_failed": Step.TEMPLATE,
     "time_without_offset": Step.TEMPLATE,
     "already_expired": Step.EXPIRY,
     "expires_before_sending": Step.SCHEDULE,

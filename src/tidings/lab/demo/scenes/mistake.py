@@ -23,7 +23,9 @@ from tidings.lab.demo.stage import StoryStage, until
 from tidings.lab.demo.templates import ORDER, order_template
 
 ORDERS: Final = 40
-FIXED: Final = order_template("order.total|default(order.amount)")
+_POINTS: Final = "<mj-text>You have {{ person.points }} bonus points.</mj-text>"
+FAULTY: Final = order_template(_POINTS)
+FIXED: Final = order_template(f"{{% if person.points %}}{_POINTS}{{% endif %}}")
 UNKNOWN: Final = {
     "provider": "smtp",
     "smtp_code": 550,
@@ -33,7 +35,7 @@ UNKNOWN: Final = {
 
 
 async def mistake(stage: StoryStage) -> None:
-    """Two common mistakes: a variable with another name, and a mistyped address."""
+    """Two common mistakes: a template that needs what users lack, and a mistyped address."""
     narrator = stage.narrator
     # Delete dead letters of earlier demos, which would be counted as new ones.
     await stage.tidings.dead_letters.discard(DeadLetterFilter(template_id=ORDER))
@@ -41,16 +43,17 @@ async def mistake(stage: StoryStage) -> None:
     narrator.begin(
         "mistake",
         "Two mistakes are fixed, and the emails are sent",
-        "The shop has a new checkout. It sends the price as `order.amount`, but the template expects "
-        f"`order.total`. {ORDERS} users order before the shop notices. In addition, Noah has mistyped his "
-        "own address.",
+        "The shop adds bonus points to its confirmation, but only members of its club have `person.points`. "
+        f"{ORDERS} other users order before the shop notices. In addition, Noah has mistyped his own address.",
     )
+    await stage.tidings.users.change(noah.id, UserPatch(attributes={"points": 120}))
+    await stage.cast.publish(ORDER, FAULTY, "Show the bonus points")
     begun = now()
     async with stage.outside.misbehaving(UNKNOWN):
         costs = {"number": "B-1999", "total": "18.00"}
         his = {"user_id": str(noah.id), "variables": {"name": "Noah", "order": costs}}
         defaults = BatchDefaults(channel=Channel.EMAIL, template_id=ORDER)
-        await stage.hand_in([his, *orders(stage, ORDERS, total="amount")], defaults)
+        await stage.hand_in([his, *orders(stage, ORDERS)], defaults)
         groups = await until(lambda: _all_dead(stage, begun), "the dead letters")
         narrator.say("Nothing is lost. Emails that cannot be sent become dead letters, grouped by cause.")
         for group in groups:
@@ -59,11 +62,11 @@ async def mistake(stage: StoryStage) -> None:
             narrator.saw(f"{{{reason}}} with {reason}: {{{cause}}}", **seen)
         narrator.show("causes", "dead letters by cause", stage.console(f"/dead-letters?template_id={ORDER}"))
         await narrator.pause("fix both mistakes")
-        await stage.cast.publish(ORDER, FIXED, "The new checkout says `amount`")
+        await stage.cast.publish(ORDER, FIXED, "Only members have points")
         await stage.tidings.users.change(noah.id, UserPatch(email=f"noah.keller@{DOMAIN}"))
         narrator.say(
-            "A new version of the template accepts both names, and Noah's address is corrected. Then one "
-            "command replays all dead letters:"
+            "A new version of the template shows points only to members, and Noah's address is corrected. "
+            "Then one command replays all dead letters:"
         )
         narrator.type(f"tidings dead-letters replay --template {ORDER} --not-replayed")
         job = await _replay_dead_letters(stage)

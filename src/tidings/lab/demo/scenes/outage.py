@@ -84,14 +84,11 @@ async def outage(stage: StoryStage) -> None:
     await narrator.pause("a mistake")
 
 
-def orders(stage: StoryStage, count: int, total: str = "total") -> list[dict[str, object]]:
-    """Create that many orders, the last one for Mia.
-
-    `total` is the shop's name for the variable with the price.
-    """
+def orders(stage: StoryStage, count: int) -> list[dict[str, object]]:
+    """Create that many orders, the last one for Mia."""
 
     def order(number: int, person: User) -> dict[str, object]:
-        costs = {"number": f"B-{1_000 + number}", total: f"{number % 40 + 12.5:.2f}"}
+        costs = {"number": f"B-{1_000 + number}", "total": f"{number % 40 + 12.5:.2f}"}
         return {"user_id": str(person.id), "variables": {"name": str(person.name).split()[0], "order": costs}}
 
     people = [*islice(cycle(stage.customers), count - 1), stage.mia]

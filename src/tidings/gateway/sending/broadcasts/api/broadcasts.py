@@ -70,7 +70,7 @@ SERVICE_DOWN = (
 )
 CONTENT = (
     "`invalid_request`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, `archived_template`, "
-    "`missing_variable`, `invalid_variables`, `time_without_offset`, `unknown_category`, "
+    "`missing_variable`, `render_failed`, `invalid_variables`, `time_without_offset`, `unknown_category`, "
     "`general_category`, `unfilled_tag`, `broken_unsubscribe_link`, `attachment_refused`"
 )
 INVALID = (
