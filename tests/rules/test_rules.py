@@ -237,6 +237,19 @@ async def test_mutes_and_actors(system):
     )
 
 
+async def test_values_that_do_not_fit(system):
+    """A value that the template cannot show is refused in the response, and makes no dead letter."""
+
+    async def is_refused(cell):
+        cell.variables["word"] = None
+        assert await cell.outcome() == "missing_variable"
+        assert cell.ids == []
+
+    unless = dict.fromkeys(("repeat", "replay"), "it sends the values of its original")
+    unless |= {"SMTP": "it has no variables"}
+    await holds_everywhere(system, Case("null", is_refused, unless))
+
+
 async def test_unsubscribe_links(system):
     """A link stops its category on the channel and at the address that got it. Only the recipient has it."""
     link = re.compile(r"/unsubscribe/[\w%-]+")

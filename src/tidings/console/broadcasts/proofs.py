@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from tidings.console.broadcasts.placeholders import placeholders_in
-from tidings.console.broadcasts.recipient_fields import RecipientField
+from tidings.console.broadcasts.recipient_fields import RecipientField, label_of
 from tidings.console.broadcasts.saving import NO_ACCESS
 from tidings.console.broadcasts.written import OWN, TEXT, WrittenText
 from tidings.console.layout.request_context import RequestContext
@@ -30,6 +30,7 @@ MAX_NAMED: Final = 40
 MAX_LINES: Final = 10
 _QUIET: Final = frozenset({"missing_text", "unused_variable"})
 _VARIABLE: Final = re.compile(r"\$\.variables\.(\w++)")
+_PERSON_FIELD: Final = re.compile(rf"`{PERSON}\.([^`]++)`")
 _TAG: Final = re.compile(r"\{[{%]([^{}]*+)")
 _NAME: Final = re.compile(r"(?<![\w.])\w++")
 _FILL_IN: Final = (
@@ -148,7 +149,11 @@ def _find_probable_mistakes(written: WrittenText, rendered: Rendered) -> Iterato
         for mistaken in mistaken_patterns(normalize_source(text, markup=True)) if field_id in foreign else ():
             yield field_id, _start_with_capital(f"{_name_field(written, field_id)} has {mistaken.describe()}")
     for warning in rendered.warnings:
-        if warning.code not in {*_QUIET, "merge_tag"}:  # tags and date patterns are named above
+        if warning.code == "missing_default" and (lacking := _PERSON_FIELD.search(warning.message)):
+            tag = RecipientField(lacking[1], "", "…").tag
+            effect = f"Users without a value for “{label_of(lacking[1])}” will not get this"
+            yield written.field_at(warning.field), f"{effect}. Give it a default: `{tag}`"
+        elif warning.code not in {*_QUIET, "merge_tag"}:  # tags and date patterns are named above
             field_id = written.field_at(warning.field)
             message = rename_part(in_console(warning.message), _name_field(written, field_id))
             yield field_id, _start_with_capital(message)

@@ -46,13 +46,13 @@ class Previews:
     async def render(self, template_id: str, request: RenderRequest, senders: Sequence[str]) -> Rendered:
         """Render every channel as it would be sent, with warnings about probable mistakes.
 
-        A draft also gets the warnings about its variables that publishing will give. `senders` are the
-        only ones that the caller can use; none means all.
+        A draft or a `source` also gets the warnings about its variables that publishing will give.
+        `senders` are the only ones that the caller can use; none means all.
         """
         template, variables = await self._load_template_and_variables(template_id, request)
         provided = await self._real_sender(template, variables, senders)
         rendered = await self._processes.run(preview, template, variables, request.locale, provided)
-        if not request.draft:
+        if not request.draft and request.source is None:
             return rendered
         advice = await self._processes.run(missing_defaults, template, variables)
         return msgspec.structs.replace(rendered, warnings=[*rendered.warnings, *advice])

@@ -42,8 +42,9 @@ CHANGED = "`dead_letter_changed`"
 UNDELIVERABLE = (
     "`invalid_request`, `naive_time`, `already_expired`, `unreadable_dead_letter`, "
     "`redacted_dead_letter`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`, "
-    "`template_lacks_channel`, `archived_template`, `missing_variable`, `render_failed`, `invalid_variables` or "
-    "`deleted_secret`, `secret_address`, `user_taken_over`: `errors` lists each invalid field"
+    "`template_lacks_channel`, `archived_template`, `missing_variable`, `render_failed`, "
+    "`invalid_variables`, `deleted_secret`, `secret_address` or `user_taken_over`: `errors` lists each "
+    "invalid field"
 )
 
 Letters = NamedDependency[DeadLetterStore]

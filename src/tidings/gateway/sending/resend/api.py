@@ -77,8 +77,8 @@ async def read_notification_content(
         409: f"`content_lost`: An attachment was deleted. `already_sent`, {RESEND_CONFLICTS}",
         403: SENDER_NOT_ALLOWED,
         422: "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
-        " `template_lacks_channel`, `archived_template`, `missing_variable`, `render_failed`, `invalid_variables`"
-        ", `deleted_secret`, `secret_address`, `user_taken_over` or `invalid_request`",
+        " `template_lacks_channel`, `archived_template`, `missing_variable`, `render_failed`,"
+        " `invalid_variables`, `deleted_secret`, `secret_address`, `user_taken_over` or `invalid_request`",
         503: "`database_unavailable` or `users_unavailable`",
     },
 )

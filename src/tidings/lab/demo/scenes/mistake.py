@@ -44,7 +44,7 @@ async def mistake(stage: StoryStage) -> None:
         "mistake",
         "Two mistakes are fixed, and the emails are sent",
         "The shop adds bonus points to its confirmation, but only members of its club have `person.points`. "
-        f"{ORDERS} other users order before the shop notices. In addition, Noah has mistyped his own address.",
+        f"{ORDERS} others order before the shop notices. In addition, Noah has mistyped his own address.",
     )
     await stage.tidings.users.change(noah.id, UserPatch(attributes={"points": 120}))
     await stage.cast.publish(ORDER, FAULTY, "Show the bonus points")

@@ -1,0 +1,122 @@
+"""A request is rendered before it is accepted, without inventing its recipient."""
+
+from uuid import uuid4
+
+import pytest
+
+SECRET_CODE = {"properties": {"code": {"writeOnly": True}}}
+
+
+@pytest.fixture
+def send(gateway, new_body):
+    """Publishes a template with a text or with `content`, and sends it. Returns the response's JSON."""
+
+    async def publish_and_send(text, variables, *, content=None, schema=None, **fields):
+        name = f"trial-{uuid4().hex}"
+        content = content or {"en": {"email": {"subject": "Hi", "text": text}}}
+        template = {"id": name, "category": "general", "content": content, "schema": schema}
+        published = await gateway.post("/v1/templates", json=template, headers={"Idempotency-Key": name})
+        assert published.is_success, published.text
+        body = new_body(template_id=name, variables=variables, **fields)
+        response = await gateway.post("/v1/notifications", json=body)
+        assert response.status_code in {202, 422}, response.text
+        return response.json()
+
+    return publish_and_send
+
+
+@pytest.mark.parametrize(
+    ("text", "variables", "code", "field"),
+    [
+        ("{{ order.total }}", {"order": {"amount": 3}}, "missing_variable", ".order.total"),
+        ("{{ name }}", {"name": None}, "missing_variable", ".name"),
+        ("{{ customer.name }}", {"customer": {"name": None}}, "missing_variable", ".customer.name"),
+        ("{{ name|default('there') }}, {{ name }}", {}, "missing_variable", ".name"),
+        ("?token={{ reset.token|urlencode }}", {"reset": {}}, "missing_variable", ".reset.token"),
+        ("{{ due|date('long') }}", {"due": 1798000000000}, "render_failed", ".due"),
+        ("{{ at|time('short', zone) }}", {"at": 0, "zone": "Tokyo Standard Time"}, "render_failed", ".zone"),
+        (
+            "{% for one in items %}{{ one.price|currency('EUR') }}{% endfor %}",
+            {"items": [{"price": 1}, {"price": "12,50"}]},
+            "render_failed",
+            ".items[1].price",
+        ),
+        ("{{ 1 // parts }}", {"parts": 0}, "render_failed", ""),
+        ("{% macro m() %}{{ a.b }}{% endmacro %}{{ m() }}", {"a": {}}, "missing_variable", ".a.b"),
+        ("{{ person|first_name }} {{ person.email }} {{ a.b }}", {"a": {}}, "missing_variable", ".a.b"),
+        (
+            "{{ actor.name }} {{ sender.name }} {{ mute_url }} {{ a.b }}",
+            {"a": {}},
+            "missing_variable",
+            ".a.b",
+        ),
+        ("{{ person.plan }}", {"person": {"name": "Ada"}}, "missing_variable", ".person.plan"),
+    ],
+)
+async def test_value_that_does_not_fit(send, text, variables, code, field):
+    """The error names the value, wherever it is in the variables."""
+    problem = await send(text, variables)
+    assert problem["code"] == code
+    assert [one["field"] for one in problem["errors"]] == [f"$.variables{field}"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "{{ labels[person.plan] }}",
+        "{{ labels[person.name] }}",
+        "{{ labels[recipient_time_zone] }}",
+        "{{ labels[actor.role] }}",
+        "{{ person.name.split(' ')[1] }}",
+        "{% set name = person|first_name %}{{ labels[name] }}",
+        "{% if not person.email.endswith('@shop.example') %}{{ labels.guest }}{% endif %}",
+        "{% if person.name %}{{ labels.greeting }}{% endif %}",
+        "{% if recipient_time_zone %}{{ labels.zone }}{% endif %}",
+        "{% if labels.note|default('') %}{{ labels.note }}{% endif %}",
+    ],
+)
+async def test_values_that_fit_some_users(send, text):
+    """A request is accepted if its real recipient may get it."""
+    assert "id" in await send(text, {"labels": {"pro": "Pro"}})
+
+
+async def test_real_sender(send, gateway):
+    """A branch that depends on the sender counts only for the sender that takes it."""
+    name = f"shop-{uuid4().hex}"
+    brand = {"address": f"{name}@example.com", "name": "Shop", "logo_url": "https://example.com/logo.png"}
+    (await gateway.put(f"/v1/senders/{name}", json=brand)).raise_for_status()
+    text = "{% if sender.logo_url %}{{ logo.alt }}{% endif %}"
+    assert "id" in await send(text, {"logo": {}})
+    assert (await send(text, {"logo": {}}, email={"sender": name}))["code"] == "missing_variable"
+
+
+async def test_language_of_the_request(send):
+    """The request's `locale` is tried, otherwise the default language."""
+    texts = {"en": "{{ order.total }}", "de": "{{ order.total }} {{ order.vat }}"}
+    content = {locale: {"email": {"subject": "Hi", "text": text}} for locale, text in texts.items()}
+    variables = {"order": {"total": 5}}
+    assert "id" in await send(None, variables, content=content)
+    assert (await send(None, variables, content=content, locale="de-AT"))["code"] == "missing_variable"
+
+
+async def test_every_channel(send):
+    """A further channel is rendered too, and its result must be valid there."""
+    content = {"en": {"email": {"subject": "Hi", "text": "Hi"}, "push": {"title": "Hi", "badge": "{{ n }}"}}}
+    assert "id" in await send(None, {"n": "many"}, content=content)
+    problem = await send(None, {"n": "many"}, content=content, also=["push"])
+    assert "push.badge (en) is not a whole number" in problem["detail"]
+
+
+@pytest.mark.parametrize(
+    ("text", "code"),
+    [
+        ("{{ code|upper|number }}", "kqzwvhxjmt"),
+        ("{{ code|date }}", 7348291056473),
+        ("{{ {}[code] }}", "kqzwvhxjmt"),
+    ],
+)
+async def test_error_quotes_no_secret(send, text, code):
+    """That holds even if the template has changed the value."""
+    problem = await send(text, {"code": code}, schema=SECRET_CODE)
+    assert problem["code"] in {"render_failed", "missing_variable"}
+    assert str(code)[:6] not in str(problem).lower()

@@ -1,0 +1,60 @@
+"""What the gateway accepts, a worker can render: tried with generated templates and values."""
+
+import asyncio
+from random import Random, getrandbits
+from uuid import uuid4
+
+import pytest
+
+from support.generated_templates import generate_source, generate_values
+from support.polling import eventually
+
+TEMPLATES = 25
+REQUESTS = 8
+
+
+async def publish(api, source):
+    name = f"generated-{uuid4().hex}"
+    content = {"en": {"inbox": {"title": "News", "body": source}}}
+    response = await api.post("/v1/templates", json={"id": name, "category": "general", "content": content})
+    assert response.is_success, (source, response.text)
+    return name
+
+
+async def outcome_of(api, template_id, variables, recipient):
+    """`refused`, or the reason or the state with which the notification ends."""
+    request = {"request_id": uuid4().hex, "template_id": template_id, "variables": variables, "to": recipient}
+    response = await api.post("/v1/notifications", json=request | {"channel": "inbox"})
+    if not response.is_success:
+        assert response.json()["code"] in {"missing_variable", "render_failed"}, response.text
+        return "refused"
+    path = f"/v1/notifications/{response.json()['id']}"
+
+    async def is_settled():
+        return (await api.get(path)).json()["settled"]
+
+    await eventually(is_settled)
+    found = (await api.get(path)).json()
+    return found["reason"] or found["status"]
+
+
+@pytest.mark.expensive
+async def test_accepted_request_is_rendered(installation):
+    """A request with a 202 makes no dead letter, and one with all the right values is never refused."""
+    api, random = installation.api, Random(getrandbits(32))  # noqa: S311 - test data
+    name = uuid4().hex
+    recipient = {"external_id": name, "name": "Grace Hopper", "email": f"{name}@example.com"}
+    assert (await api.put(f"/v1/users/external/{name}", json=recipient | {"confirmed": True})).is_success
+    seen = set()
+    for _ in range(TEMPLATES):
+        source = generate_source(random)
+        template_id = await publish(api, source)
+        values = [generate_values(random, mistakes=number % 4) for number in range(REQUESTS)]
+        outcomes = await asyncio.gather(
+            *(outcome_of(api, template_id, one, {"external_id": name}) for one in values)
+        )
+        for number, outcome in enumerate(outcomes):
+            allowed = {"delivered", "refused"} if number % 4 else {"delivered"}
+            assert outcome in allowed, (source, values[number])
+        seen.update(outcomes)
+    assert seen == {"delivered", "refused"}
