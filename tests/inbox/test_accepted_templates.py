@@ -1,6 +1,5 @@
 """What the gateway accepts, a worker can render: tried with generated templates and values."""
 
-import asyncio
 from random import Random, getrandbits
 from uuid import uuid4
 
@@ -21,14 +20,20 @@ async def publish(api, source):
     return name
 
 
-async def outcome_of(api, template_id, variables, recipient):
-    """`refused`, or the reason or the state with which the notification ends."""
+async def send(api, template_id, variables, recipient):
+    """The path of the notification; None if it is refused."""
     request = {"request_id": uuid4().hex, "template_id": template_id, "variables": variables, "to": recipient}
     response = await api.post("/v1/notifications", json=request | {"channel": "inbox"})
     if not response.is_success:
         assert response.json()["code"] in {"missing_variable", "render_failed"}, response.text
+        return None
+    return f"/v1/notifications/{response.json()['id']}"
+
+
+async def outcome_of(api, path):
+    """`refused`, or the reason or the state with which the notification ends."""
+    if path is None:
         return "refused"
-    path = f"/v1/notifications/{response.json()['id']}"
 
     async def is_settled():
         return (await api.get(path)).json()["settled"]
@@ -50,11 +55,11 @@ async def test_accepted_request_is_rendered(installation):
         source = generate_source(random)
         template_id = await publish(api, source)
         values = [generate_values(random, mistakes=number % 4) for number in range(REQUESTS)]
-        outcomes = await asyncio.gather(
-            *(outcome_of(api, template_id, one, {"external_id": name}) for one in values)
-        )
+        # One at a time, because a request that waits long for a process is accepted without a trial.
+        paths = [await send(api, template_id, one, {"external_id": name}) for one in values]
+        outcomes = [await outcome_of(api, path) for path in paths]
         for number, outcome in enumerate(outcomes):
-            allowed = {"delivered", "refused"} if number % 4 else {"delivered"}
-            assert outcome in allowed, (source, values[number])
+            allowed = {"sent", "refused"} if number % 4 else {"sent"}
+            assert outcome in allowed, f"{source} with {values[number]}"
         seen.update(outcomes)
-    assert seen == {"delivered", "refused"}
+    assert seen == {"sent", "refused"}

@@ -86,6 +86,6 @@ def test_requests_are_sent_as_before(tmp_path_factory, templates):
             for template in (stored, published) if email else ():
                 sent = send(template, values)
                 is_corrected = "|urlencode" in str(written) and "undefined" in str(sent)
-                assert sent == email or is_corrected, (written, values)
+                assert sent == email or is_corrected, f"{written} with {values}"
                 compared += sent == email
     assert compared > 10 * templates

@@ -23,7 +23,7 @@ from tidings.rendering.weight import NEVER, max_light_bytes
 
 LIMITS = ProcessLimits(seconds=2, memory=256 * 1024 * 1024)
 PROCESSES = 2
-TRIAL_WAIT_SECONDS = 1
+TRIAL_WAIT_SECONDS = 3
 """How long a trial waits for a process. A backlog of heavy templates belongs in the workers' queues."""
 KEPT_TEMPLATES = 10_000
 KEPT_MESSAGES = 16

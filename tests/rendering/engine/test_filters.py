@@ -167,7 +167,7 @@ def test_value_that_does_not_fit_is_refused(
 
 def test_missing_value_is_not_shown_as_nothing(make_push: Make) -> None:
     """A filter on what is not there is an error, not an empty place in a message."""
-    with pytest.raises(RenderError, match="date: the value is missing or null"):
+    with pytest.raises(RenderError, match=r"`user\.born` is undefined"):
         Renderer().render(RenderedPush, make_push("{{ user.born|date }}"), {"user": {}})
 
 

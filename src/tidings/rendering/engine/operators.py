@@ -436,8 +436,13 @@ class TagRewriter:
         listed = join_code(arguments)
         if name in _NAMELESS and node.path:
             node = Node(node.path)
-        if name == "urlencode" and not node.is_unwrapped and not has_side_effect(code := node.bracketed()):
-            node = Node(f" ({code} if {code} is defined else {code}|string)")  # it would print nothing
+        # Without a value, `urlencode` would print nothing, and the error of a format would name nothing.
+        is_format = self._needs.missing and name in {*FORMATS, *OF_DATES}
+        if (name == "urlencode" or is_format) and not node.is_unwrapped:
+            code = node.bracketed()
+            node = (
+                node if has_side_effect(code) else Node(f" ({code} if {code} is defined else {code}|string)")
+            )
         if name not in _UNWRAPPING:
             node = self._unwrap_expression(node, name, _MAX_DEPTH if name in _OF_ALL else 0)
         node = self._unwrap_items(node, name, arguments)

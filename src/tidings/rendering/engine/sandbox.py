@@ -15,7 +15,7 @@ from tidings.rendering.engine.coercion import (
     OperatorError,
     WrappedValuesNeeded,
 )
-from tidings.rendering.engine.filters import FilterError, LocaleFilters, text
+from tidings.rendering.engine.filters import NO_VALUE, FilterError, LocaleFilters, text
 from tidings.rendering.engine.line_breaks import LINES_FILTER, break_lines
 from tidings.rendering.engine.values import NullError
 from tidings.rendering.syntax.tags import NAME
@@ -75,7 +75,7 @@ class EngineError(ValueError):
         self.refused = refused
         found = _UNDEFINED.search(message)
         self.undefined = found[1] if found else undefined
-        self.is_missing = kind == "UndefinedError" or message.endswith("` is undefined")
+        self.is_missing = kind == "UndefinedError" or message.endswith(("` is undefined", NO_VALUE))
 
 
 class Engine:

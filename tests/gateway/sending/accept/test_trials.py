@@ -29,6 +29,8 @@ def send(gateway, new_body):
     ("text", "variables", "code", "field"),
     [
         ("{{ order.total }}", {"order": {"amount": 3}}, "missing_variable", ".order.total"),
+        ("{{ order.total|currency('EUR') }}", {"order": {}}, "missing_variable", ".order.total"),
+        ("{{ order.at|date }}", {"order": {"at": None}}, "missing_variable", ".order.at"),
         ("{{ name }}", {"name": None}, "missing_variable", ".name"),
         ("{{ customer.name }}", {"customer": {"name": None}}, "missing_variable", ".customer.name"),
         ("{{ name|default('there') }}, {{ name }}", {}, "missing_variable", ".name"),
@@ -80,11 +82,11 @@ async def test_values_that_fit_some_users(send, text):
     assert "id" in await send(text, {"labels": {"pro": "Pro"}})
 
 
-async def test_real_sender(send, gateway):
+async def test_real_sender(send, world):
     """A branch that depends on the sender counts only for the sender that takes it."""
     name = f"shop-{uuid4().hex}"
     brand = {"address": f"{name}@example.com", "name": "Shop", "logo_url": "https://example.com/logo.png"}
-    (await gateway.put(f"/v1/senders/{name}", json=brand)).raise_for_status()
+    (await world.users.http.put(f"/senders/{name}", json=brand)).raise_for_status()
     text = "{% if sender.logo_url %}{{ logo.alt }}{% endif %}"
     assert "id" in await send(text, {"logo": {}})
     assert (await send(text, {"logo": {}}, email={"sender": name}))["code"] == "missing_variable"

@@ -179,7 +179,8 @@ async def test_a_long_personal_text_is_sent(ada, caster, audience):
     text = source(html="<p>Hello {{ person.name }}</p>" + "<p>More news.</p>" * 20_000)
     draft = await ada.create()
     assert [(await ada.publish(draft, text))["version"] for _ in range(2)] == [1, 1]
-    await ada.do("POST", "/v1/broadcasts/test", {"notification": notification(draft), "to": fresh_address()})
+    tester = f"Cy <{fresh_address()}>"
+    await ada.do("POST", "/v1/broadcasts/test", {"notification": notification(draft), "to": tester})
     assert (await ada.send(draft, audience, dry_run=True)).json()["recipients"] == 2
     assert await ada.listed() == [draft["id"]]
 
