@@ -30,8 +30,10 @@ STAND_IN_LINKS: Final = _LINKS | {_ZONE: "UTC"}
 _STRINGS: Final = re.compile(STRING, re.DOTALL)
 _PROVIDED: Final = re.compile(rf"(?<![\w.])(person|actors?|sender|{MUTE_URL}|{_ZONE})\b(?:\.(\w++))?")
 _PRINTABLE: Final = {("person", "name"), ("person", "email"), ("actor", "name"), (_ZONE, "")}
-_LOOKS_INSIDE: Final = re.compile(r"[\[<>]|[=!]=|\.\w++\(|\b(?:in|set|with)\b")
+_LOOKS_INSIDE: Final = re.compile(r"[\[<>]|[=!]=|\.\w++\(|\bin\b")
 """With these in a tag, it can matter which name a user has, and not only whether they have one."""
+_WORD: Final = re.compile(r"(?<![\w.])\w++")
+_ASSIGNED: Final = re.compile(r"(?:\b(?:set|with)|,)\s++(\w++)\s*+=(?!=)")
 
 
 class ProvidedUses(NamedTuple):
@@ -63,13 +65,18 @@ def find_provided_uses(template: CompiledTemplate, channel: Channel) -> Provided
     named = set[str]()
     personal = set[str]()
     for source in collect_sources(template, channel):
+        aliases: dict[str, set[str]] = {}  # the provided variables behind names from `set`
         for _, tag in tag_contents(source):
             plain = tag.replace(EXPANDED_FIRST_NAME, "person.name").replace(FIRST_NAME_FILTER, "person.name")
             code = _STRINGS.sub("''", plain)
-            for name, field in _PROVIDED.findall(code):
-                named.add(name)
-                if (name, field) not in _PRINTABLE or _LOOKS_INSIDE.search(code):
-                    personal.add(name)
+            fields = _PROVIDED.findall(code)
+            read = {name for name, _ in fields}.union(*(aliases.get(one, ()) for one in _WORD.findall(code)))
+            named |= read
+            personal |= {name for name, field in fields if (name, field) not in _PRINTABLE}
+            if read and _LOOKS_INSIDE.search(code):
+                personal |= read
+            elif read:
+                aliases |= dict.fromkeys(_ASSIGNED.findall(code), read)
     return ProvidedUses(frozenset(named), frozenset(personal - {"sender", MUTE_URL}))
 
 

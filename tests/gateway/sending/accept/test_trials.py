@@ -52,6 +52,7 @@ def send(gateway, new_body):
             "missing_variable",
             ".a.b",
         ),
+        ("{% set n = person.name %}{{ n }} {{ a.b }}", {"a": {}}, "missing_variable", ".a.b"),
         ("{{ person.plan }}", {"person": {"name": "Ada"}}, "missing_variable", ".person.plan"),
     ],
 )
