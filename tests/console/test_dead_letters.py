@@ -34,7 +34,9 @@ SCHEMA = {
         },
     },
 }
-BROKEN = "{% for one in items %}<p>{{ one.title }}: {{ 12 / one.pieces }}</p>{% endfor %}"
+PERSONAL = "{{ person.title|text }}"
+"""With an attribute of the user, only the worker renders a template, so a wrong value is accepted."""
+BROKEN = PERSONAL + "{% for one in items %}<p>{{ one.title }}: {{ 12 / one.pieces }}</p>{% endfor %}"
 WHOLE = "{% for one in items %}<p>{{ one.title }}</p>{% endfor %}"
 
 
@@ -359,7 +361,7 @@ async def test_correcting_a_dead_letter_keeps_secrets(stack, tidings, page):
 
 async def test_corrected_amount_becomes_a_number(stack, tidings, page):
     """Without a schema, `12,50` corrected to `12.5` is replayed as a number. Other digits stay a text."""
-    html = '<p>{{ total|currency("EUR") }}</p>'
+    html = PERSONAL + '<p>{{ total|currency("EUR") }}</p>'
     await tidings.authoring.create(NewTemplate(id="comma", category="general", content=words_of(html)))
     variables = {"order": "17", "total": "12,50"}
     failed = await stack.accept(

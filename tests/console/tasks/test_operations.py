@@ -27,10 +27,10 @@ def content(html):
 
 @pytest.fixture
 async def broken(tidings):
-    """A template that cannot be filled in with zero cups, and two dead letters because of it."""
+    """A template that needs an attribute which the user lacks, and two dead letters because of it."""
     name = f"tea-{uuid4().hex[:8]}"
     await tidings.authoring.create(
-        NewTemplate(id=name, category="general", content=content("<p>{{ 12 / cups }} g each</p>"))
+        NewTemplate(id=name, category="general", content=content("<p>Your {{ person.blend }}</p>"))
     )
     ada = await tidings.users.add(NewUser(name=f"Ada {name}", email=f"{name}@example.com"))
     email = NewNotification(
